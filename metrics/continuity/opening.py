@@ -29,7 +29,7 @@ MIN_CONTRAST = 2.0
 """The standard deviation, in gray levels, below which a thumbnail or a patch is blank."""
 
 SAME_PATCH_CORRELATION = 0.9
-"""The correlation from which a patch counts as unchanged."""
+"""A patch counts as unchanged if its correlation is at least this value."""
 
 FRAMES_PER_BLOCK = 256
 """The number of frames that are compared at once, which bounds memory use."""
@@ -41,8 +41,11 @@ def compare_with_opening(thumbnails: NDArray[np.uint8], fps: float) -> dict[str,
     The opening is the first `OPENING_SECONDS` of the video, after any blank frames.
 
     - `opening_distance` is sqrt(1 - r), where r is the correlation with the most similar frame of the opening. It is 0
-      for the same image in any brightness and contrast, and 1 for an unrelated image.
-    - `changed_fraction` is the fraction of patches that differ from the last frame of the opening.
+      for the same image in any brightness and contrast, and reaches its maximum of 1 for an unrelated image.
+    - `changed_fraction` is the fraction of a frame's patches that differ from the same patch in the opening's last
+      frame. Patches that are blank in the opening are not counted.
+
+    Both series are 0 up to the end of the opening.
     """
     opening_start = _count_leading_blanks(thumbnails)
     opening_stop = opening_start + max(1, round(OPENING_SECONDS * fps))
@@ -83,7 +86,7 @@ def _measure_distances(images: NDArray[np.uint8], opening: NDArray[np.uint8]) ->
 
 
 def _measure_changed_fractions(images: NDArray[np.uint8], reference: NDArray[np.uint8]) -> NDArray[np.float64]:
-    """Return, for each image, the fraction of the reference's patches that have changed. Blank ones do not count."""
+    """Return, for each image, the fraction of the reference's textured patches that have changed."""
     patches = _split_into_patches(images)  # [T, patches, pixels]
     reference_patches = _split_into_patches(reference[None])[0]  # [patches, pixels]
     has_texture = reference_patches.std(axis=1) >= MIN_CONTRAST

@@ -36,13 +36,16 @@ __all__ = [
 ]
 
 MIN_DISTANCE = 1.0
-"""A drop in distance is divided by at least this many gray levels.
+"""Both scores divide a drop in distance by a maximum distance. This is the smallest such denominator, in gray levels.
 
-Compression alone changes a frozen video by less, so a frozen video does not get a high score.
+Compression noise in a frozen video stays below it, and so cannot cause a high score.
 """
 
 MIN_LAG = 16
-"""Shortest lag that counts as repetition, in frames. Faster repetition is flicker."""
+"""The shortest lag that counts as repetition, in frames. Faster repetition is flicker.
+
+In a very short video, the limit is a third of its length instead.
+"""
 
 _MIN_PAIRS = 8
 """The fewest frame pairs over which the distance at a lag is averaged."""
@@ -64,9 +67,12 @@ _FRAMES_PER_BLOCK = 512
 class SinkCollapse(WindowedMetric, FeatureReader):
     """Sink collapse: how closely a video returns to its first frames, in percent.
 
-    A frame's distance is its RMS difference from the first frames, averaged over those frames. The score is the largest
-    drop of this distance below its running maximum, as a percentage of the overall maximum. A cut back to an earlier
-    shot and a circling camera have the same effect, so inspect the frame given in `parts["frame"]`.
+    1. A frame's distance is its RMS difference from the first frame. With several `sink_frames`, it is the mean of the
+       differences from each of them.
+    2. A frame's drop is the largest distance so far, minus its own distance.
+    3. The score is the largest drop, as a percentage of the largest distance in the video.
+
+    A cut back to an earlier shot and a circling camera also cause a drop, so inspect the frame in `parts["frame"]`.
 
     Series, with one value per frame: `distance` in gray levels, and those of `compare_with_opening`.
 
@@ -116,7 +122,7 @@ class SinkCollapse(WindowedMetric, FeatureReader):
 @metric(
     name="repetition",
     title="Repeats",
-    unit="% of the distance before",
+    unit="% of the distance before",  # The score is a percentage of the largest distance up to a lag.
     better="neither",
     version="2",
     definition="How closely a video repeats itself at the most repetitive time lag; 100 is an exact loop.",
@@ -126,19 +132,21 @@ class SinkCollapse(WindowedMetric, FeatureReader):
 class Repetition(FeatureReader):
     """Similarity of a video to its own earlier content, in percent. An exact loop scores 100.
 
-    The mean difference between frames a given lag apart normally grows with the lag, and drops at a lag where the video
-    repeats. The score is the largest relative drop below the maximum at any shorter lag. Lags range from `MIN_LAG`
-    frames (or a third of a shorter video) to seven eighths of the video. Differences are measured on 16 x 16
-    thumbnails, so they are smaller than those of full frames.
+    The lag of two frames is the number of frames from one to the other. The mean distance between frames normally grows
+    with the lag, but it drops at a lag where the video repeats. Each drop is divided by the largest distance at any
+    shorter lag. The score is the largest of these ratios, in percent.
 
-    A video that never repeats scores 0. So does a frozen video, which `stillness` detects. Natural periodic motion also
-    counts as repetition, so the score suggests a lag to inspect and does not rank models. `parts` contains that lag,
-    the distance at that lag, and the largest distance at a shorter lag.
+    Very short lags do not count (see `MIN_LAG`), and neither do very long ones (see `lag_distances`). Distances are
+    measured on 16 x 16 thumbnails, so they are smaller than the distances between full frames.
 
-    Series: `rms_by_lag`, in gray levels, starting at lag 0. It describes the whole video, so shorter windows are
-    undefined.
+    A video that never repeats scores near 0. So does a frozen video, which `stillness` detects. Natural periodic motion
+    also counts as repetition, so the score suggests a lag to inspect and does not rank models. `parts` contains that
+    lag, the distance at that lag, and the largest distance at a shorter lag.
 
-    Source: the distances follow NoRepeat in RIFLEx (arXiv:2502.15894), appendix D, but in gray levels and at all lags
+    Series: `rms_by_lag`, in gray levels and starting at lag 0, and `num_frames`, a single value. They describe the
+    whole video, so shorter windows have no score.
+
+    Source: the distances follow NoRepeat in RIFLEx (arXiv:2502.15894), appendix D, but in gray levels and at many lags
         instead of the model's period. Scoring their drop is ours.
     """
 
@@ -147,7 +155,8 @@ class Repetition(FeatureReader):
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Return the score of the whole video, or None for any other window."""
-        num_frames = int(series["num_frames"][0] or 0) if series["num_frames"] else 0
+        stored_length = series["num_frames"][0] if series["num_frames"] else None
+        num_frames = 0 if stored_length is None else int(stored_length)
         if (start, stop) != (0, num_frames):
             return None
         result = largest_return(series["rms_by_lag"], num_frames)
@@ -178,9 +187,9 @@ class Repetition(FeatureReader):
 def lag_distances(frames: NDArray[np.uint8]) -> NDArray[np.float64]:
     """Return the mean RMS difference between frames at each lag, in gray levels, starting at lag 0.
 
-    The lag of two frames is the difference of their indices. Long lags have few pairs of frames, so they are left out:
-    a lag needs as many pairs as an eighth of the video has frames, and at least `_MIN_PAIRS`. For 80 frames, the lags
-    are 0 to 70, and lag 70 has 10 pairs.
+    The lag of two frames is the difference of their indices. Long lags have few pairs of frames, so they are left out.
+    A lag is kept if it has at least `max(_MIN_PAIRS, num_frames // 8)` pairs. For 80 frames, that minimum is 10 pairs,
+    and the longest lag is 70.
     """
     num_frames = len(frames)
     min_pairs = max(_MIN_PAIRS, num_frames // 8)
@@ -251,12 +260,12 @@ def largest_return(by_lag: Sequence[float | None], num_frames: int) -> tuple[flo
 
 @dataclass(frozen=True)
 class NoRepeatResult:
-    """The distance between the start of a video and its most likely repetition.
+    """The distance between a video's first frames and their most likely repetition.
 
     Attributes:
-        start: The frame near the expected period that is most similar to the first frame.
-        length: The number of frames compared from `start` on.
-        rms_levels: Their mean RMS difference from the start of the video, in gray levels.
+        start: The first frame of the repetition. Of the frames near the expected period, it is most similar to frame 0.
+        length: The number of compared pairs of frames. Frame i is compared with frame `start + i`.
+        rms_levels: The mean RMS difference of these pairs, in gray levels.
         l2: The same difference as a Euclidean distance between frames scaled to [0, 1]. The paper's threshold is 100.
     """
 

@@ -1,10 +1,18 @@
 """Match the frames of a video with the earlier frames that they may replay, forwards or backwards.
 
-This runs while a video is scored. `replays` later finds the loops and reversals in the stored series. For one frame in
-every quarter of a second (a step):
+This runs while a video is scored. `replays` later finds the loops and reversals in the stored series. Three terms:
 
-1. Find its match: the earlier frame that is most similar, compared with the frames between the two.
-2. Correlate the motion in the last second (a clip) with the motion in a clip at the match.
+    step                a quarter of a second
+    clip                five frames that are about one step apart, and so span one second
+    relative distance   the distance from frame t to an earlier frame s, divided by the mean distance from frame t to
+                        the frames s, s + 1, ..., t - 1
+
+A low relative distance means that frame t resembles frame s much more than it resembles the frames in between.
+
+For one frame in every step:
+
+1. Find its match: the earlier frame with the lowest relative distance. In a near tie, prefer the more recent one.
+2. Correlate the motion in the clip that ends at this frame with the motion in a clip at the match.
 3. Discard the correlation if the repetition is only a subject's natural cycle, such as a bouncing ball.
 
 Example: twenty random frames, played twice. The last frame matches the frame 20 earlier, and moves in the same way.
@@ -29,7 +37,7 @@ REPLAY_SERIES = ("replay_lag", "replay_distance", "replay_correlation")
 """The series of `match_earlier_frames`."""
 
 NO_MATCH = (0.0, 1.0, 0.0)
-"""The values of these series in the first frames, which have too little motion before them to be matched."""
+"""The lag, distance and correlation of the frames in the first second. They have no whole clip before them."""
 
 STEP_SECONDS = 0.25
 """The time between the frames that are matched. Motion is the change of the image over one step."""
@@ -49,13 +57,13 @@ OPENING_FRAMES = 1024
 """The number of frames at the start of the video that are searched as well."""
 
 SEARCH_BLOCK = 64
-"""The number of frames that are searched for in one matrix product."""
+"""The number of frames whose distances to all earlier candidates are computed in one matrix product."""
 
 NOISE_LEVEL = 0.5
 """The difference between thumbnails, in gray levels, that rounding and compression alone can cause."""
 
 TIE_RATIO = 1.1
-"""Relative distances within this factor of the lowest one count as a tie, and the shortest lag among them wins.
+"""Relative distances within this factor of the lowest one count as a tie, in which a shorter lag is preferred.
 
 A loop matches at every multiple of its period, and the shortest of these lags is the period itself.
 """
@@ -82,17 +90,17 @@ SEAM_RATIO = 1.5
 """A cycle is not smooth if its largest frame difference is this many times both of its neighbors."""
 
 NATURAL_CORRELATION = 0.6
-"""The `replay_correlation` that natural repeated motion reaches. Only the excess is evidence of a replay."""
+"""Natural repeated motion can reach this `replay_correlation`. Only a higher correlation is evidence of a replay."""
 
 
 def match_earlier_frames(thumbnails: NDArray[np.uint8], fps: float) -> dict[str, list[float | None]]:
     """Return three series with one value per frame, given grayscale thumbnails [T, H, W].
 
     - `replay_lag` is the number of frames back to the match.
-    - `replay_distance` is the relative distance: the distance to the match, divided by the mean distance to the frames
-      in between.
+    - `replay_distance` is the relative distance to the match.
     - `replay_correlation` is the correlation of the last second's motion with the motion at the match. It is negative
-      if the motion runs backwards. It is 0 for a subject that bounces, swings or spins in front of a fixed background.
+      if the motion runs backwards. A high correlation is replaced by 0 if it comes from a subject that bounces, swings
+      or spins in front of a fixed background.
 
     One frame per step is matched, and the frames up to the next step repeat its values. No value depends on a later
     frame.
@@ -141,16 +149,16 @@ def _list_candidates(start: int, stop: int, latest_match: int, radius: int) -> N
 
 
 def _select_match(earlier_frames: NDArray[np.intp], distances: NDArray[np.float64]) -> tuple[int, float]:
-    """Return the most recent frame that matches about as well as the best one, and its relative distance."""
+    """Return a frame's match and the relative distance to it, given its distance to each of the earlier frames."""
     # Reverse both arrays, so that index 0 is the most recent frame and the lag grows with the index.
     latest_first = earlier_frames[::-1]
     relative = _relate_to_frames_in_between(distances[::-1])
 
-    # Choose the first local minimum of the relative distance that is nearly as low as the global minimum.
+    # Choose the shortest lag that is nearly as good as the best lag, and at least as good as the next longer lag.
     is_near_best = relative <= TIE_RATIO * relative.min()
     next_relative = np.append(relative[1:], np.inf)
-    is_at_most_next = relative <= next_relative
-    chosen = int(np.argmax(is_near_best & is_at_most_next))  # the first entry for which both hold
+    next_is_no_better = relative <= next_relative
+    chosen = int(np.argmax(is_near_best & next_is_no_better))  # the first entry for which both hold
     return int(latest_first[chosen]), float(relative[chosen])
 
 
@@ -177,22 +185,22 @@ def _pairwise_distances(queries: NDArray[np.uint8], candidates: NDArray[np.uint8
     return np.asarray(queries.std(axis=1, keepdims=True) * unit_distances)
 
 
-def _is_subject_cycle(clip: NDArray[np.uint8]) -> bool:
-    """Return whether the frames show a subject's natural cycle.
+def _is_subject_cycle(recent_frames: NDArray[np.uint8]) -> bool:
+    """Return whether consecutive frames show a subject's natural cycle.
 
     That requires a partly fixed image, motion without a jump, and a last frame that resembles an earlier one.
     """
-    is_moving = np.ptp(clip, axis=0) > STATIC_RANGE  # [pixels]
-    if is_moving.mean() > MAX_CYCLE_AREA or _has_seam(clip):
+    is_moving = np.ptp(recent_frames, axis=0) > STATIC_RANGE  # [pixels]
+    if is_moving.mean() > MAX_CYCLE_AREA or _has_seam(recent_frames):
         return False
-    from_last_frame = _pairwise_distances(clip[-1:], clip[:-1])[0]
-    relative_distances = _relate_to_frames_in_between(from_last_frame[::-1])
-    return bool(relative_distances.min() <= CYCLE_DISTANCE)
+    from_last_frame = _pairwise_distances(recent_frames[-1:], recent_frames[:-1])[0]
+    distances_by_lag = from_last_frame[::-1]
+    return bool(_relate_to_frames_in_between(distances_by_lag).min() <= CYCLE_DISTANCE)
 
 
-def _has_seam(clip: NDArray[np.uint8]) -> bool:
-    """Return whether the largest frame difference in a clip far exceeds the differences just before and after it."""
-    differences = np.abs(np.diff(clip.astype(np.int16), axis=0)).mean(axis=1)
+def _has_seam(frames: NDArray[np.uint8]) -> bool:
+    """Return whether the largest difference between adjacent frames far exceeds the one before and the one after it."""
+    differences = np.abs(np.diff(frames.astype(np.int16), axis=0)).mean(axis=1)
     peak = int(differences.argmax())
     before = differences[peak - 1] if peak > 0 else 0.0
     after = differences[peak + 1] if peak + 1 < len(differences) else 0.0
@@ -205,14 +213,15 @@ def _correlate_motion(frames: NDArray[np.uint8], frame: int, match: int, step: i
     The clip at `match` is tried forwards and backwards, at each of `SPEEDS`. The result is negated if a backward clip
     fits best.
     """
-    offsets = _list_clip_offsets(step)
-    motion = _describe_motion(frames[frame - offsets])
+    offsets = _list_clip_offsets(step)  # for example 0, 3, 8, 11, 16
+    recent_clip = frame - offsets  # frame indices, going back in time from `frame`
+    motion = _describe_motion(frames[recent_clip])
     best_correlation, best_direction = 0.0, FORWARDS
     for direction, speed in product((FORWARDS, BACKWARDS), SPEEDS):
         # In a loop, frame - k shows the same image as match - k. In a reversal, it shows the same image as match + k.
         earlier_offsets = np.rint(speed * offsets).astype(int)
         earlier_clip = match - earlier_offsets if direction == FORWARDS else match + earlier_offsets
-        farthest_frame = earlier_clip[-1]  # A clip lists its frames by their distance from `match`.
+        farthest_frame = earlier_clip[-1]  # It has the largest offset.
         if not 0 <= farthest_frame <= frame:
             continue
         earlier_motion = _describe_motion(frames[earlier_clip])
@@ -223,7 +232,7 @@ def _correlate_motion(frames: NDArray[np.uint8], frame: int, match: int, step: i
 
 
 def _list_clip_offsets(step: int) -> NDArray[np.int_]:
-    """Return how many frames before its latest frame each frame of a clip is.
+    """Return the offsets of a clip's frames, counted backwards from the end of the clip.
 
     The offsets are multiples of `step`, but every second one is reduced by 1. With even spacing, a loop whose period is
     exactly one step would show the same image at every offset, and so no motion.

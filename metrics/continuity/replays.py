@@ -32,22 +32,20 @@ from metrics.packed_series import has_values, to_array
 MAX_DISTANCE = 0.4
 """The largest `replay_distance` of a replayed frame."""
 
-MAX_REVERSED_DISTANCE = 0.18
-"""The stricter limit on `replay_distance` for a moving camera, which may pass through earlier views by itself.
+CALM_SPEED, TRAVEL_SPEED = 10.0, 80.0
+"""Two speeds, as the change of the thumbnails in gray levels per second, at which a camera may revisit earlier views.
 
-It applies to backward motion of at least `CALM_SPEED`, and also to forward motion of at least `TRAVEL_SPEED`.
+A camera may be panning back if the motion runs backwards at `CALM_SPEED` or faster. It may be driving another lap of a
+route if the motion runs forwards at `TRAVEL_SPEED` or faster.
 """
 
-CALM_SPEED = 10.0
-"""A speed, as the change of the thumbnails in gray levels per second. Above it, a camera may be panning back."""
-
-TRAVEL_SPEED = 80.0
-"""A speed in the same unit. Above it, a camera may be driving another lap of the same route."""
+MAX_REVERSED_DISTANCE = 0.18
+"""The largest `replay_distance` of a replayed frame if the camera may be panning back or driving another lap."""
 
 MIN_EVIDENCE_SECONDS = 0.4
-"""A replay is confirmed once the sum of its frames' evidence, divided by the frame rate, reaches this value.
+"""A replay is confirmed when the sum of its frames' evidence, divided by the frame rate, reaches this value.
 
-An exact replay reaches it about 2 s after its start, and an approximate one later.
+A frame's evidence is between 0 and 0.4 (see `_weigh_evidence`). Even an exact replay therefore needs one second.
 """
 
 GAP_SECONDS = 1.25
@@ -103,7 +101,7 @@ def find_replays(series: Series, fps: float) -> Iterator[Replay]:
             first_frame = agreeing_frames[0]
             earliest_start = _find_frame_after_turn(first_frame, lags[first_frame])
         else:
-            earliest_start = lag  # Frame `lag` is the first that can repeat a frame `lag` earlier, namely frame 0.
+            earliest_start = lag  # A loop cannot start before frame `lag`, which repeats frame 0.
         start = _estimate_start(span, earliest_start, fps)
         yield Replay(start=start, stop=span.stop, lag=lag, is_reversed=is_reversed, evidence=span.evidence / threshold)
 
@@ -120,9 +118,9 @@ def _find_frame_after_turn(frame: int, lag: float) -> int:
 def _weigh_evidence(
     distances: NDArray[np.float64], correlations: NDArray[np.float64], speeds: NDArray[np.float64]
 ) -> NDArray[np.float64]:
-    """Return each frame's evidence: how far its absolute motion correlation exceeds `NATURAL_CORRELATION`.
+    """Return each frame's evidence: its absolute motion correlation minus `NATURAL_CORRELATION`.
 
-    The evidence is 0 if the frame's distance to its match is too large.
+    The evidence is 0 if the frame's distance to its match is too large. Only positive evidence counts.
     """
     runs_backwards = correlations < 0
     may_retrace = np.where(runs_backwards, speeds >= CALM_SPEED, speeds >= TRAVEL_SPEED)
@@ -134,15 +132,16 @@ def _weigh_evidence(
 def _estimate_start(span: Span, earliest_start: int, fps: float) -> int:
     """Return the first frame of a replay.
 
-    The start is estimated from the first frame with evidence. If that estimate is close to `earliest_start`, the first
-    frame at which this replay is possible, then `earliest_start` is used instead. The result is never after the first
-    frame with evidence.
+    `earliest_start` is the first frame at which this replay is possible.
     """
     # Motion is compared over a clip of about one second, so the evidence begins one clip after the replay does.
+    first_frame_with_evidence = span.start
     clip_frames = CLIP_STEPS * count_step_frames(fps)
-    estimate = max(1, span.start - clip_frames)
-    is_near_earliest_start = abs(estimate - earliest_start) <= 2 * clip_frames
-    return min(earliest_start, span.start) if is_near_earliest_start else estimate
+    estimate = max(1, first_frame_with_evidence - clip_frames)
+    if abs(estimate - earliest_start) > 2 * clip_frames:
+        return estimate
+    # The estimate is imprecise. This close to `earliest_start`, assume that the replay began as early as possible.
+    return min(earliest_start, first_frame_with_evidence)
 
 
 def _read_speeds(series: Series, fps: float) -> NDArray[np.float64]:

@@ -1,9 +1,12 @@
 """SCuts (scene cuts): the number of hard cuts in a video that should be one continuous shot.
 
-Cuts are detected by PySceneDetect's `AdaptiveDetector` with its default settings, on frames from memory. At a constant
-frame rate, the result is the same as when the library reads the file itself. At a variable frame rate, the library
-measures the minimum scene length in seconds. We always use 15 frames, like the library version of the paper, so that
-cuts do not depend on frame timing.
+This module passes decoded frames to PySceneDetect's `AdaptiveDetector`, with its default settings. One of these is a
+minimum scene length of 15 frames.
+
+At a constant frame rate, the result is the same as when PySceneDetect reads the file itself. At a variable frame rate
+it can differ, because PySceneDetect then converts the minimum scene length to seconds, and this module does not.
+
+This describes the default. The setting `rule` can reproduce an older version of PySceneDetect instead.
 
 Example: the detector reports a cut two frames late. The cut at frame 60 thus counts only if the window has frame 62.
     >>> SceneCuts().window({"cuts": [20, 60]}, 0, 62)
@@ -41,7 +44,10 @@ MIN_SCENE_LEN = 15
 """Minimum scene length in frames. Source: PySceneDetect, `AdaptiveDetector` (API default, all versions)."""
 
 EFFECTIVE_WIDTH = 256
-"""Approximate width that rule "0.6.2" downscales frames to. Source: PySceneDetect 0.6.2, `scene_manager.py:149`."""
+"""The approximate frame width after downscaling, if the setting `rule` is "0.6.2".
+
+Source: PySceneDetect 0.6.2, `scene_manager.py:149`.
+"""
 
 
 @metric(
@@ -61,8 +67,9 @@ class SceneCuts:
     Series: `cuts`, the first frame of every scene except the first, in ascending order. It has one entry per cut.
 
     Attributes:
-        rule: "installed" follows the installed library. "0.6.2" follows the version that was current when the paper
-            appeared: the first scene has no minimum length, and the downscale factor is an integer based on the width.
+        rule: The version of PySceneDetect whose behavior to reproduce: "installed", or "0.6.2", which was current when
+            the StreamingT2V paper appeared. Version 0.6.2 differs in two ways. Its first scene has no minimum length,
+            and its downscale factor is an integer that depends only on the width.
 
     Source: StreamingT2V (arXiv:2403.14773 v2), appendix; PySceneDetect 0.6.2 `adaptive_detector.py:160-170` and
         `scene_manager.py:149`.
@@ -81,9 +88,9 @@ class SceneCuts:
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Count the cuts that the detector reports during frames start <= i < stop. Return None for under two frames.
 
-        The detector reports a cut `DETECTOR_WINDOW_WIDTH` frames late. A prefix therefore gets exactly the count of the
-        truncated video. With consecutive windows, each cut counts once, and a cut in the last two frames of a window
-        counts in the next window.
+        The detector reports a cut `DETECTOR_WINDOW_WIDTH` frames late. The count for frames 0 to `stop` therefore
+        equals the count for a video that ends at `stop`. With consecutive windows, each cut counts once, and a cut in
+        the last two frames of a window counts in the next window.
         """
         if stop - start < 2:
             return None

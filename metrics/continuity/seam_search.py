@@ -4,9 +4,9 @@ A jump is a frame pair that changes much more than its neighbors. The guess is t
 the most evidence. Only visible seams can be found, so the result is a suggestion.
 
 Example: a jump every 5 frames from frame 7 on.
-    >>> jumps = np.ones(30)
-    >>> jumps[[6, 11, 16, 21, 26]] = 9.0
-    >>> guess_boundaries({"warp_error": jumps}, {"warp_error": 1.0}).boundaries
+    >>> warp_error = np.ones(30)  # one value per frame pair
+    >>> warp_error[[6, 11, 16, 21, 26]] = 9.0
+    >>> guess_boundaries({"warp_error": warp_error}, {"warp_error": 1.0}).boundaries
     (7, 12, 17, 22, 27)
 """
 
@@ -44,7 +44,7 @@ OUTLIER_THRESHOLD = 3.0
 """Robust z-score above which a frame pair is a jump."""
 
 MIN_TOTAL_EXCESS = 6.0
-"""Minimum sum of all boundaries' z-scores in excess of `OUTLIER_THRESHOLD`.
+"""A periodic pattern is accepted only if the sum of `z_score - OUTLIER_THRESHOLD` over its jumps reaches this value.
 
 Hundreds of patterns are tried on every video, so weak evidence would produce false positives.
 """
@@ -90,23 +90,27 @@ def guess_boundaries(signals: Mapping[str, NDArray[np.float64]], floors: Mapping
     if num_frames < _MIN_CHUNKS * MIN_CHUNK_FRAMES:
         return None
     candidates = range(MIN_CHUNK_FRAMES, num_frames - MIN_CHUNK_FRAMES + 1)  # These leave a chunk on each side.
-    jumps = _find_jumps(signals, floors, candidates)
+    z_score_by_jump = _find_jumps(signals, floors, candidates)  # The keys are frames.
 
     def total_excess(pattern: range) -> float:
-        return sum(jumps[frame] - OUTLIER_THRESHOLD for frame in pattern)
+        return sum(z_score_by_jump[frame] - OUTLIER_THRESHOLD for frame in pattern)
 
-    # A pattern is a range of frames, with the period as its step.
-    periodic_patterns = _list_periodic_patterns(jumps, candidates.stop)
+    # A pattern is a range of frames, with the period as its step. It needs at least three jumps, because one or two
+    # jumps are usually cuts.
+    periodic_patterns = _list_periodic_patterns(z_score_by_jump, candidates.stop)
     patterns = [pattern for pattern in periodic_patterns if total_excess(pattern) >= MIN_TOTAL_EXCESS]
-    # One or two jumps are usually cuts. The exception is one jump exactly in the middle, which may join two chunks.
+
+    # The exception is a single jump exactly in the middle, which may join two equal chunks. It needs no minimum excess.
     middle = num_frames // 2
-    if num_frames % 2 == 0 and middle in jumps:
+    if num_frames % 2 == 0 and middle in z_score_by_jump:
         only_the_middle = range(middle, num_frames, middle)  # one frame, with half of the video as its period
         patterns.append(only_the_middle)
+
     if not patterns:
         return None
     best = max(patterns, key=lambda pattern: (total_excess(pattern), -pattern.step))  # The shorter period wins a tie.
-    return BoundaryGuess(boundaries=tuple(best), period=best.step, strength=min(jumps[frame] for frame in best))
+    strength = min(z_score_by_jump[frame] for frame in best)
+    return BoundaryGuess(boundaries=tuple(best), period=best.step, strength=strength)
 
 
 def _find_jumps(
@@ -136,7 +140,10 @@ def _list_periodic_patterns(jumps: Collection[int], stop: int) -> Iterator[range
 
 
 def relative_jumps(signals: Mapping[str, NDArray[np.float64]], floors: Mapping[str, float]) -> NDArray[np.float64]:
-    """Return each frame pair's log ratio to its local median, averaged over `SEARCHED_SIGNALS`. Shape [P]."""
+    """Return log(signal / local median of the signal) for each frame pair, averaged over `SEARCHED_SIGNALS`.
+
+    The signal's noise floor is added to both the numerator and the denominator.
+    """
     log_ratios: list[NDArray[np.float64]] = []
     for name in sorted(SEARCHED_SIGNALS & set(signals)):
         signal = signals[name]

@@ -1,8 +1,11 @@
 """Seams: how much more a video changes at chunk boundaries than within chunks.
 
 Long videos are generated chunk by chunk. A cut detector misses a seam where the pose jumps but the colors stay the
-same. This metric compares each declared boundary with the frame pairs inside the two adjacent chunks, using five
-signals.
+same. This metric compares each declared boundary with the frame pairs inside the two adjacent chunks, using
+several signals of change.
+
+A boundary's contrast is the change at the boundary, divided by the typical change within the chunks. A contrast of 1
+means that the boundary is invisible.
 
 Example: a boundary at frame 4 with a contrast of 3, and an invisible boundary at frame 8.
     >>> Seams().window({"seam": [4, 8], "contrast": [3.0, 1.0]}, 0, 12)
@@ -37,7 +40,7 @@ from metrics.runtime.availability import OMITTED, OptionalPart
 __all__ = ["LUMA_WEIGHTS", "NOISE_FLOORS", "Seams", "Signals", "pair_signals", "seam_contrasts"]
 
 Signals = Mapping[str, NDArray[np.float64]]
-"""Signals by name, each with one non-negative value per frame pair [P]. Larger values mean more change."""
+"""Signals by name, each with one non-negative value per frame pair. Larger values mean more change."""
 
 NOISE_FLOORS = MappingProxyType(
     {"warp_error": 1.0, "flow_change": 0.1, "difference": 0.5, "luminance": 0.5, "colour": 0.5, "clip": 0.005}
@@ -67,11 +70,12 @@ class Seams(FlowSettings, FeatureReader):
     """The mean contrast of the chunk boundaries. At 1, the video changes as much at boundaries as within chunks.
 
     For one signal, a boundary's contrast is the value at the boundary divided by the median within the two adjacent
-    chunks. The overall contrast is the geometric mean over these signals:
+    chunks, after adding a noise floor to both. The overall contrast is the geometric mean over these signals:
         warp_error: The error of predicting a frame from the previous one with optical flow.
-        flow_change: The difference between the flow at the boundary and the flows before and after it.
+        flow_change: How much the flow at the boundary differs from both the flow before it and the flow after it.
         difference: The mean absolute pixel difference.
-        luminance, colour: The change of the frame's mean.
+        luminance: The change of the frame's mean brightness.
+        colour: The change of the frame's mean color, without its brightness.
         clip: The cosine distance between CLIP embeddings, only if a CLIP model is configured and available. It
             is off by default, because pretrained CLIP changes as much within chunks as at jumps.
 
@@ -79,7 +83,8 @@ class Seams(FlowSettings, FeatureReader):
     under the signal's name. If no boundaries are declared, the score is None and `parts` contains an estimate of them.
 
     Attributes:
-        clip_model: See `ClipScore.model`. Setting this, `clip_pretrained` or `clip_weights` adds the CLIP signal.
+        clip_model: See `ClipScore.model`. The CLIP signal is used if `clip_model`, `clip_pretrained` or `clip_weights`
+            differs from its default.
         clip_pretrained: See `ClipScore.pretrained`.
         clip_weights: See `ClipScore.weights`.
         clip_preprocess: See `ClipScore.preprocess`.
@@ -109,7 +114,8 @@ class Seams(FlowSettings, FeatureReader):
 
     def _clip(self) -> ClipFeatures | None:
         """Return the CLIP feature if a setting asks for it, whether or not its weights are available."""
-        is_requested = self.clip_model or self.clip_weights or self.clip_pretrained != ClipSettings.pretrained
+        overrides_pretrained = self.clip_pretrained != ClipSettings.pretrained
+        is_requested = self.clip_model or self.clip_weights or overrides_pretrained
         if not is_requested:
             return None
         return ClipFeatures(
@@ -122,8 +128,12 @@ class Seams(FlowSettings, FeatureReader):
         )
 
     def resolved(self) -> Mapping[str, str]:
+        """Return the effective settings, which are stored with a score."""
         clip = self._clip()
-        preprocess = "crop" if clip is None else clip.fitted()  # Stored scores without CLIP have "crop" here.
+        # Scores without CLIP have always been stored with "crop". Another value would make them look outdated.
+        preprocess = "crop"
+        if clip is not None:
+            preprocess = clip.fitted()  # the name of the preprocessing in use
         return {**super().resolved(), "clip_preprocess": preprocess}
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
@@ -180,7 +190,13 @@ class Seams(FlowSettings, FeatureReader):
 
 
 def pair_signals(pairs: Arrays, frame: Arrays, image: NDArray[np.float32] | None) -> Signals:
-    """Compute a video's signals from its flow statistics, frame statistics and optional CLIP embeddings [T, D]."""
+    """Compute the signals of a video.
+
+    Args:
+        pairs: The statistics of the optical flow, with one row per frame pair.
+        frame: The frame statistics `colour` and `difference`.
+        image: The CLIP embedding of each frame, or None.
+    """
     mean_color = frame["colour"].astype(np.float64)  # [T, 3]
     luminance = mean_color @ LUMA_WEIGHTS
     chrominance = mean_color - luminance[:, None]
@@ -201,10 +217,12 @@ def pair_signals(pairs: Arrays, frame: Arrays, image: NDArray[np.float32] | None
 def _min_neighbor_change(change_from_previous: NDArray[np.float64]) -> NDArray[np.float64]:
     """Return the smaller of each flow field's differences from the previous and the next flow field.
 
+    Entry i of the input is the difference between flow fields i - 1 and i. Entry 0 is NaN.
+
     A jump makes one flow field differ from both of its neighbors. Each neighbor differs on only one side, so taking the
     smaller difference leaves a high value only at the jump.
 
-    Example: field 2 is a jump. It differs by 9 from field 1, and field 3 differs by 9 from it.
+    Example: field 2 is a jump, so entries 2 and 3 of the input are high. Only entry 2 stays high.
         >>> _min_neighbor_change(np.array([np.nan, 1.0, 9.0, 9.0, 1.0])).tolist()
         [1.0, 1.0, 9.0, 1.0, 1.0]
     """

@@ -16,7 +16,12 @@ from numpy.typing import NDArray
 
 
 class Span(NamedTuple):
-    """The frames start <= i < stop, the frame at which their evidence reaches the threshold, and its total."""
+    """The frames start <= i < stop of one event.
+
+    Attributes:
+        confirmed: The frame at which the running sum of the evidence reaches the threshold.
+        evidence: The sum of the evidence of all its frames.
+    """
 
     start: int
     confirmed: int
@@ -30,8 +35,8 @@ def find_spans(evidence: NDArray[np.float64], threshold: float, max_gap: float, 
     Args:
         evidence: One value per frame.
         threshold: The sum that confirms a span.
-        max_gap: The most consecutive frames without evidence that a span may contain before it is confirmed.
-        merge_gap: Later evidence extends a confirmed span if at most this many frames lie between them.
+        max_gap: The longest gap, in frames without evidence, that any span can bridge.
+        merge_gap: The longest gap that a span can bridge once it is confirmed, if that is more than `max_gap`.
     """
     frames = np.flatnonzero(evidence > 0)
     if not len(frames):

@@ -40,7 +40,7 @@ class TransNetCuts(FeatureReader):
     frame, which peaks on the last frame of a shot.
 
     Attributes:
-        threshold: The probability above which a frame ends a shot.
+        threshold: The probability above which a frame belongs to a cut.
         device: The torch device.
 
     Source: Souček and Lokoč, TransNet V2 (arXiv:2008.04838); weights and convention of soCzech/TransNetV2.
@@ -66,6 +66,7 @@ class TransNetCuts(FeatureReader):
         return float(sum(start <= cut < stop for cut in series["cuts"] if cut is not None))
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        # TransNetV2 has two outputs. "single" marks one frame of each transition, and "many" marks all of its frames.
         probabilities = tables[ShotBoundaries(device=self.device)]["single"]
         cuts = cut_boundaries(probabilities.tolist(), self.threshold)
         series: dict[str, list[float | None]] = {
@@ -94,6 +95,9 @@ def cut_boundaries(probabilities: Sequence[float], threshold: float = 0.5) -> li
     cuts = []
     for frame in np.flatnonzero(is_high).tolist():
         starts_run = frame > 0 and not is_high[frame - 1]
-        if starts_run and not is_high[frame:].all():  # The run must end before the video does.
+        if not starts_run:
+            continue
+        reaches_last_frame = is_high[frame:].all()
+        if not reaches_last_frame:
             cuts.append(frame + 1)
     return cuts

@@ -1,10 +1,13 @@
-"""The measured accuracy of the time to failure, for all causes together. Its card describes the test videos.
+"""How often `time_to_failure` misses a failure or raises a false alarm, counted over all causes of failure.
+
+The test videos are described in docs/metric-cards/time_to_failure.md. The accuracy depends on the variant and
+the version of the metric `degradation`, which is one of its inputs.
 
 Example:
-    >>> band, accuracy = find_accuracy(DINOV2, "4", seconds=60)
+    >>> band, accuracy = find_accuracy(DINOV2, version="4", seconds=60)
     >>> band.label
     '45 to 180 s'
-    >>> find_accuracy(DINOV2, "4", seconds=600) is None
+    >>> find_accuracy(DINOV2, version="4", seconds=600) is None
     True
 """
 
@@ -16,7 +19,7 @@ from types import MappingProxyType
 from metrics.stability.accuracy import LONG, DetectorAccuracy, LengthBand
 from metrics.stability.variants import DINOV2, PIXELS, TEXTURE
 
-SHORT = LengthBand("10 to 45 s", 9.5, LONG.start)
+SHORT = LengthBand("10 to 45 s", 9.5, LONG.start)  # A video of 9.5 s rounds to 10 s.
 LENGTH_BANDS = (SHORT, LONG)
 
 ACCURACY_BY_LENGTH: Mapping[tuple[str, str], Mapping[LengthBand, DetectorAccuracy]] = MappingProxyType(
@@ -50,10 +53,10 @@ def sum_accuracy(variant: str, version: str) -> DetectorAccuracy | None:
     """Return the accuracy over all lengths, or None if it was not measured."""
     if (variant, version) not in ACCURACY_BY_LENGTH:
         return None
-    bands = ACCURACY_BY_LENGTH[variant, version].values()
+    accuracies = ACCURACY_BY_LENGTH[variant, version].values()
     return DetectorAccuracy(
-        missed=sum(band.missed for band in bands),
-        failures=sum(band.failures for band in bands),
-        false_alarms=sum(band.false_alarms for band in bands),
-        clean=sum(band.clean for band in bands),
+        missed=sum(accuracy.missed for accuracy in accuracies),
+        failures=sum(accuracy.failures for accuracy in accuracies),
+        false_alarms=sum(accuracy.false_alarms for accuracy in accuracies),
+        clean=sum(accuracy.clean for accuracy in accuracies),
     )

@@ -27,10 +27,14 @@ MAX_HOLD_SECONDS = 0.5
 """The longest time for which a conversion of the frame rate repeats a frame."""
 
 REPEAT_RATIO = 0.25
-"""The difference at a repeated frame is below this fraction of the largest differences just before and after it."""
+"""A repeated frame has a much smaller difference than the frames around it.
+
+Its difference must be below this fraction of the largest difference in the preceding `MAX_HOLD_SECONDS`. The same test
+applies to the following `MAX_HOLD_SECONDS`.
+"""
 
 MAX_REPEAT_DIFFERENCE = 2.0
-"""The mean absolute difference, in gray levels, that compression leaves between a frame and its repetition."""
+"""The largest mean absolute difference, in gray levels, that compression leaves between a frame and its repetition."""
 
 CADENCE_SECONDS = 2.0
 """The time on either side of a repeated frame in which other repeats are counted."""
@@ -75,6 +79,6 @@ def _find_largest_around(values: Array, reach: int) -> tuple[Array, Array]:
         (5.0, 7.0)
     """
     padded = np.pad(values, reach, mode="reflect")
-    windows = stack_windows(padded, width=2 * reach + 1)  # Each column is centered on one value.
+    windows = stack_windows(padded, width=2 * reach + 1)  # [width, values]: column i is centered on value i.
     rows_before, rows_after = windows[:reach], windows[-reach:]
     return rows_before.max(axis=0), rows_after.max(axis=0)

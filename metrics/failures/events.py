@@ -19,23 +19,26 @@ from metrics.motion.moving_stills import has_rigid_series
 
 
 def find_events(series: SeriesByMetric, fps: float, seams: Sequence[int], switches: Switches) -> list[Finding]:
-    """Return all events, except the cuts and resets that the video's prompts request.
+    """Return all events, except the jumps and resets that a change of prompt requests.
 
     Args:
         series: The stored series of the video, by metric.
         fps: The frame rate, or 0 if it is unknown.
         seams: The first frame of each chunk after the first.
-        switches: The frames at which the prompt changes.
+        switches: The video's changes of prompt.
     """
     fps = fps or ASSUMED_FPS
-    jumps = find_jumps_and_resets(series, fps, seams)
-    repeats = list(find_repeats(series, fps, [jump.frame for jump in jumps]))
-    cut_frames = [jump.frame for jump in jumps if jump.kind != RESET]
-    reset_frames = [jump.frame for jump in jumps if jump.kind == RESET]
-    requested_frames = switches.select_requested(cut_frames, fps) | switches.select_returns(reset_frames, fps)
+    jumps_and_resets = find_jumps_and_resets(series, fps, seams)
+    # A loop often begins with a jump, which then gives its exact start.
+    loops_and_reversals = list(find_repeats(series, fps, jumps=[event.frame for event in jumps_and_resets]))
+
+    # A new prompt may request a jump. A switch back to the first prompt may request a reset.
+    jump_frames = [event.frame for event in jumps_and_resets if event.kind != RESET]
+    reset_frames = [event.frame for event in jumps_and_resets if event.kind == RESET]
+    requested_frames = switches.select_requested(jump_frames, fps) | switches.select_returns(reset_frames, fps)
     return [
-        *(jump for jump in jumps if jump.frame not in requested_frames),
-        *repeats,
+        *(event for event in jumps_and_resets if event.frame not in requested_frames),
+        *loops_and_reversals,
         *find_freezes(series, fps),
         *find_moving_stills(series, fps),
     ]
@@ -51,16 +54,16 @@ def find_jumps_and_resets(series: SeriesByMetric, fps: float, seams: Sequence[in
 
 
 def list_checkable_events(series: SeriesByMetric) -> frozenset[Kind]:
-    """Return the kinds of event that can be detected from a video's stored series.
+    """Return which of four kinds of event a video's stored series can show: reset, loop, reversal and moving still.
 
-    Only resets, loops, reversals and moving stills are considered. Their series are missing in scores of older
-    releases. Releases up to 0.6.0 flagged some exact loops, but missed too many to count as a check for loops.
+    These four need series that older releases did not store.
     """
     stillness = series.get("stillness", {})
     kinds: set[Kind] = set()
-    if select_scale(series) is not None:
+    has_distance_to_opening = select_scale(series) is not None
+    if has_distance_to_opening:
         kinds.add(RESET)
-    if has_replay_series(stillness):
+    if has_replay_series(stillness):  # Without these series, too many loops are missed.
         kinds.update((LOOP, "reversal"))
     if has_rigid_series(stillness):
         kinds.add("moving_still")

@@ -1,4 +1,4 @@
-"""Types shared by the detectors of breaks: visible failures in a video, such as a cut, a freeze or a drift."""
+"""Types shared by the detectors of breaks: visible defects in a video, such as a cut, a freeze or a drift."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ Kind = Literal[
     "moving_still",
 ]
 
-# Caution: the string "loop" means a reset. Earlier releases published these two strings, so they cannot change.
+# Caution: "loop" means a reset, and "repeat" means a loop. Earlier releases published both, so they cannot change.
 RESET: Final = "loop"
 """The kind for a sudden return to the video's opening."""
 
@@ -46,7 +46,7 @@ ASSUMED_FPS = 10.0
 """The frame rate that the detectors assume for a video without one."""
 
 NEIGHBORHOOD = 8
-"""The number of frames on either side of a jump that count as its surroundings."""
+"""The number of frames on either side of a jump or a freeze that count as its surroundings."""
 
 
 class Finding(NamedTuple):

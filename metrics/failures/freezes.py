@@ -23,14 +23,14 @@ from numpy.typing import NDArray
 from metrics.failures.findings import NEIGHBORHOOD, Array, Finding, SeriesByMetric, read_series
 from metrics.motion.local_change import LOCAL_CHANGE, count_lag_frames
 
-FROZEN_SECONDS = 0.4
+MIN_EVENT_SECONDS = 0.4
 """The shortest freeze that is reported as an event."""
 
 FREEZE_SECONDS = 4.0
 """The shortest freeze that is a failure. Generated videos of calm scenes pause for up to 3 s."""
 
 QUIET_FREEZE_SECONDS = 15.0
-"""If the motion fades gradually, a freeze must last this long to be a failure.
+"""If a video's motion fades gradually, the freeze after it must last this long to be a failure.
 
 Real footage from fixed cameras shows no motion for up to 11 s.
 """
@@ -39,7 +39,7 @@ MIN_FROZEN_FRACTION = 0.9
 """At least this fraction of a lasting freeze's pairs are frozen. A keyframe changes even a frozen picture slightly."""
 
 VISIBLE_CHANGE = 5
-"""The `local_change`, in gray levels, from which something moves. Compression changes a frozen picture by less."""
+"""A `local_change` of at least this many gray levels is visible motion. Compression alone causes less."""
 
 ROUNDING_CHANGE = 1
 """The largest `local_change` between two copies of one picture."""
@@ -62,7 +62,7 @@ def find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
     motion = _read_motion(series, fps)
     if motion is None:
         return
-    min_length = max(MIN_FREEZE_PAIRS, round(FROZEN_SECONDS * fps))
+    min_length = max(MIN_FREEZE_PAIRS, round(MIN_EVENT_SECONDS * fps))
     for start, stop in motion.list_frozen_runs():
         length = stop - start
         if length < min_length or not motion.follows_motion(start):
@@ -86,16 +86,16 @@ def find_lasting_freeze(series: SeriesByMetric, fps: float, first_pair: int = 0)
     if motion is None:
         return None
     for start in motion.list_lasting_starts(first_pair):
-        if motion.comes_to_standstill(start) or motion.stops_everywhere(start, is_opening=start == first_pair):
+        if motion.comes_to_standstill(start) or motion.is_motionless_freeze(start, is_opening=start == first_pair):
             return start
     return None
 
 
 def can_rule_out_freeze(series: SeriesByMetric, seconds: float) -> bool:
-    """Return whether a video of this duration is certainly not frozen if `find_lasting_freeze` finds nothing.
+    """Return whether a video of this duration is known not to be frozen, given that it has no lasting freeze.
 
-    A short video could be frozen for half of its length and still have no freeze of `FREEZE_SECONDS`. It must therefore
-    show motion in most of its frames.
+    That holds for a video of at least twice `FREEZE_SECONDS`. In a shorter video, a freeze that is too short to be
+    found could still fill most of the video. So a shorter video must also change in most of its frames.
     """
     if seconds >= 2 * FREEZE_SECONDS:
         return True
@@ -116,6 +116,8 @@ def _read_motion(series: SeriesByMetric, fps: float) -> _Motion | None:
 class _Motion:
     """The series of `stillness` for one video. In the methods, `start` and `stop` are indices of frame pairs.
 
+    Pair `start` begins with frame `start`, so the same index also applies to a series with one value per frame.
+
     Attributes:
         is_frozen: [pairs] Whether the two frames are nearly the same.
         difference: [pairs] Their mean absolute difference, in gray levels.
@@ -135,7 +137,7 @@ class _Motion:
 
     @property
     def lasting_pairs(self) -> int:
-        """The length of the shortest lasting freeze."""
+        """The number of frame pairs in the shortest freeze that is a failure."""
         return max(2, round(FREEZE_SECONDS * self.fps))
 
     def list_frozen_runs(self) -> list[tuple[int, int]]:
@@ -162,7 +164,10 @@ class _Motion:
         return len(before) > 0 and bool(before.mean() <= 0.5)
 
     def keeps_moving_locally(self, start: int, stop: int) -> bool:
-        """Return whether some small area visibly moves during most of a run of frozen pairs."""
+        """Return whether some small area visibly moves during most of a run of frozen pairs.
+
+        The result is False for a run of less than one second, which is too short for `local_change`.
+        """
         changes = self._select_local_changes(first_frame=start, last_frame=stop)  # The last pair ends at frame `stop`.
         return len(changes) > 0 and bool(np.median(changes) >= VISIBLE_CHANGE)
 
@@ -170,20 +175,19 @@ class _Motion:
         """Return whether the video moves in the second before `start`, and loses nearly all of its motion there."""
         if self.difference is None or not self._was_moving(start):
             return False
+        # Divide by a full second, so that any time before the video's start counts as time without motion.
         motion_before = self.difference[self._select_second_before(start)].sum() / self.one_second
         motion_after = self.difference[start : start + self.lasting_pairs].mean()
         return bool(motion_before >= STANDSTILL_RATIO * motion_after)
 
-    def stops_everywhere(self, start: int, *, is_opening: bool) -> bool:
+    def is_motionless_freeze(self, start: int, *, is_opening: bool) -> bool:
         """Return whether the frozen pairs from `start` on are a freeze, and not a pause in a quiet scene.
 
-        In a freeze, not even a small area moves. In addition, one of these must hold:
+        No small area may keep moving. In addition, one of these conditions must hold:
 
-        - The video opens with copies of one picture.
-        - The motion stops abruptly.
-        - The video stays quiet for `QUIET_FREEZE_SECONDS`, or from its opening to its end.
-
-        `is_opening` is true if `start` is the first pair that is searched.
+        1. The search has only just begun (`is_opening`), and the frames are copies of one picture.
+        2. The motion stops abruptly.
+        3. Nothing moves for a long time.
         """
         if self.local_change is None:  # Older results are judged by their frozen pairs alone.
             return True
@@ -191,33 +195,35 @@ class _Motion:
             return False
         if is_opening and self._shows_one_picture(start):
             return True
-        return self._stops_abruptly(start) or self._stays_quiet(start, is_opening=is_opening)
+        stops_abruptly = self._moved_visibly_before(start)  # Frozen pairs directly follow visible motion.
+        return stops_abruptly or self._stays_motionless(start, is_opening=is_opening)
 
     def _still_moves_somewhere(self, start: int) -> bool:
         """Return whether a small area moves in the first second from `start`, or during most of `FREEZE_SECONDS`."""
         changes = self._select_changes_during(start, FREEZE_SECONDS)
-        change_in_first_second = changes[0]  # Each value spans one second.
+        change_in_first_second = changes[0]  # It compares frame `start` with the frame one second later.
         return bool(change_in_first_second >= VISIBLE_CHANGE or np.median(changes) >= VISIBLE_CHANGE)
 
     def _shows_one_picture(self, start: int) -> bool:
         """Return whether the frames are copies of one picture for `FREEZE_SECONDS`."""
         return bool(self._select_changes_during(start, FREEZE_SECONDS).max() <= ROUNDING_CHANGE)
 
-    def _stops_abruptly(self, start: int) -> bool:
+    def _moved_visibly_before(self, start: int) -> bool:
         """Return whether the video visibly moved in the second before `start`."""
         if self.local_change is None:
             return False
         return self._was_moving(start) and bool(self.local_change[start] >= VISIBLE_CHANGE)
 
-    def _stays_quiet(self, start: int, *, is_opening: bool) -> bool:
+    def _stays_motionless(self, start: int, *, is_opening: bool) -> bool:
         """Return whether nothing moves for `QUIET_FREEZE_SECONDS` from `start` on.
 
-        If the video ends sooner, return True only if nothing has moved since its opening.
+        If the video ends sooner, return False. The exception is a video that is frozen from the first searched pair on
+        (`is_opening`), for which the rest of the video is enough.
         """
         has_enough_time_left = start + QUIET_FREEZE_SECONDS * self.fps <= len(self.is_frozen)
-        if not (has_enough_time_left or is_opening):
-            return False
-        return bool(self._select_changes_during(start, QUIET_FREEZE_SECONDS).max() < VISIBLE_CHANGE)
+        if has_enough_time_left or is_opening:
+            return bool(self._select_changes_during(start, QUIET_FREEZE_SECONDS).max() < VISIBLE_CHANGE)
+        return False
 
     def _was_moving(self, start: int) -> bool:
         """Return whether enough pairs in the second before `start` are not frozen."""

@@ -1,7 +1,7 @@
 """Find jumps: abrupt changes between adjacent frames.
 
-A step is a pair of adjacent frames whose second frame is not a mere repeat. The module `steps` measures each step. This
-module classifies the steps that are much larger than the steps around them:
+A step is a pair of adjacent frames whose second frame is not a mere repeat. The module `steps` measures each step, and
+this module classifies the steps that are jumps:
 
 - A seam is a jump at a boundary between two generated chunks.
 - A flash is a jump in brightness or contrast that keeps the layout of the image.
@@ -29,16 +29,16 @@ JUMP_UNIT = "× the usual difference"
 """The unit of a jump's size: a multiple of the median frame difference around it."""
 
 KEYFRAME_RATIO = 1.5
-"""A detected cut can be a keyframe only if its frame difference is at least this many times the median around it."""
+"""A codec's keyframe causes a small peak in the frame differences: at least this many times the median around it."""
 
 SEAM_CONTRAST = 1.5
-"""The minimum contrast of a visible seam, provided that at least half of the video's seams reach it.
+"""A chunk boundary is a seam if its seam contrast reaches this value.
 
-The metric `seams` measures the contrast: the change at a chunk boundary, divided by the change within the chunks.
+The metric `seams` measures the seam contrast: the change at a boundary, divided by the change within the chunks.
 """
 
 ISOLATED_SEAM_CONTRAST = 2.0
-"""The minimum contrast of a visible seam if fewer than half of the seams reach `SEAM_CONTRAST`.
+"""This threshold replaces `SEAM_CONTRAST` if fewer than half of a video's boundaries reach `SEAM_CONTRAST`.
 
 It is higher, because about one ordinary frame pair in ten reaches `SEAM_CONTRAST` by chance.
 """
@@ -56,10 +56,19 @@ def read_cuts(detector: Series) -> list[int]:
 
 
 def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iterator[Finding]:
-    """Yield every jump, classified as a seam, flash or cut. `seams` has the first frame of each later chunk.
+    """Yield every jump, classified as a seam, flash or cut. A cut within one scene gets the label "jump".
 
-    A cut within one scene gets the label "jump". If no metric stored frame differences, yield the cuts that
-    `CUT_DETECTORS` found instead.
+    A chunk boundary is reported as a seam in two cases:
+
+    - The metric `seams` has stored a high seam contrast for the boundary.
+    - The boundary is listed in the argument `seams`, and its step is large and abrupt.
+
+    If no metric stored frame differences, yield the cuts that `CUT_DETECTORS` found instead.
+
+    Args:
+        series: The stored series of the video, by metric.
+        fps: The frame rate.
+        seams: The first frame of every chunk after the first, whether or not the boundary is visible.
     """
     detector_by_cut = {cut: detector for detector in CUT_DETECTORS for cut in read_cuts(series.get(detector, {}))}
     difference = read_differences(series)
@@ -70,10 +79,11 @@ def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iter
     steps = measure_steps(series, difference, fps, detector_by_cut)
     contrast_by_frame = _read_seam_contrasts(series.get("seams", {}))
     min_contrast = _choose_min_contrast(contrast_by_frame.values())
-    # A seam is found in one of two ways: the metric `seams` has measured a high contrast there, or `_classify_step`
-    # finds a large step at the start of a chunk. Both kinds of steps are candidates.
-    is_measured_seam = np.isin(steps.frames, np.array([*contrast_by_frame], np.float64))
-    candidates = np.flatnonzero(~steps.is_small | is_measured_seam)
+    # Examine every large step, and every chunk boundary that the metric `seams` has measured. A boundary with a high
+    # contrast is a seam even if its step is small.
+    measured_boundaries = np.array(list(contrast_by_frame.keys()), np.float64)
+    has_measured_contrast = np.isin(steps.frames, measured_boundaries)
+    candidates = np.flatnonzero(~steps.is_small | has_measured_contrast)
     for step in candidates.tolist():
         frame = int(steps.frames[step])
         contrast = contrast_by_frame.get(frame) or 0.0
@@ -86,12 +96,12 @@ def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iter
                 size=contrast,
                 unit="× inside of chunks",
             )
-        elif jump := _classify_step(steps, step, is_at_seam=frame in seams):
+        elif jump := _classify_step(steps, step, is_at_boundary=frame in seams):
             yield jump
 
 
 def _describe_detected_cuts(detector_by_cut: Mapping[int, str]) -> Iterator[Finding]:
-    """Yield the cuts of the detectors. A cut that two detectors place a frame apart counts once."""
+    """Yield the cuts of the detectors. Cuts in adjacent frames count as one."""
     for frame, detector in detector_by_cut.items():
         follows_another_cut = frame - 1 in detector_by_cut
         if not follows_another_cut:
@@ -99,7 +109,9 @@ def _describe_detected_cuts(detector_by_cut: Mapping[int, str]) -> Iterator[Find
 
 
 def _read_seam_contrasts(seam_series: Series) -> dict[float | None, float | None]:
-    """Return the contrast of each declared seam, by frame.
+    """Return {first frame of a chunk: seam contrast}, from the series of the metric `seams`.
+
+    Stored series hold floats, and None for an undefined value.
 
     The stored contrast is the geometric mean of several signals. If CLIP is one of them, recompute the mean without it.
     CLIP cannot tell a jump from ordinary motion, and the thresholds were chosen without it.
@@ -114,17 +126,17 @@ def _read_seam_contrasts(seam_series: Series) -> dict[float | None, float | None
 
 
 def _choose_min_contrast(contrasts: Collection[float | None]) -> float:
-    """Return the contrast from which a declared seam is visible. It is lower if half of the video's seams reach it."""
+    """Return `SEAM_CONTRAST` if at least half of the boundaries reach it, and otherwise `ISOLATED_SEAM_CONTRAST`."""
     num_visible = sum((contrast or 0.0) >= SEAM_CONTRAST for contrast in contrasts)
     return SEAM_CONTRAST if num_visible >= len(contrasts) / 2 else ISOLATED_SEAM_CONTRAST
 
 
-def _classify_step(steps: Steps, step: int, *, is_at_seam: bool) -> Finding | None:
+def _classify_step(steps: Steps, step: int, *, is_at_boundary: bool) -> Finding | None:
     """Return the seam, flash or cut that a step shows by its frame difference, or None if it is not a jump."""
     if steps.is_small[step] or steps.ends_flash[step]:
         return None
     frame, ratio = int(steps.frames[step]), float(steps.ratios[step])
-    if is_at_seam:
+    if is_at_boundary:
         return _describe_jump(frame, "seam", ratio) if steps.is_abrupt[step] else None
     if steps.is_flash[step]:
         return _describe_jump(frame, "flash", ratio)
@@ -148,8 +160,10 @@ def _describe_jump(frame: int, kind: Kind, ratio: float, label: str = "") -> Fin
 def count_encoding_cuts(series: SeriesByMetric, fps: float) -> int:
     """Return how many of the cuts that the metric `scuts` found are artifacts of the video's encoding.
 
-    Such a cut is not near any result of `find_jumps`, and it either looks like a keyframe or is beside a repeated
-    frame.
+    A cut counts as an artifact if both conditions hold:
+
+    - `find_jumps` finds no jump near the cut.
+    - The cut looks like a keyframe, or is next to a repeated frame.
     """
     cuts = read_cuts(series.get("scuts", {}))
     difference = read_series(series, "stillness", "difference") if cuts else None

@@ -15,7 +15,7 @@ from metrics.motion.stillness import MIN_LOOP_FRACTION
 from metrics.stability.variants import ScoreLike
 
 SEAM_TOLERANCE_SECONDS = 0.75
-"""The start of a replay is only an estimate. If the video jumps within this time of it, the jump is the start."""
+"""The start of a replay is only an estimate. If there are jumps this close to it, the earliest jump is used instead."""
 
 
 def find_repeats(series: SeriesByMetric, fps: float, jumps: Collection[int]) -> Iterator[Finding]:
@@ -45,7 +45,7 @@ def find_repeats(series: SeriesByMetric, fps: float, jumps: Collection[int]) -> 
 
 
 def find_flagged_loop(stillness: ScoreLike | None) -> Iterator[Finding]:
-    """Yield the loop in a score of releases up to 0.6.0, if it has one.
+    """Yield the loop, if any, that release 0.6.0 or earlier recorded in a score of `stillness`.
 
     These releases stored no replay series. They recorded an exact loop of the whole video in `parts` instead.
     """

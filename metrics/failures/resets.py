@@ -9,8 +9,10 @@ The code uses these terms, shown for a return that ends at frame 104 of a video 
 
     absence    frames 80 to 99, in which the video is far from its opening (`AWAY_SECONDS`)
     return     frames 100 (`start`) to 104 (`end`), in which the distance falls (`RETURN_SECONDS`)
-    peak       the frame of the return that differs most from the frame before it
-    drop       the fraction by which the distance falls, from 0 (not at all) to 1 (back at the opening)
+    speed      a frame's difference from the frame before it, in gray levels
+    peak       the frame of the return with the highest speed
+    drop       (distance before the return - distance after it) / distance before the return
+               A drop of 0 means no return, and a drop of 1 means that the video is back at its opening.
 """
 
 from __future__ import annotations
@@ -35,7 +37,7 @@ class DistanceScale(NamedTuple):
 
     Attributes:
         name: The name of the series.
-        min_departure: The smallest denominator of a drop. It keeps tiny movements from giving large drops.
+        min_departure: A drop is divided by at least this distance, so that tiny movements do not give large drops.
         min_drop: The smallest drop that can be a reset.
     """
 
@@ -66,10 +68,10 @@ MIN_PIXEL_DROP = 0.25
 """A partial return counts only if the distance in gray levels drops this much too. A similar layout is not enough."""
 
 MIN_PIXEL_DEPARTURE = 20.0
-"""The smallest denominator of the drop in gray levels."""
+"""The drop in gray levels is divided by at least this distance, so that a tiny movement does not give a large drop."""
 
 MIN_SLOWDOWN = 1.6
-"""If the peak is less than this many times as fast as the motion after the return, a moving camera may explain it."""
+"""The minimum ratio of the peak's speed to the speed in the second after the return. See `_keeps_moving`."""
 
 MIN_VISIBLE_STEP = 10.0
 """A return is a visible jump if one frame changes by this many gray levels. A swinging leaf changes less."""
@@ -78,13 +80,13 @@ MIN_VISIBLE_FADE = 30.0
 """A return is a visible fade if the distance to the opening drops by this many gray levels."""
 
 NEW_VIEW_FRACTION = 0.8
-"""If this fraction of the image has changed, the video has left its opening view, and not only moved its subject."""
+"""The video has left its opening view if this fraction of the image has changed. A moving subject changes less."""
 
 MIN_SPEEDUP = 1.4
-"""A reset's largest frame difference is at least this many times the median before it. An orbit keeps its speed."""
+"""The minimum ratio of the peak's speed to the median speed of the absence. An orbiting camera keeps its speed."""
 
 MIN_PEAK_RATIO = 1.15
-"""For results without `changed_fraction`: the peak must be this many times as fast as any frame of the absence."""
+"""The minimum ratio of the peak's speed to the highest speed of the absence. It applies only to older results."""
 
 
 def select_scale(series: SeriesByMetric) -> DistanceScale | None:
@@ -99,7 +101,7 @@ def select_scale(series: SeriesByMetric) -> DistanceScale | None:
 
 
 def find_resets(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
-    """Yield every reset, at the frame with its largest change."""
+    """Yield every reset, at the peak of its return."""
     scale = select_scale(series)
     if scale is None:
         return
@@ -156,7 +158,8 @@ def _measure_speed(difference: Array, fps: float) -> Array:
     A frame that was only repeated to raise the frame rate gets the speed of the frame that it repeats.
     """
     is_repeated = mark_repeated_frames({"difference": difference}, fps)
-    # Replace each repeat by the latest pair that is not one. If pairs 2 and 3 repeat, this gives 0, 1, 1, 1, 4.
+    # For each frame pair, find the index of the latest pair that is not a repeat. For example, if pairs 2 and 3 are
+    # repeats, pairs 0 to 4 get the indices 0, 1, 1, 1 and 4.
     pairs = np.arange(len(difference))
     source_pairs = np.maximum.accumulate(np.where(is_repeated, 0, pairs))
     by_frame = np.concatenate([difference[:1], difference[source_pairs]])  # Frame 0 gets the speed of frame 1.
@@ -196,7 +199,7 @@ class _ResetSearch:
 
     def find_returns(self) -> Iterator[_Return]:
         """Yield the returns after a long absence. A return may be yielded several times."""
-        drops = self._measure_drops(before=self._measure_distance_while_away())
+        drops = self._measure_drops(earlier_distance=self._measure_distance_while_away())
         for end in np.flatnonzero(drops >= self.scale.min_drop).tolist():
             start = end - self.return_frames + 1
             peak = start + int(self.speed[start : end + 1].argmax())  # the fastest frame of the return
@@ -210,7 +213,7 @@ class _ResetSearch:
         The jump back must be much faster than any motion since the video left its opening. This excludes the end of a
         flash or an occlusion, which also begins with a jump.
         """
-        drops = self._measure_drops(before=_delay(self.distance, num_frames=1))
+        drops = self._measure_drops(earlier_distance=_delay(self.distance, num_frames=1))
         for frame in np.flatnonzero(drops >= FULL_DROP).tolist():
             fastest_while_away = self.speed[self._find_departure(frame) : frame].max()
             if self.speed[frame] >= ISOLATED_JUMP_RATIO * fastest_while_away:
@@ -219,15 +222,18 @@ class _ResetSearch:
     def _find_departure(self, jump: int) -> int:
         """Return the frame at which the video left its opening, given the frame at which it jumps back.
 
-        This is the last frame that was at most half as far from the opening as the frame before the jump. The result is
-        at most `AWAY_SECONDS` before the jump.
+        Let d be the distance just before the jump. The departure is the last earlier frame with a distance of d / 2 or
+        less. The search goes back no further than `AWAY_SECONDS`.
         """
         distance_before_jump = self.distance[jump - 1]
         close_frames = np.flatnonzero(self.distance[:jump] <= distance_before_jump / 2)
         return int(max(jump - self.away_frames, close_frames.max(initial=0)))
 
     def _measure_distance_while_away(self) -> Array:
-        """Treat each frame as the end of a return, and return the smallest distance during that return's absence."""
+        """Return, for each frame, the smallest distance in the `AWAY_SECONDS` before a return that ends at this frame.
+
+        In the module's example, the value at frame 104 is the minimum over frames 80 to 99.
+        """
         padded = np.pad(self.distance, (self.away_frames - 1, 0))  # Before its first frame, the video is at distance 0.
         smallest_up_to_frame = stack_windows(padded, width=self.away_frames).min(axis=0)
         return _delay(smallest_up_to_frame, self.return_frames)  # The absence ends this long before the return does.
@@ -236,14 +242,15 @@ class _ResetSearch:
         """Return the frames of the absence before a return that begins at `start`."""
         return slice(start - self.away_frames, start)
 
-    def _measure_drops(self, before: Array) -> Array:
+    def _measure_drops(self, earlier_distance: Array) -> Array:
         """Return, for each frame, the fraction by which the distance has dropped from an earlier distance."""
-        drops: Array = (before - self.distance) / np.maximum(before, self.scale.min_departure)
+        drops: Array = (earlier_distance - self.distance) / np.maximum(earlier_distance, self.scale.min_departure)
         return drops
 
     def _is_partial_return(self, start: int, end: int) -> bool:
         """Return whether an incomplete drop from `start` to `end` is more than a chance resemblance to the opening."""
-        earlier_distances = self.distance[self.return_frames : start]  # without the opening itself
+        # Skip the first `RETURN_SECONDS` of the video, which are always close to the opening.
+        earlier_distances = self.distance[self.return_frames : start]
         closer_fraction = np.mean(earlier_distances < self.distance[end])
         pixels_while_away = self.pixel_distance[self._select_absence(start)].min()
         pixel_drop = (pixels_while_away - self.pixel_distance[end]) / max(pixels_while_away, MIN_PIXEL_DEPARTURE)
@@ -259,29 +266,36 @@ class _ResetSearch:
 
     def _is_sudden(self, start: int, peak: int) -> bool:
         """Return whether a return that begins at `start` and is fastest at `peak` is too fast for natural motion."""
-        before = self._select_absence(start)
+        absence = self._select_absence(start)
         peak_speed = self.speed[peak]
 
-        keeps_usual_speed = peak_speed < MIN_SPEEDUP * np.median(self.speed[before])
+        keeps_usual_speed = peak_speed < MIN_SPEEDUP * np.median(self.speed[absence])
         if keeps_usual_speed:
             return False
-        peak_ratio = float(peak_speed / self.speed[before].max())
+        peak_ratio = float(peak_speed / self.speed[absence].max())
         if peak_ratio >= ISOLATED_JUMP_RATIO:
             return True
 
         # The peak is only moderately fast. It counts only if a moving camera or subject cannot explain it.
-        if self._keeps_moving(before, peak):
+        if self._keeps_moving(absence, peak):
             return False
-        if self.changed_fraction is None:
+        if self.changed_fraction is None:  # an older result
             return peak_ratio >= MIN_PEAK_RATIO
-        changed_while_away = float(np.median(self.changed_fraction[before]))
+        # A subject that moves back into place also lowers the distance. Exclude it: most of the view must have changed.
+        changed_while_away = float(np.median(self.changed_fraction[absence]))
         return changed_while_away >= NEW_VIEW_FRACTION
 
-    def _keeps_moving(self, before: slice, peak: int) -> bool:
-        """Return whether the video moves on after a return, as a camera does that only passes its starting point."""
+    def _keeps_moving(self, absence: slice, peak: int) -> bool:
+        """Return whether the video moves on after a return, like a camera that only passes its starting point.
+
+        Either of two signs is enough:
+
+        1. The view changes quickly both before and after the return.
+        2. The motion in the second after the return is nearly as fast as the peak.
+        """
         settled = peak + self.return_frames  # By this frame, the return is over.
         next_second = slice(settled, settled + 2 * self.return_frames)
-        if self._travels(before) and self._travels(next_second):
+        if self._changes_view_quickly(absence) and self._changes_view_quickly(next_second):
             return True
         later_speeds = self.speed[next_second]
         if len(later_speeds) == 0:
@@ -289,8 +303,8 @@ class _ResetSearch:
         upper_quartile = np.quantile(later_speeds, 0.75)
         return bool(self.speed[peak] < MIN_SLOWDOWN * upper_quartile)
 
-    def _travels(self, frames: slice) -> bool:
-        """Return whether the view changes as fast as that of a driving camera, which may pass its starting point."""
+    def _changes_view_quickly(self, frames: slice) -> bool:
+        """Return whether the view changes as fast as the view from a driving car."""
         if self.thumbnail_difference is None or not len(self.thumbnail_difference[frames]):
             return False
         change_per_second = self.thumbnail_difference[frames].mean() * self.fps

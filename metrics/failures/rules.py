@@ -1,9 +1,9 @@
-"""Define the ways in which a video can fail, and find the frame at which each failure begins.
+"""Define the ways in which a video can fail, and find the frame at which it fails in each way.
 
 `FAILURE_KINDS`, at the end of this file, lists them all. To add a kind, write a function that finds its first frame,
 and add an entry there. Stagnation, a new subject and a single jump are not failures, because a prompt may ask for them.
 
-Example: a video of 10 fps that freezes after its twentieth frame.
+Example: a video of 10 fps that freezes at frame 21.
     >>> from metrics.api import Score
     >>> series = {"difference": [5.0] * 20 + [0.0] * 40, "frozen": [0.0] * 20 + [1.0] * 40}
     >>> find_failures(ScoredVideo({"stillness": Score(66.7, {}, series)}, num_frames=61, fps=10.0)).first_frames
@@ -37,9 +37,12 @@ MILD_SEVERITY = 2.0
 """A degradation below this severity is mild. It does not count as a failure if the video recovers from it."""
 
 MAX_EXCUSED_SECONDS = 20.0
-"""After a degradation of up to this length, any recovery counts. A longer one needs a longer recovery.
+"""A video counts as recovered only if it continues for long enough after a degradation has ended.
 
-With a value below 19 s, some clean videos would count as failed. See `_has_recovered`.
+If the degradation lasted up to this long, one more frame is enough. If it lasted longer, the video must continue for
+the excess time. For example, a degradation of 30 s must be followed by 10 s of video.
+
+Do not set this value below 19 s, because some clean videos would then count as failed.
 """
 
 RECURRING_JUMPS = 3
@@ -58,7 +61,7 @@ OPTIONAL_SERIES = (
 """The series, as (metric, name), that make a rule more accurate but are not required. Older results lack some."""
 
 IGNORED_METRICS = ("seams", *CUT_DETECTORS)
-"""The rules do not read these metrics, so that their result is the same whether or not these metrics were run."""
+"""Metrics that the rules never read. The time to failure is therefore the same with and without them."""
 
 
 @dataclass(frozen=True)
@@ -71,7 +74,7 @@ class ScoredVideo:
         fps: The frame rate, greater than 0.
         is_broken: Whether `metrics.content` found the video broken from its start.
         switches: The prompt switches.
-        shared_frames: The length of a shared first chunk, for which the model is not responsible.
+        shared_frames: The length of the first chunk, if all models were given the same one and did not generate it.
         ignored_series: Entries of `OPTIONAL_SERIES` to leave out, because other videos of a comparison lack them.
     """
 
@@ -198,11 +201,7 @@ def _join_relapses(spans: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
 
 
 def _has_recovered(video: ScoredVideo, start: int, stop: int) -> bool:
-    """Return whether enough of the video follows a degradation in frames start <= i < stop to count as a recovery.
-
-    The rest of the video must be as long as the degradation minus `MAX_EXCUSED_SECONDS`, and at least one frame. For
-    example, 30 s of degradation must be followed by 10 s of video.
-    """
+    """Return whether the video continues for long enough after a degradation in frames start <= i < stop."""
     degraded_frames = stop - start
     excused_frames = int(MAX_EXCUSED_SECONDS * video.fps)
     required_frames = max(1, degraded_frames - excused_frames)
@@ -219,16 +218,17 @@ def _find_first_event(kind: Kind, video: ScoredVideo) -> int | None:
 
 
 def _find_lasting_freeze(video: ScoredVideo) -> int | None:
-    """Return the first repeated frame of the first lasting freeze, or 0 if the video never moves before it."""
+    """Return the first repeated frame of the first lasting freeze, or 0 if the video is frozen from its start."""
     if not _has_frame_differences(video):
         return None
-    last_shared_frame = max(0, video.shared_frames - 1)  # The model's first frame pair starts here.
-    pair = find_lasting_freeze(video.series, video.fps, first_pair=last_shared_frame)
-    if pair is None:
+    # Frame pair i consists of frames i and i + 1. Start at the pair that ends at the first generated frame.
+    last_shared_frame = max(0, video.shared_frames - 1)
+    pair_index = find_lasting_freeze(video.series, video.fps, first_pair=last_shared_frame)
+    if pair_index is None:
         return None
-    if pair == 0:  # The video is frozen from its start.
+    if pair_index == 0:
         return 0
-    return pair + 1  # The second frame of the pair is the first one that repeats.
+    return pair_index + 1  # The second frame of the pair is the first one that repeats.
 
 
 def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
@@ -285,11 +285,15 @@ FAILURE_KINDS: Mapping[str, FailureKind] = MappingProxyType(
         DEGRADATION: FailureKind(
             noun="degradation", verb="degrades", can_check=_has_degradation_score, find=_find_degradation
         ),
+        # Users see recurring cuts under the name "recurring jumps", because these cuts often stay within one scene.
         "cuts": _fail_if_recurring("cut", noun="recurring jumps", verb="keeps jumping"),
         "flashes": _fail_if_recurring("flash", noun="recurring flashes", verb="keeps flashing"),
     }
 )
-"""Every kind of failure by name. If several begin at the same time, the one listed first is reported as the cause."""
+"""Every kind of failure by name. If several begin within `SAME_EVENT_SECONDS`, the one listed first is the cause.
+
+See `time_to_failure.score_failures`.
+"""
 
 
 def find_failures(video: ScoredVideo) -> Failures:

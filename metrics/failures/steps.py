@@ -1,8 +1,15 @@
 """Measure each step of a video, so that `jumps` can classify it as a cut, a seam or a flash.
 
-A step is a pair of adjacent frames, unless the second frame only repeats the first to raise the frame rate. A step's
-difference is the mean absolute difference of its frames, in gray levels. Its neighbors are the eight steps on either
-side of it (`NEIGHBORHOOD`).
+A step is a pair of adjacent frames. Pairs whose second frame only repeats the first, to raise the frame rate, are
+skipped. A step's difference is the mean absolute difference of its frames, in gray levels. Its neighbors are the eight
+steps on either side of it (`NEIGHBORHOOD`).
+
+A step is a jump if it is both large and abrupt. It is large if its difference is well above the median of its
+neighbors. It is abrupt if it passes any one of three tests:
+
+1. It is isolated: it far exceeds all its neighbors.
+2. It is a hard cut: it changes the scene, and far exceeds its nearest neighbors.
+3. A cut detector reports a cut there, and no step nearby stands out more.
 
 Example: frame 3 differs from frame 2 by 49 gray levels, and all other adjacent frames differ by 4.
     >>> steps = measure_steps({}, np.array([4.0, 4.0, 49.0, 4.0, 4.0]), fps=8.0, cuts=())
@@ -29,19 +36,20 @@ NOISE_FLOOR = 1.0
 """Gray levels added to the numerator and denominator of a jump ratio. Smaller differences are invisible."""
 
 MIN_JUMP_RATIO = 2.0
-"""A jump is at least this many times the median frame difference around it.
+"""A step is large if its difference is at least this many times the median difference of its neighbors.
 
-This filters out false cuts, which a detector reports when the hue wraps around while the pixels hardly change.
+This also rejects a kind of false cut. A detector that compares hues can report a cut when the hue wraps from its
+maximum to 0, although the pixels hardly change.
 """
 
 ISOLATED_JUMP_RATIO = 1.5
-"""Without a detected cut, a jump is at least this many times the largest difference around it.
+"""An isolated step (test 1) is at least this many times as large as its largest neighbor.
 
 Fast motion lasts several frames, and a jump only one.
 """
 
 KEYFRAME_MARGIN = 5.0
-"""A jump must also exceed its neighbors by this many gray levels. A codec's keyframes cause smaller differences."""
+"""In tests 1 and 2, a step must also exceed its neighbors by this many gray levels. A codec's keyframes cause less."""
 
 NEW_SCENE_CORRELATION = 0.6
 """Thumbnails that correlate less than this show different scenes. Any other jump stays within its scene."""
@@ -50,7 +58,7 @@ CUT_NEIGHBORS = 2
 """The number of steps on each side of a step that are its nearest neighbors, as in SCuts."""
 
 CUT_RATIO = 3.0
-"""A step to a new scene is a jump if it is at least this many times the mean of its nearest neighbors, as in SCuts."""
+"""A hard cut (test 2) is at least this many times the mean of its nearest neighbors, as in SCuts."""
 
 FLASH_CORRELATION = 0.9
 """The minimum correlation at which two thumbnails show the same scene in the same pose.
@@ -74,10 +82,10 @@ class Steps:
         ratios: The step's difference, as a multiple of the median difference of its neighbors.
         is_small: Whether that ratio is too low for a jump.
         is_abrupt: Whether the step is too abrupt to be motion.
-        is_flash: Whether the brightness or the contrast jumps while the layout stays the same.
+        is_flash: Whether the brightness or the contrast changes abruptly while the layout stays the same.
         ends_flash: Whether the step only undoes the flash of the previous step.
         changes_scene: Whether the step leads to another scene. False if the thumbnails were not compared.
-        may_be_keyframe: Whether the step changes only detail.
+        may_be_keyframe: Whether the step changes only fine detail, as a codec's keyframe does.
     """
 
     frames: NDArray[np.intp]
@@ -93,7 +101,9 @@ class Steps:
 def measure_steps(series: SeriesByMetric, pair_differences: Array, fps: float, cuts: Collection[int]) -> Steps:
     """Return the properties of every step, given the frame differences and the cuts of the detectors."""
     correlation = read_series(series, "stillness", "correlation")
-    stillness = {"difference": pair_differences, "correlation": np.zeros(0) if correlation is None else correlation}
+    # `mark_repeated_frames` and `mark_possible_keyframes` take a dict of series, in which a missing series is empty.
+    correlation_or_empty = np.zeros(0) if correlation is None else correlation
+    stillness = {"difference": pair_differences, "correlation": correlation_or_empty}
     is_repeated = mark_repeated_frames(stillness, fps)
     pairs = np.flatnonzero(~is_repeated)  # the frame pair of each step
     frames = pairs + 1  # Pair i ends at frame i + 1.
@@ -102,7 +112,7 @@ def measure_steps(series: SeriesByMetric, pair_differences: Array, fps: float, c
     ratios = (difference + NOISE_FLOOR) / (compute_row_medians(neighbors) + NOISE_FLOOR)
     changes_scene = np.zeros(len(pairs), bool) if correlation is None else correlation[pairs] < NEW_SCENE_CORRELATION
 
-    # A step is abrupt if it far exceeds all its neighbors, if it is a hard cut, or if a detector confirms it.
+    # Apply the three tests for an abrupt step.
     is_isolated = _mark_isolated(difference, neighbors)
     is_hard_cut = changes_scene & _mark_above_nearest(difference, neighbors)
     trusted_cuts = [cut for cut in cuts if not is_beside_repeat(cut, is_repeated)]
@@ -128,8 +138,8 @@ def measure_steps(series: SeriesByMetric, pair_differences: Array, fps: float, c
 def is_beside_repeat(cut: int, is_repeated: Flags) -> bool:
     """Return whether a repeated frame is within `CUT_NEIGHBORS` pairs of a detected cut.
 
-    Such a cut is unreliable. The detector compares each difference with its neighbors, and a repeat's difference is
-    almost 0. `is_repeated` has one flag per frame pair.
+    Such a cut may be false. A repeated frame has a difference of almost 0, so ordinary motion next to it looks like a
+    jump to the detector. `is_repeated` has one flag per frame pair.
     """
     pair = cut - 1  # the frame pair that ends at the cut
     return bool(is_repeated[max(0, pair - CUT_NEIGHBORS) : pair + CUT_NEIGHBORS + 1].any())
@@ -149,10 +159,11 @@ def _mark_isolated(difference: Array, neighbors: Array) -> Flags:
 
 def _mark_above_nearest(difference: Array, neighbors: Array) -> Flags:
     """Mark the steps that far exceed their nearest neighbors."""
-    # The columns are the neighbors on both sides, and NaN for the step itself. A missing neighbor counts as 0.
+    # Select `CUT_NEIGHBORS` columns on each side. The center column is the step itself, and is NaN.
     nearest = neighbors[:, OWN_COLUMN - CUT_NEIGHBORS : OWN_COLUMN + CUT_NEIGHBORS + 1]
     num_nearest = 2 * CUT_NEIGHBORS
-    exceeds_mean = difference >= CUT_RATIO * np.nansum(nearest, axis=1) / num_nearest
+    sums = np.nansum(nearest, axis=1)  # A neighbor beyond either end of the video counts as 0.
+    exceeds_mean = difference >= CUT_RATIO * sums / num_nearest
     exceeds_largest = difference >= np.fmax.reduce(nearest, axis=1) + KEYFRAME_MARGIN
     return np.asarray(exceeds_mean & exceeds_largest)
 

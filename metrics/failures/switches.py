@@ -27,7 +27,7 @@ RESPONSE_SECONDS = 5.0
 """The time that a model may take to show a new prompt."""
 
 TRANSITION_FRAMES = 4
-"""Jumps this close to a requested cut belong to it. Video autoencoders decode four frames from one latent frame."""
+"""Jumps within this many frames of a cut are part of that cut. Video autoencoders decode four frames at a time."""
 
 
 class Schedule(Protocol):
@@ -69,12 +69,13 @@ class Switches:
 
     @classmethod
     def of(cls, video: PromptedVideo) -> Switches:
-        """Return the switches within the frames of a video that were scored."""
+        """Return the switches that lie within the video's scored frames."""
         schedule = video.prompt
         frames = tuple(frame for frame in schedule.switch_frames if 0 < frame < video.num_frames)
         cuts = tuple(frame for frame in frames if frame in schedule.cuts)
         texts = [text.casefold().split() for text in schedule.texts]  # Case and spacing do not make a new prompt.
         returns = []
+        # Switch i leads from text i to text i + 1.
         for frame, (old_text, new_text) in zip(schedule.switch_frames, pairwise(texts), strict=False):
             returns_to_first_prompt = new_text == texts[0] and old_text != texts[0]
             if frame in frames and returns_to_first_prompt:
@@ -103,7 +104,10 @@ class Switches:
         return requested
 
     def select_returns(self, resets: Collection[int], fps: float) -> set[int]:
-        """Return the resets that follow a switch back to the first prompt. No other switch requests a reset."""
+        """Return the resets that a switch back to the first prompt requests. No other switch requests a reset.
+
+        A reset may come up to `CUT_TOLERANCE_SECONDS` before the switch, and up to `RESPONSE_SECONDS` after it.
+        """
         requested = set()
         for switch, reset in product(self.returns, resets):
             delay = (reset - switch) / (fps or ASSUMED_FPS)

@@ -22,7 +22,7 @@ TIME_TO_FAILURE = MetricInfo(
     unit="s",
     better="higher",
     version="2",
-    definition="Seconds until a video first fails in any way, such as degradation, a reset or a loop, or its duration.",
+    definition="Seconds until a video first fails in any way (degradation, a reset, a loop), or else its duration.",
     position=50,
     resolution=0.5,
 )
@@ -53,9 +53,13 @@ def score_video(scores: Mapping[str, ScoreLike], num_frames: int, fps: float, *,
 def score_failures(failures: Failures, checks: Collection[str] | None = None) -> Score:
     """Return the seconds until a video first fails, or its duration if it never does.
 
-    `parts` has `onset_frame`, `onset_seconds`, `cause` (a key of `FAILURE_KINDS`, or ""), `capped` (true without a
-    failure) and `checks` (comma-separated). It also has the first frame of every failure in the video, under the name
-    of its kind.
+    `parts` contains:
+
+    - `onset_frame` and `onset_seconds`: The time of the first failure that counts, or None.
+    - `cause`: The kind of that failure, as a key of `FAILURE_KINDS`, or "".
+    - `capped`: True if no failure counts, so that the score is the duration.
+    - `checks`: The kinds of failure that count, comma-separated.
+    - For each kind of failure that was found, its first frame under the name of the kind.
 
     Args:
         failures: The result of `find_failures`.

@@ -13,7 +13,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 from metrics.failures.findings import NEIGHBORHOOD, Array
 
 OWN_COLUMN = NEIGHBORHOOD
-"""The middle column of `gather_neighbors`. The earlier neighbors are to its left, and the later ones to its right."""
+"""The index of the middle column in rows of `NEIGHBORHOOD` earlier values, one value, and as many later values."""
 
 
 def stack_windows(values: Array, width: int) -> Array:

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class DetectorAccuracy:
-    """Counts of model-labelled videos. The card of the metric describes them.
+    """A detector's errors on model-labelled test videos. The metric's page in docs/metric-cards describes the videos.
 
     Attributes:
-        missed: Clearly degraded videos (severity 2 or more) that are not flagged.
-        failures: All clearly degraded videos.
-        false_alarms: Clean videos (severity 0) that are flagged.
-        clean: All clean videos.
+        missed: The failing videos that are not flagged.
+        failures: All failing videos. For `degradation`, these have a labelled severity of 2 or more.
+        false_alarms: The clean videos that are flagged.
+        clean: All clean videos. For `degradation`, these have a labelled severity of 0.
     """
 
     missed: int

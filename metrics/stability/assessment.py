@@ -8,8 +8,12 @@ the video:
     texture   pixel distance, synthetic damage, learned damage on the texture network's features
     DINOv2    pixel distance, synthetic damage, learned damage on DINOv2's features
 
-The pixel distance is the change of image statistics such as contrast. The module `damage` defines synthetic and learned
-damage. The variant's calibration then maps the average to a severity.
+- The pixel distance is the change of image statistics, such as contrast.
+- The SigLIP distance is the change of SigLIP's embedding, mainly toward descriptions of degraded images.
+- Synthetic damage is the increase in defects, such as blur, that a small texture network was trained to recognize.
+- Learned damage is the increase in damage according to a linear model, which was fitted to labelled failures.
+
+The variant's calibration then maps this distance to a severity.
 """
 
 from __future__ import annotations
@@ -36,15 +40,16 @@ from metrics.stability.variants import PIXELS, SIGLIP, TEXTURE
 SEVERITY_DECIMALS = 3
 
 NEW_VIEW_DISCOUNT = 0.5
-"""The networks' estimates of damage are reduced by this fraction once the camera has moved to other content.
+"""Synthetic and learned damage are reduced by this fraction once the camera has moved to other content.
 
 Other content has other textures, which the networks can mistake for damage.
 """
 
 PIXEL_FLOOR_DIVISORS = (1.4, 1.9)
-"""A variant's distance is at least the pixel distance divided by a number in this range.
+"""In the texture and DINOv2 variants, the distance has a lower bound: the pixel distance divided by 1.4 to 1.9.
 
-The first divisor applies if a sample has the layout of the opening, and the second if its layout is unrelated.
+The divisor is 1.4 for a sample with the layout of the opening. It rises to 1.9 for an unrelated layout, because other
+content also changes the image statistics.
 """
 
 
@@ -71,7 +76,7 @@ class VideoChanges:
 
     Attributes:
         statistics: The arrays of `ImageStatistics`.
-        embeddings: The arrays of `Embeddings`. Empty for the bundled variants.
+        embeddings: The arrays of `Embeddings`. Empty for the pixels and texture variants.
         pixel_changes: How the image statistics move away from the beginning.
         fps: The frame rate of the video.
     """
@@ -91,8 +96,8 @@ class VideoChanges:
         """Return the features that the damage model of `TEXTURE` or `DINOV2` reads."""
         if variant == TEXTURE:
             return SampleFeatures(self.statistics["texture"], np.arange(len(self.statistics["frame"])))
-        texture_and_subject = np.hstack([self.embeddings["embedding"], self.embeddings["subject"]])
-        return SampleFeatures(texture_and_subject, locate_embeddings(self.embeddings, self.statistics))
+        dinov2_features = np.hstack([self.embeddings["embedding"], self.embeddings["subject"]])
+        return SampleFeatures(dinov2_features, locate_embeddings(self.embeddings, self.statistics))
 
     def assess(self, variant: str, calibration: Calibration) -> Assessment:
         """Return the severity curve and the kinds of change, according to a variant."""
@@ -126,7 +131,8 @@ class VideoChanges:
         """Return the increase in damage according to the linear model that was fitted to labelled failures."""
         damage = calibration.damage_models[variant].measure_change(self.features(variant), self.pixel_changes)
         if variant == TEXTURE:
-            # This model was fitted on videos without camera moves. Fade its estimate to 0 as the view becomes new.
+            # This variant's model was fitted on videos without camera moves. So in addition to the usual discount
+            # below, fade its estimate to 0 as the view becomes new.
             damage = damage * (1 - self.pixel_changes.new_view)
         return self._discount_new_view(damage)
 

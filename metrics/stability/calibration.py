@@ -1,6 +1,8 @@
 """The fitted coefficients that turn measured changes into a severity from 0 to 3.
 
-`python -m bench.studies.stability fit` writes them to `coefficients.json`.
+A signal is one measured kind of change, such as a loss of contrast. A variant is the model that judges the frames.
+
+`python -m bench.studies.stability fit` writes the coefficients to `coefficients.json`.
 """
 
 from __future__ import annotations
@@ -20,10 +22,14 @@ from metrics.stability.severity import CLEAR, COLLAPSE
 COEFFICIENTS_FILE = "coefficients.json"
 
 KNOT_SEVERITIES = (0.0, 0.25, CLEAR, 2.75, COLLAPSE)
-"""The severities at the five knots of the piecewise linear map from distance to severity.
+"""A sample's distance from the beginning (`compute_distance`) is mapped to a severity, linearly between five knots:
 
-The knots are these distances: 0, the median of clean videos, the threshold for clear degradation, the median of
-collapsed videos, and twice the median of collapsed videos.
+    distance                               severity
+    0                                      0
+    the median of clean videos             0.25
+    the threshold for clear degradation    1.5 (`CLEAR`)
+    the median of collapsed videos         2.75
+    twice that median                      3 (`COLLAPSE`)
 """
 
 
@@ -54,7 +60,7 @@ def load_calibration() -> Calibration:
 
 
 def compute_distance(signals: Mapping[str, Curve], scales: Mapping[str, float]) -> Curve:
-    """Return the root mean square of the scaled signals.
+    """Return each sample's distance from the beginning of the video: the root mean square of the scaled signals.
 
     On videos from held-out sources, equal weights gave a better ranking than weights fitted to the labels.
     """

@@ -4,8 +4,8 @@ A sample is one of the frames that are measured, two per second. A step is the m
 the next: a shift to the right, a shift down and a zoom. If no such motion explains the difference between two samples,
 as when a scene melts or deforms, the step is zero.
 
-Shifts and positions are in frame sides: 1 is the width or the height of the frame. Position 0 is the center of the
-frame, and its borders are at -0.5 and 0.5. A zoom of 0.1 enlarges the content by 10 %.
+Shifts and positions are fractions of the frame's width or height. This unit is called a frame side. Position 0 is the
+center of the frame, and its borders are at -0.5 and 0.5. A zoom of 0.1 enlarges the content by 10 %.
 
 Example: the camera pans right by one pixel of 28 per sample, so the content moves left by 1 / 28.
     >>> import cv2
@@ -34,18 +34,18 @@ BORDER = 2
 """Thumbnail pixels that are left out on each side, because the blur and the gradients are wrong there."""
 
 MAX_SHIFT = 6
-"""The largest step that is searched for, in thumbnail pixels. This is a pan by 40 % of the frame per second."""
+"""The largest step that is searched for, in thumbnail pixels. This is a pan by about 40 % of the frame per second."""
 
 MIN_EXPLAINED_FRACTION = 0.85
 """The fraction of the squared difference between two samples that a camera move must explain."""
 
 NEW_VIEW_TRAVEL = 0.3
-"""The view counts as completely new once the sum of the steps has this length, in frame sides."""
+"""The view is completely new if the camera's net motion (right, down, zoom) since the first sample has this norm."""
 
 DRIFT_LIMITS = (3.0, 6.0)
-"""Two limits on the drift of the mean color, in CIELAB units.
+"""The range of color drift, in CIELAB units, over which the result of `measure_new_view` fades to 0.
 
-Below the first, the camera move fully explains a changed look. Above the second, the video counts as damaged.
+Content that stays in view should keep its color. A drift below 3 is normal, and a drift above 6 indicates damage.
 """
 
 MAX_DETAIL_STEP = 0.7
@@ -66,7 +66,7 @@ def measure_new_view(statistics: Arrays) -> Curve:
         return np.zeros(len(steps))
     novelty = np.minimum(travel / NEW_VIEW_TRAVEL, 1)
 
-    # `trust` is 1 without damage. It falls to 0 as the colors drift, and is 0 after a sudden onset of blur or noise.
+    # `trust` is 1 without damage. It falls to 0 as the colors drift, and is 0 after a jump in blur or noise.
     color_drift = _measure_color_drift(statistics["colors"], steps)
     trust = np.interp(color_drift, DRIFT_LIMITS, [1, 0])
     first_damaged = _find_detail_jump(statistics)
@@ -79,8 +79,9 @@ def _measure_color_drift(colors: NDArray[np.float16], steps: NDArray[np.float64]
     tiles = colors.astype(np.float32).reshape(-1, TILES_PER_SIDE, TILES_PER_SIDE, 3)
     color_steps = np.zeros((len(steps), 4))  # the change of L, a, b and chroma since the previous sample
     for sample in range(1, len(steps)):
-        # Take the content's positions at the middle of the step. In the earlier sample the content is half a step back,
-        # and in the later one half a step ahead. Both samples are thus interpolated, which blurs them equally.
+        # Compare the mean color of the content that both samples show. Content that is at position p midway through the
+        # step is at p - step / 2 in the earlier sample, and at p + step / 2 in the later one. Both samples are thus
+        # read at shifted positions, so the interpolation blurs them equally.
         half_step = steps[sample] / 2
         before = _measure_shared_colors(tiles[sample - 1], offset=-half_step)
         after = _measure_shared_colors(tiles[sample], offset=half_step)
@@ -89,10 +90,10 @@ def _measure_color_drift(colors: NDArray[np.float16], steps: NDArray[np.float64]
 
 
 def _find_detail_jump(statistics: Arrays) -> int:
-    """Return the first sample at which blur or noise sets in abruptly, or the number of samples if there is none."""
-    sharpness_steps = np.abs(np.diff(statistics["sharpness"]))  # Step i leads to sample i + 1.
-    grain_steps = np.abs(np.diff(statistics["grain"]))
-    jumps = np.flatnonzero(np.maximum(sharpness_steps, grain_steps) > MAX_DETAIL_STEP)
+    """Return the first sample at which the blur or the noise changes abruptly, or else the number of samples."""
+    sharpness_changes = np.abs(np.diff(statistics["sharpness"]))  # Entry i is the change from sample i to sample i + 1.
+    grain_changes = np.abs(np.diff(statistics["grain"]))
+    jumps = np.flatnonzero(np.maximum(sharpness_changes, grain_changes) > MAX_DETAIL_STEP)
     return int(jumps[0]) + 1 if len(jumps) else len(statistics["grain"])
 
 
@@ -101,7 +102,7 @@ def _measure_shared_colors(tiles: NDArray[np.float32], offset: NDArray[np.float6
 
     Args:
         tiles: The sample's colors in CIELAB, as [rows, columns, 3].
-        offset: The motion (right, down, zoom) of the content from the middle of the step to this sample.
+        offset: The motion (right, down, zoom) by which the positions are shifted before the colors are read.
     """
     import cv2
 
@@ -113,11 +114,11 @@ def _measure_shared_colors(tiles: NDArray[np.float32], offset: NDArray[np.float6
 
 
 def _list_shared_positions(shift: float, zoom: float) -> NDArray[np.float32]:
-    """Return the fractional tile indices at which to read a sample's colors, along one axis.
+    """Return the positions along one axis at which a sample's colors are read, as fractional tile indices.
 
-    The points are evenly spaced at the middle of the step, and are then moved by `shift` and `zoom`. They keep a margin
-    from the border, so that moving them in either direction leaves them inside the frame.
+    The positions are evenly spaced, and then moved by `shift` and `zoom`. A margin keeps them inside the frame.
     """
+    # All positions are in frame sides, until the last line converts them.
     border_position = 0.5
     half_tile = 0.5 / TILES_PER_SIDE
     last_tile_position = border_position - half_tile  # Colors can be interpolated only up to this tile's center.
@@ -180,7 +181,7 @@ def _estimate_step(before: Thumbnail, after: Thumbnail) -> NDArray[np.float64]:
 
 
 def _list_remaining_pixels(shift: int, side: int) -> NDArray[np.int_]:
-    """Return the rows or columns that lie outside the `BORDER` both before and after a shift.
+    """Return the rows or columns that are at least `BORDER` pixels from the edge, both before and after a shift.
 
     Example: of the inner pixels 2 to 7, the last two would be shifted into the border.
         >>> _list_remaining_pixels(shift=2, side=10).tolist()

@@ -27,16 +27,26 @@ SYNTHETIC_GAIN = 30.0
 
 
 def measure_synthetic_change(strengths: NDArray[np.float64], pixels: PixelChanges) -> Curve:
-    """Return the increase in synthetic damage since the beginning, given its strengths [samples, kinds].
+    """Return the increase in synthetic damage since the beginning.
 
-    A decrease of one kind does not offset the increase of another: a video that gets noisy also looks less blurred.
+    A decrease in one kind of corruption does not offset an increase in another. For example, a video that gets noisy
+    also looks less blurred.
+
+    Args:
+        strengths: [samples, kinds] The strength of each kind of corruption, as predicted by the texture network.
+        pixels: Provides the beginning of the video, its cuts and its changes of lighting.
     """
     changes = strengths - np.median(strengths[pixels.reference], axis=0)  # [samples, kinds]
     changes[: pixels.reference.start] = 0  # Samples before the reference, such as a fade-in, do not count as damage.
     within_scenes = [remove_scene_changes(change, pixels.cuts) for change in changes.T]  # [kinds, samples]
     increases = np.maximum(within_scenes, 0)
     curve = SYNTHETIC_GAIN * np.sqrt(np.mean(increases**2, axis=0))
-    return running_median(pixels.discount_new_light(curve))
+    return _remove_lighting_effects(curve, pixels)
+
+
+def _remove_lighting_effects(damage: Curve, pixels: PixelChanges) -> Curve:
+    """Remove apparent damage that comes from a brief flash, or from a change of lighting that a prompt requested."""
+    return running_median(pixels.discount_new_light(damage))
 
 
 @dataclass(frozen=True)
@@ -74,7 +84,8 @@ class DamageModel:
     def measure_change(self, features: SampleFeatures, pixels: PixelChanges) -> Curve:
         """Return the increase in damage since the beginning, for every sample.
 
-        The increase is estimated twice, without and with the changes at cuts. The larger estimate is used.
+        The result is the larger of two estimates. The first excludes the jumps in damage at cuts. The second includes
+        these jumps, and is multiplied by 0.5.
         """
         damage = np.sum(features.values * np.array(self.weights), axis=1) + self.bias  # [N]; clean frames are below 0
         reference_rows = features.select_reference(pixels)
@@ -86,21 +97,20 @@ class DamageModel:
         across_cuts = _estimate_across_cuts(damage, initial_damage)
         increase = np.maximum(np.maximum(within_scenes, across_cuts), 0)
         curve = hold_values(increase, features.samples, pixels.num_samples)
-        return running_median(pixels.discount_new_light(curve))
+        return _remove_lighting_effects(curve, pixels)
 
 
 def _estimate_within_scenes(damage: Curve, initial_damage: float, starts_scene: NDArray[np.bool_]) -> Curve:
-    """Return the rise in damage since the beginning, minus a tolerance. Changes at cuts and new prompts are left out.
+    """Return the rise in damage since the beginning, without the jumps at cuts and at new prompts.
 
-    The tolerance is 0 unless the initial damage is negative. Such a beginning is unusually clean, and almost any later
-    frame would look worse. The damage may then rise halfway to 0 before it counts.
+    A video that begins with a negative damage is unusually clean, and gets a tolerance: half the distance from its
+    initial damage to 0. This tolerance is subtracted from the rise.
 
-    Example: the video begins at -4, so a rise up to -2 is tolerated. A damage of 1 is 3 above that.
+    Example: the video begins at -4, so a damage of up to -2 is tolerated. A damage of 1 is 3 above that.
         >>> _estimate_within_scenes(np.array([-4.0, -2.0, 1.0]), -4.0, starts_scene=np.zeros(3, bool)).tolist()
         [-2.0, 0.0, 3.0]
     """
-    baseline = initial_damage / 2 if initial_damage < 0 else initial_damage
-    tolerated_rise = baseline - initial_damage
+    tolerated_rise = abs(initial_damage) / 2 if initial_damage < 0 else 0.0
     rise = remove_scene_changes(damage - initial_damage, starts_scene)
     return rise - tolerated_rise
 
@@ -108,8 +118,8 @@ def _estimate_within_scenes(damage: Curve, initial_damage: float, starts_scene: 
 def _estimate_across_cuts(damage: Curve, initial_damage: float) -> Curve:
     """Return how far the damage is above a baseline, including the changes at cuts.
 
-    The baseline is the initial damage, or 0 if that is larger, because any damage below 0 is clean. The result is
-    halved, because a new scene may look more damaged than the first one without being degraded.
+    The baseline is the initial damage, but at least 0, because any damage below 0 is clean. The result is halved,
+    because a new scene may look more damaged than the first one without being degraded.
 
     Example: the video begins at -4, so the baseline is 0. A damage of 6 counts as 3.
         >>> _estimate_across_cuts(np.array([6.0]), -4.0).tolist()

@@ -2,22 +2,16 @@
 
 Two frames per second are compared with reference frames from the beginning. Each gets a severity from 0 to 3. The score
 is the highest severity that lasts for 4 s. The onset is the first frame from which a severity of 1.5 lasts that long.
-The metric's card, docs/metric-cards/degradation.md, has the full definition.
+Damage that continues to the end of the video can count even if less than 4 s remain. The metric's card,
+docs/metric-cards/degradation.md, has the full definition.
 
-Other modules of this package handle these special cases:
+Other modules of this package keep ordinary changes from counting as degradation:
 
-- The end of the video (`severity`). Near the end, it is unknown whether damage would last for 4 s. The severity of a
-  frame there is therefore capped at the mean severity of the last 3 s.
-- Recovery (`severity`). A degraded video has recovered once its severity stays below 1.2. Its score and its onset
-  remain unchanged. Only `time_to_failure` may ignore a degradation from which the video recovers.
-- The opening (`opening`). A garbled first second, or a fade-in of up to 3.5 s, is not used as the reference.
-- Borders (`features.picture`). Bars, and a still image beside the video, are detected in the first 5 s and cropped.
-- Camera moves (`camera`). After a pan, tilt or zoom to other content, changes of color are ignored, and the networks'
-  estimates of damage are reduced. They count again if the content that stayed in view changes its color, or if blur or
-  noise appears abruptly.
-- Cuts (`scene_changes`). The sudden change at a cut to a new scene is subtracted from all later frames.
-- New prompts (`switches`). Changes in the 2 s after a prompt switch are ignored. So is a slow change during a single
-  later prompt, such as nightfall. Blur, noise and blank frames always count.
+- `opening` skips a fade-in or a garbled first second, and takes later frames as the reference.
+- `features.picture` crops black bars, and a still image beside the video.
+- `camera` discounts the changes that come from a pan, tilt or zoom to other content.
+- `scene_changes` subtracts the sudden change at a cut to a new scene.
+- `switches` subtracts the changes that a new prompt may have requested, such as nightfall.
 
 Example: a video that is black for its last three seconds.
     >>> import numpy as np
@@ -66,8 +60,9 @@ class SeverityReader(EmbeddingReader):
     """Base class of the metrics that are derived from the severity curve.
 
     Attributes:
-        model: "texture" (a bundled network), "pixels" (image statistics alone), "hub:facebook/dinov2-small",
-            "hub:google/siglip-base-patch16-224", or a folder that contains one of these two checkpoints.
+        model: The variant, which is the method that judges the frames: "texture" (a bundled network), "pixels" (image
+            statistics alone), "hub:facebook/dinov2-small", "hub:google/siglip-base-patch16-224", or a folder that
+            contains one of these two checkpoints.
         device: The device for DINOv2 and SigLIP. On "cpu", DINOv2 needs no PyTorch.
     """
 
@@ -111,23 +106,30 @@ class SeverityReader(EmbeddingReader):
     version="4",
     definition="How much worse the video gets than its own beginning: 0 none, 1 slight, 2 clear, 3 collapse.",
     reads="fps, switches",
-    same_series=("1", "2", "3"),
+    same_series=("1", "2", "3"),  # The stored series of these earlier versions can still be read.
 )
 @dataclass
 class Degradation(SeverityReader):
     """The highest severity, relative to the beginning of a video, that lasts for four seconds.
 
-    Frames near the end can set the score although less than four seconds remain. Their severity is capped at the mean
-    severity of the last three seconds.
+    A severity that begins in the last four seconds cannot last that long. It still counts, but only up to the mean
+    severity of the video's last three seconds.
 
-    `parts` contains `variant`; `onset_frame` and `onset_seconds` (None unless the value is 1.5 or more; the seconds are
-    also None if the frame rate is unknown); `kinds` (see `metrics.stability.kinds`; empty without an onset); and
-    `notes` (see `metrics.stability.notes`).
+    If a degraded video recovers, its score and its onset remain unchanged.
+
+    `parts` contains:
+
+    - `variant`: The method that judged the frames.
+    - `onset_frame`: None if the score is below 1.5.
+    - `onset_seconds`: None if there is no onset, or if the frame rate is unknown.
+    - `kinds`: The kinds of degradation, such as blur. Empty if there is no onset. See `metrics.stability.kinds`.
+    - `notes`: Remarks on the video, such as cropped bars. See `metrics.stability.notes`.
 
     Series, two samples per second: `frame` (the frame index of each sample), `severity`, and `degraded` (1 from an
     onset until the video recovers). `fps` and `version` have a single value.
 
-    A score also stores the results of the simpler variants; see `metrics.stability.variants.view_variant`.
+    A score also stores the result of every simpler variant. For example, a score of DINOv2 includes the results of
+    "texture" and "pixels". Two scores of different variants can then be compared on a variant that both contain.
     """
 
     def window(self, series: Series, start: int, stop: int) -> float | None:

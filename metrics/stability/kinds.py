@@ -30,7 +30,7 @@ MAX_KINDS = 3
 """The most kinds that are reported for one video."""
 
 STRUCTURE_WEIGHT = 0.8
-"""The evidence for a loss of structure is derived from blur or noise. A weight below 1 ranks it after them."""
+"""A loss of structure comes with other damage, such as blur or noise. A weight below 1 ranks it after these two."""
 
 
 def parse_kinds(text: object) -> tuple[str, ...]:
@@ -42,33 +42,35 @@ def weigh_kinds(change: Mapping[str, float], layout_change: float) -> dict[str, 
     """Return the evidence for each kind.
 
     Args:
-        change: The signals of `PixelChanges` in the worst part of the video, each divided by its scale.
+        change: The signals of `PixelChanges` in the degraded part of the video, each divided by its scale.
         layout_change: From 0 if that part has the same layout as the beginning, to 1 if its layout is unrelated.
     """
-    vivid = (change["more_chroma"] + change["more_color_spread"]) / 2
-    burnt = (change["more_contrast"] + change["more_clipping"]) / 2
-    crushed_shadows = (change["darker"] + change["more_black"]) / 2
+    color_gain = (change["more_chroma"] + change["more_color_spread"]) / 2
+    contrast_and_clipping_gain = (change["more_contrast"] + change["more_clipping"]) / 2
+    shadow_gain = (change["darker"] + change["more_black"]) / 2
 
-    # Darkening also lowers the chroma and the contrast, so its share is subtracted.
-    faded = (change["less_chroma"] + change["less_contrast"]) / 2 - change["darker"]
-    flattened = change["less_contrast"] - change["darker"]
+    # Darkening also lowers the chroma and the contrast, so subtract `darker` from these losses.
+    chroma_and_contrast_loss = (change["less_chroma"] + change["less_contrast"]) / 2 - change["darker"]
+    contrast_loss = change["less_contrast"] - change["darker"]
     # Likewise, a loss of contrast also weakens the edges.
-    softened = change["softer_edges"] - change["less_contrast"] / 2
+    edge_loss = change["softer_edges"] - change["less_contrast"] / 2
     # And oversaturation also shifts the mean color and adds color detail.
     color_cast = change["color_shift"] - change["more_color_spread"] / 3
     color_noise = change["more_color_detail"] - change["more_color_spread"] / 2
 
-    blur = max(change["less_sharpness"], softened)
+    blur = max(change["less_sharpness"], edge_loss)
     noise = max(change["more_grain"], color_noise)
+    # The structure is lost if the detail disappears together with the layout. The square suppresses the small changes
+    # of layout that any motion causes.
+    structure_loss = STRUCTURE_WEIGHT * layout_change**2 * max(blur, noise, contrast_loss)
     return {
-        "oversaturation": max(vivid, change["more_color_spread"], burnt),
+        "oversaturation": max(color_gain, change["more_color_spread"], contrast_and_clipping_gain),
         "color_cast": color_cast,
-        "darkening": max(change["darker"], crushed_shadows),
-        "washing_out": max(change["brighter"], faded),
+        "darkening": max(change["darker"], shadow_gain),
+        "washing_out": max(change["brighter"], chroma_and_contrast_loss),
         "blur": blur,
         "noise": noise,
-        # The structure is lost if the layout disappears together with the detail.
-        "loss_of_structure": STRUCTURE_WEIGHT * layout_change**2 * max(blur, noise, flattened),
+        "loss_of_structure": structure_loss,
     }
 
 

@@ -19,13 +19,13 @@ This removes large areas such as a bright sky, which would make unrelated frames
 """
 
 FLAT_AMPLITUDE = 0.5
-"""A thumbnail counts as blank if its lightness (0 to 100) has a standard deviation well below this value."""
+"""A barely visible standard deviation of the lightness (0 to 100). A thumbnail with less detail counts as blank."""
 
 
 def layout_vectors(thumbnails: NDArray[np.float32]) -> NDArray[np.float64]:
-    """Return one unit vector per thumbnail. The dot product of two vectors is the correlation of the two layouts.
+    """Return one unit vector per thumbnail. The dot product of two vectors is about the correlation of their layouts.
 
-    A vector consists of the thumbnail's pixels, followed by one extra component.
+    A vector consists of the thumbnail's pixels, followed by one extra component that sets blank thumbnails apart.
     """
     import cv2
 

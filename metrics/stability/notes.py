@@ -21,7 +21,7 @@ NOTES = MappingProxyType(
 
 
 def describe_notes(notes: object) -> tuple[str, ...]:
-    """Return the text of each identifier in a score's `parts["notes"]`. Earlier scores have no notes."""
+    """Return the text of each identifier in a score's `parts["notes"]`. Return () if it is empty or missing."""
     if not isinstance(notes, str) or not notes:
         return ()
     return tuple(NOTES.get(note, note) for note in notes.split(","))

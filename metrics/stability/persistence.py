@@ -1,9 +1,15 @@
 """Tell from a stored series whether a video stays degraded, recovers, or degrades only in its last seconds.
 
 Example: a video of 20 s at 8 fps that is degraded from 5 s to 11 s. The verdict depends on how much of it is seen.
-    >>> series = build_series(list(range(0, 160, 4)), np.repeat([0.0, 3.0, 0.0], [10, 12, 18]), fps=8.0)
-    >>> [classify_persistence(series, num_frames=int(8 * seconds)) for seconds in (20, 10, 8.5, 5)]
-    ['recovered', 'lasting', 'only_at_end', None]
+    >>> frames = list(range(0, 160, 4))  # two samples per second
+    >>> severity = np.array([3.0 if 5 <= frame / 8 < 11 else 0.0 for frame in frames])
+    >>> series = build_series(frames, severity, fps=8.0)
+    >>> classify_persistence(series, num_frames=160)  # all 20 s
+    'recovered'
+    >>> classify_persistence(series, num_frames=80)  # the first 10 s
+    'lasting'
+    >>> classify_persistence(series, num_frames=68)  # the first 8.5 s
+    'only_at_end'
 """
 
 from __future__ import annotations
@@ -21,7 +27,7 @@ Persistence = Literal["lasting", "recovered", "only_at_end"]
 
 - "lasting": The video is still degraded at its end.
 - "recovered": The degradation has passed by the end.
-- "only_at_end": The onset is within the last `LASTING_SECONDS`, so a longer video might not have an onset.
+- "only_at_end": The onset is within the last `LASTING_SECONDS`. The video ends too soon to show whether it would last.
 """
 
 
@@ -41,7 +47,7 @@ def classify_persistence(series: Series, num_frames: int) -> Persistence | None:
     fps = float(np.array(series["fps"], float)[0])
     if num_frames - onset <= LASTING_SECONDS * fps:
         return "only_at_end"
-    # Each stored value of `degraded` depends on the next few seconds. Recompute it from the first `num_frames` alone.
+    # A stored value of `degraded` looks a few seconds ahead, possibly past `num_frames`. Recompute it without them.
     frames = np.array(series["frame"], int)
     is_kept = frames < num_frames
     prefix = build_series(frames[is_kept].tolist(), np.array(series["severity"], float)[is_kept], fps)
@@ -62,7 +68,8 @@ def find_degraded_spans(score: ScoreLike, num_frames: int) -> list[tuple[int, in
     onset = score.parts.get("onset_frame")
     if onset is None:
         return []
-    if not any(score.series.get("degraded", ())):
+    marks_degraded_samples = any(score.series.get("degraded", ()))  # False for a score of an earlier release
+    if not marks_degraded_samples:
         return [(int(onset), num_frames)]
     frames = [int(frame or 0) for frame in score.series["frame"]]
     frames.append(num_frames)  # the stop of a range that lasts to the end

@@ -7,6 +7,8 @@ There is one value per sample, and two samples per second. Five steps reduce the
 3. Scale the change down to 0 as the camera moves to other content.
 4. Remove flashes with a running median.
 5. Scale the change down as the layout of the image changes, because motion also changes the statistics.
+
+Steps 2 and 3 do not apply to blur, to noise or to blank frames.
 """
 
 from __future__ import annotations
@@ -27,10 +29,10 @@ from metrics.stability.scene_changes import find_scene_changes, remove_scene_cha
 from metrics.stability.switches import discount_requested_change, mark_transitions
 
 MOTION_DISCOUNT = 0.7
-"""Changes are divided by up to 1 + this value, when the layout is unrelated to the layout at the beginning."""
+"""Step 5 divides the changes by `1 + MOTION_DISCOUNT * layout_change`, where `layout_change` is between 0 and 1."""
 
 BLANK_CONTRAST = 1.2
-"""Value of `contrast` below which a frame is blank: the standard deviation of its lightness is about 1 of 100."""
+"""A frame is blank if its `contrast`, which is a logarithm, is below this value. Its lightness then hardly varies."""
 
 RELIT_RATIO = 1.6
 """If the mean lightness changes by more than this factor, the lighting has changed, as from day to night."""
@@ -44,13 +46,13 @@ class PixelChanges:
     """Changes since the beginning of a video.
 
     Attributes:
-        signals: One non-negative curve for each way in which the image can change.
+        signals: One non-negative curve for each kind of change that can be damage, such as `less_contrast`.
         layout_change: 0 where the layout is the same as at the beginning, and 1 where it is unrelated.
-        reference: The samples that represent the beginning. They start above 0 after an unusual opening.
+        reference: The samples that represent the beginning. The slice starts at 0, unless the opening is skipped.
         cuts: Whether each sample is the first of a new scene, or part of the transition to a new prompt.
         switches: The first sample of each prompt after the first.
-        is_relit: Whether each sample is much darker or brighter than the beginning.
-        new_view: From 0 to 1, how far the camera has moved to other content without a sign of damage.
+        is_relit: Whether each sample is much darker or brighter than the beginning, without being blank.
+        new_view: From 0 (the opening view) to 1 (the camera shows other content). Also 0 if the video looks damaged.
     """
 
     signals: dict[str, Curve]
@@ -66,20 +68,23 @@ class PixelChanges:
         return len(self.cuts)
 
     def discount_new_light(self, damage: Curve) -> Curve:
-        """Subtract the damage that a new prompt may explain, but only at the samples whose lighting has changed.
+        """Apply step 2 to a neural network's estimate of damage, but only at the samples marked in `is_relit`.
 
-        The networks mistake a change of lighting, such as a requested nightfall, for damage.
+        The texture network, DINOv2 and SigLIP mistake a change of lighting, such as a requested nightfall, for damage.
         """
         discounted = discount_requested_change(damage, self.switches)
         return np.asarray(np.where(self.is_relit, discounted, damage))
 
-    def number_scenes(self, samples: NDArray[np.intp]) -> NDArray[np.intp]:
-        """Return the scene number of each given sample index. The first scene is 0, and each cut adds 1."""
+    def find_scene_indices(self, samples: NDArray[np.intp]) -> NDArray[np.intp]:
+        """Return the index of the scene that contains each of `samples`: the number of marks in `cuts` up to there."""
         return np.cumsum(self.cuts, dtype=np.intp)[samples]
 
     def mark_scene_starts(self, samples: NDArray[np.intp]) -> NDArray[np.bool_]:
-        """Return, for each given sample index, whether there is a cut between the previous given index and this one."""
-        return np.diff(self.number_scenes(samples), prepend=0) > 0
+        """Return whether each of `samples` lies in a later scene than the entry before it.
+
+        For example, with a cut at sample 5, the samples [0, 4, 8] give [False, False, True].
+        """
+        return np.diff(self.find_scene_indices(samples), prepend=0) > 0
 
 
 def measure_changes(statistics: Arrays, switch_frames: Sequence[int] = ()) -> PixelChanges:
@@ -101,16 +106,16 @@ def measure_changes(statistics: Arrays, switch_frames: Sequence[int] = ()) -> Pi
     for name in STATISTICS:
         change = statistics[name] - np.median(statistics[name][reference])
         change[: reference.start] = 0  # Samples before the reference, such as a fade-in, do not count.
-        change = remove_scene_changes(change, cuts)
+        change = remove_scene_changes(change, cuts)  # step 1
         if name not in NEVER_REQUESTED:
-            # Reduce the change after a new prompt or a camera move. Blank frames keep their full change.
+            # Steps 2 and 3: reduce the change after a new prompt or a camera move. Blank frames keep their full change.
             unexplained = (1 - new_view) * discount_requested_change(change, switches)
             change = np.where(is_blank, change, unexplained)
-        changes[name] = running_median(change)
+        changes[name] = running_median(change)  # step 4
 
     layout_similarity = running_median(layouts @ layouts[reference].mean(axis=0))
     layout_change = np.clip(1 - layout_similarity, 0, 1)
-    discount = 1 + MOTION_DISCOUNT * layout_change
+    discount = 1 + MOTION_DISCOUNT * layout_change  # step 5
     return PixelChanges(
         signals={name: signal / discount for name, signal in _split_by_direction(changes).items()},
         layout_change=layout_change,

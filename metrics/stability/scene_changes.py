@@ -32,7 +32,7 @@ CONTENT_VARIATION = MappingProxyType(
 ORDINARY_RANGES = MappingProxyType(
     {"lightness": (6.0, 85.0), "chroma": (0.0, 75.0), "contrast": (2.3, np.inf), "edges": (1.25, np.inf)}
 )
-"""The range of each statistic in videos that do not degrade. A cut to a frame outside a range is a failure."""
+"""The range of each statistic in videos that do not degrade."""
 
 BEGINNING_TOLERANCE = 3.0
 """Tolerance around the statistics of the video's beginning, in units of `CONTENT_VARIATION`.
@@ -41,9 +41,10 @@ Values within it also count as ordinary, because a video may be foggy throughout
 """
 
 MIN_EDGES_OVER_GRAIN = 0.9
-"""Minimum log ratio of the detail in the most and the least detailed tiles of a real scene.
+"""The minimum of `edges - grain` in a real scene.
 
-Pure noise has the same amount of detail everywhere.
+`edges` is the log detail of the most detailed tiles, and `grain` is the log detail of the least detailed tiles.
+In pure noise, they are about equal.
 """
 
 MAX_SIMILARITY = 0.4
@@ -53,7 +54,7 @@ MIN_STEP = 1.0
 """The smallest change of the statistics at a cut, in units of `CONTENT_VARIATION`."""
 
 MIN_STEP_RATIO = 2.0
-"""Factor by which the change of the statistics at a cut exceeds their change in the adjacent seconds."""
+"""The step at a cut is more than this many times as large as the steps next to it."""
 
 
 def scale_statistics(statistics: Arrays) -> NDArray[np.float64]:
@@ -62,13 +63,13 @@ def scale_statistics(statistics: Arrays) -> NDArray[np.float64]:
 
 
 def find_scene_changes(statistics: Arrays, layouts: NDArray[np.float64], reference: int) -> NDArray[np.bool_]:
-    """Return, for each of two or more samples, whether a cut to a new scene occurs between it and the previous sample.
+    """Return, for each sample, whether a cut to a new scene separates it from the previous sample.
 
     A cut is an isolated jump in both layout and statistics, between two ordinary-looking frames. Dissolves are not
     recognized, because a video that melts within a few seconds looks the same in these statistics.
 
     Args:
-        statistics: The arrays of `ImageStatistics`.
+        statistics: The arrays of `ImageStatistics`, for two or more samples.
         layouts: The layout vector of each sample.
         reference: Index of the sample that represents the beginning.
     """
@@ -98,10 +99,10 @@ def _find_largest_neighbors(steps: NDArray[np.float64]) -> NDArray[np.float64]:
 
 
 def remove_scene_changes(change: NDArray[np.float64], cuts: NDArray[np.bool_]) -> NDArray[np.float64]:
-    """Subtract the step at each cut from the rest of a curve. The curve is a change since the video's beginning.
+    """Remove the effect of cuts from `change`, which is each sample's change since the video's beginning.
 
-    The result is then clipped to lie between 0 and the original curve. After a cut back to the opening image, both the
-    original curve and the result are therefore 0.
+    The step at each cut is subtracted from that sample and from all later samples. The result is then clipped to lie
+    between 0 and `change`. After a cut back to the opening image, `change` is 0, and so is the result.
 
     Example: the first cut adds 8, which is removed. The second cut returns to the opening image.
         >>> remove_scene_changes(np.array([0.0, 1.0, 9.0, 10.0, 0.0]), np.array([0, 0, 1, 0, 1], bool)).tolist()
@@ -114,7 +115,11 @@ def remove_scene_changes(change: NDArray[np.float64], cuts: NDArray[np.bool_]) -
 
 
 def find_ordinary_frames(statistics: Arrays, reference: int | None) -> NDArray[np.bool_]:
-    """Return whether each sample looks like a real scene, or like the sample `reference`."""
+    """Return whether each sample looks like a real scene.
+
+    The sample must not be pure noise. In addition, each statistic must be within `ORDINARY_RANGES`, or close to its
+    value in the sample `reference`.
+    """
     edges_over_grain = statistics["edges"] - statistics["grain"]
     is_ordinary: NDArray[np.bool_] = edges_over_grain >= MIN_EDGES_OVER_GRAIN
     for name, (low, high) in ORDINARY_RANGES.items():

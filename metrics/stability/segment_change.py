@@ -1,7 +1,10 @@
 """Measure how much the image changes within each segment of a video, for `stagnation`.
 
-A sample is one of the frames that are measured, two per second. The segments overlap: segment s consists of the samples
-s to s + horizon. With 12 samples and a horizon of 10, there are two segments: the samples 0 to 10, and 1 to 11.
+A sample is one of the frames that are measured, two per second. The horizon is the number of steps from a segment's
+first sample to its last. Segment s consists of the samples s to s + horizon, so the segments overlap.
+
+A sample's layout describes its thumbnail, without the exposure and the colors. It is a unit vector with one component
+for each pixel, and one extra component at the end that sets blank thumbnails apart.
 """
 
 from __future__ import annotations
@@ -16,10 +19,14 @@ from metrics.features.base import Arrays
 from metrics.stability.layout import layout_vectors
 
 TREND_PIXELS = 8
-"""The number of thumbnail pixels (1 %) whose slopes over time are averaged. A filling glass changes only a few."""
+"""The number of thumbnail pixels (1 %) that are used to measure a segment's trend.
+
+A trend is a slow, local change, such as a glass filling with water. To measure it, a straight line is fitted to each
+pixel's values over time, and the largest absolute slopes are averaged.
+"""
 
 TREND_WEIGHT = 2.25
-"""Scales that mean slope so that, in static videos, it is about as large as 1 minus the correlation of the layouts."""
+"""The trend is multiplied by this factor. In static videos, it is then about as large as the change of the layout."""
 
 ACTION_TILES = 8
 """Number of tiles (4 % of the frame) whose change of color indicates action in a fixed shot, such as a dancer."""
@@ -31,8 +38,8 @@ FLAT_COLOR_AMPLITUDE = 2.0
 def measure_segment_change(statistics: Arrays, horizon: int) -> NDArray[np.float64]:
     """Return, for each segment, the geometric mean of the layout change and the local color change.
 
-    Rippling water changes the layout, but hardly the colors. A subject that moves in a fixed shot changes the colors
-    strongly.
+    The geometric mean is large only if both changes are large. Rippling water changes the layout but hardly the colors,
+    so the result is small. A moving subject changes both.
 
     Args:
         statistics: The arrays of `ImageStatistics`.
@@ -44,7 +51,7 @@ def measure_segment_change(statistics: Arrays, horizon: int) -> NDArray[np.float
 
 
 def _measure_layout_change(layouts: NDArray[np.float64], horizon: int) -> NDArray[np.float64]:
-    """Return, for each segment, the larger of two changes: of the whole layout, and of a few pixels with a trend."""
+    """Return, for each segment, the change of the whole layout or the weighted trend, whichever is larger."""
     # Between unit vectors, half the squared distance is one minus the correlation.
     correlation_loss = _average_squared_distances(layouts, horizon) / 2
     steady_change = TREND_WEIGHT * _measure_local_trend(layouts, horizon)
@@ -53,7 +60,7 @@ def _measure_layout_change(layouts: NDArray[np.float64], horizon: int) -> NDArra
 
 def _measure_local_trend(layouts: NDArray[np.float64], horizon: int) -> NDArray[np.float64]:
     """Fit a straight line to each pixel over each segment, and return the mean of the steepest absolute slopes."""
-    pixels = layouts[:, :-1]  # The last component of a layout vector is not a pixel.
+    pixels = layouts[:, :-1]  # without the extra component
     segments = sliding_window_view(pixels, horizon + 1, axis=0)  # [segments, pixels, samples]
     times = np.linspace(-0.5, 0.5, horizon + 1)
     slope_weights = times / (times @ times)  # The slope of a least-squares line is a weighted sum of the values.

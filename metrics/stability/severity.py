@@ -2,7 +2,9 @@
 
 The curve has one value from 0 to 3 for each sample, and there are two samples per second. Only damage that lasts
 counts. The functions therefore use each sample's lasting level, which is the lowest severity of the next four seconds,
-apart from one outlier. They read only stored series, so reports can call them without the video.
+apart from one outlier. A special rule applies to the last four seconds.
+
+The functions read only stored series, so reports can call them without the video.
 
 Example: a disturbance of one second, and a failure from 5 s on.
     >>> severity = [0, 3, 3, 0, 0, 0, 0, 0, 0.5, 1] + [2] * 10
@@ -42,16 +44,18 @@ BORDERLINE_MARGIN = 0.25
 """A value this close to `CLEAR` is borderline: another seed or encoding can change the verdict."""
 
 LASTING_SECONDS = 4
-"""The time for which damage must last in order to count.
-
-A severity itself depends on the next second of video, so a lasting level depends on the next 5 s.
-"""
+"""The time for which damage must last in order to count."""
 
 FINAL_MEAN_SECONDS = 3
 """The time at the end of a video over which the severity is averaged. It spans seven samples."""
 
 SERIES_VERSION = 4
-"""Stored in a series as `version`. Older series lack this entry, and are summarized by the rules of their version."""
+"""The current version of the series. A stored series is summarized by the rules of its own version:
+
+- Version 4 has the entries `version` and `degraded`.
+- Versions 2 and 3 have `degraded`, but no `version`.
+- Version 1 has neither.
+"""
 
 VERSION_3_FINAL_SECONDS = 2
 """In versions 2 and 3, damage counted in full if it lasted this long at the end of a video."""
@@ -62,12 +66,49 @@ def is_borderline(value: float) -> bool:
     return abs(value - CLEAR) < BORDERLINE_MARGIN
 
 
-def measure_severity_level(severity: Curve, fps: float) -> Curve:
-    """Return the lasting level of each sample. `severity` has the shape [samples] or [videos, samples].
+def measure_lasting_level(values: Curve, fps: float, seconds: float, final_seconds: float) -> Curve:
+    """Return, for each sample, the level that the values keep for the next `seconds`.
 
-    Most samples get the result of `measure_lasting_level`. The samples of the last `LASTING_SECONDS` are an exception,
-    because the video ends before their damage could last that long. Each of them gets its own severity, or the mean
-    severity of the last `FINAL_MEAN_SECONDS` if that is lower.
+    The level is the lowest value in that time, apart from one low outlier if there are enough samples. It never exceeds
+    the sample's own value.
+
+    Args:
+        values: [samples] or [videos, samples].
+        fps: The frame rate of the video.
+        seconds: The time for which a level must last.
+        final_seconds: The time for which a level must last if the video ends before `seconds` have passed. A sample
+            that is too close to the end even for this gets the level -inf. With 0, no sample is too close.
+
+    Example: the value 2 lasts from index 3 to index 6, despite the dip at index 5. The value 3 does not last.
+        >>> values = np.array([3.0, 0.0, 0.0, 2.0, 2.0, 1.0, 2.0, 0.0, 0.0])
+        >>> measure_lasting_level(values, fps=8.0, seconds=1.5, final_seconds=0).tolist()
+        [0.0, 0.0, 0.0, 2.0, 1.0, 0.0, 0.0, 0.0, 0.0]
+    """
+    windows = _sort_windows_ahead(values, num_ahead=_count_steps(seconds, fps))  # [..., samples, window]
+    lowest = windows[..., 0]
+    # Ignore one outlier by taking the second lowest value. This needs enough samples: two per second, and a window that
+    # the end of the video does not shorten.
+    if fps >= SAMPLES_PER_SECOND:
+        second_lowest = windows[..., 1]
+        ends_within_video = np.isfinite(windows[..., -1])
+        lowest = np.where(ends_within_video, second_lowest, lowest)
+    level = np.minimum(values, lowest)  # The cap matters if the sample itself is the low outlier.
+
+    # A level at the end must last for `min_samples` samples. The last `min_samples - 1` samples are too late for that.
+    min_samples = _count_steps(final_seconds, fps)
+    num_samples = values.shape[-1]
+    num_too_late = min(max(min_samples - 1, 0), num_samples // 2)  # Even a short video keeps half of its samples.
+    level[..., num_samples - num_too_late :] = -np.inf
+    return np.asarray(level)
+
+
+def measure_severity_level(severity: Curve, fps: float) -> Curve:
+    """Return the severity that lasts for `LASTING_SECONDS` from each sample, with a special rule for the video's end.
+
+    In the last `LASTING_SECONDS`, the video ends before any damage could last that long. Each sample there gets its own
+    severity, but at most the mean severity of the last `FINAL_MEAN_SECONDS`.
+
+    `severity` has the shape [samples] or [videos, samples].
     """
     level = measure_lasting_level(severity, fps, LASTING_SECONDS, final_seconds=0)
 
@@ -78,49 +119,9 @@ def measure_severity_level(severity: Curve, fps: float) -> Curve:
     return level
 
 
-def measure_lasting_level(values: Curve, fps: float, seconds: float, final_seconds: float) -> Curve:
-    """Return, for each sample, the level that the values keep for the next `seconds`.
-
-    1. Collect a window of values: the sample and the next `seconds`, or fewer if the video ends first.
-    2. Take the second lowest value of the window, so that one low outlier has no effect. Take the lowest instead if the
-       end of the video shortens the window, or if there are fewer than two samples per second.
-    3. Cap the result at the sample's own value.
-    4. Give negative infinity to the samples too close to the end, but to no more than half of all samples.
-
-    Args:
-        values: [samples] or [videos, samples].
-        fps: The frame rate of the video.
-        seconds: The length of the window.
-        final_seconds: A sample is too close to the end if less than this time remains from it on.
-
-    Example: with two samples per second, the 2s last for 1.5 s despite one dip. The single 3 does not last.
-        >>> values = np.array([3.0, 0.0, 0.0, 2.0, 2.0, 1.0, 2.0, 0.0, 0.0])
-        >>> measure_lasting_level(values, fps=8.0, seconds=1.5, final_seconds=0).tolist()
-        [0.0, 0.0, 0.0, 2.0, 1.0, 0.0, 0.0, 0.0, 0.0]
-    """
-    windows = _sort_windows_ahead(values, num_ahead=_count_steps(seconds, fps))  # [..., samples, window]
-    lowest = windows[..., 0]
-    if fps >= SAMPLES_PER_SECOND:  # At a lower rate, one sample covers too much time to be ignored.
-        second_lowest = windows[..., 1]
-        ends_within_video = np.isfinite(windows[..., -1])
-        lowest = np.where(ends_within_video, second_lowest, lowest)
-    level = np.minimum(values, lowest)  # The cap matters if the sample itself is the low outlier.
-
-    num_samples = values.shape[-1]
-    first_too_late = num_samples - _count_late_samples(num_samples, _count_steps(final_seconds, fps))
-    level[..., first_too_late:] = -np.inf
-    return np.asarray(level)
-
-
 def _count_steps(seconds: float, fps: float) -> int:
     """Return the number of steps from one sample to the next within this time. Below 2 fps, each frame is a sample."""
     return int(seconds * min(fps, SAMPLES_PER_SECOND))
-
-
-def _count_late_samples(num_samples: int, min_length: int) -> int:
-    """Return how many final samples are too late to begin a run of `min_length`, but at most half of all samples."""
-    num_late = max(min_length - 1, 0)
-    return min(num_late, num_samples // 2)
 
 
 def _sort_windows_ahead(values: Curve, num_ahead: int) -> NDArray[np.float64]:
@@ -131,9 +132,13 @@ def _sort_windows_ahead(values: Curve, num_ahead: int) -> NDArray[np.float64]:
 
 
 def build_series(frames: list[int], severity: Curve, fps: float) -> Series:
-    """Return the series of a score, with the samples at which the video is degraded."""
+    """Return the series of a score, with the samples at which the video is degraded.
+
+    A video becomes degraded when its severity stays at or above `CLEAR`. It recovers when it stays below `VISIBLE`.
+    """
     lasting_minimum = measure_severity_level(severity, fps)
-    lasting_maximum = -measure_severity_level(-severity, fps)  # max(x) = -min(-x)
+    # Negating the input and the result turns the lasting minimum into the lasting maximum.
+    lasting_maximum = -measure_severity_level(-severity, fps)
     fails = lasting_minimum >= CLEAR
     recovers = lasting_maximum < VISIBLE
 
@@ -196,7 +201,7 @@ def find_batch_onsets(series: Columns, start: int, stop: int) -> NDArray[np.floa
     is_clear = measure_batch_levels(series, start, stop) >= CLEAR  # [videos, samples]
     frames = series["frame"][0]
     frames_from_start = frames[frames >= start]
-    # The onset is the frame of the first clearly degraded sample. If that is the range's first sample, it is `start`.
+    # Column k of `is_clear` belongs to frame `frames_from_start[k]`. For column 0, report `start`, like `find_onset`.
     onset_by_sample = np.concatenate([[start], frames_from_start[1:]])
     first_clear_samples = is_clear.argmax(axis=1)  # [videos]
     return np.where(is_clear.any(axis=1), onset_by_sample[first_clear_samples], np.nan)

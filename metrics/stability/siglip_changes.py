@@ -3,6 +3,9 @@
 SigLIP embeds images and texts in one space. Each embedded frame is compared with texts that describe degraded and clean
 images. The embeddings of these texts are shipped, so scoring needs neither the text encoder nor a tokenizer.
 
+A frame has one resemblance for each of four kinds of degraded image: its similarity to that kind's descriptions, minus
+its similarity to the clean descriptions.
+
 A sample is one of the frames that `ImageStatistics` measures, two per second. Only some samples have an embedding.
 """
 
@@ -43,13 +46,10 @@ EMBEDDINGS_FILE = "description_embeddings.npy"
 """float32 [5, 768]: for each entry of `DESCRIPTIONS`, the mean of the normalized text embeddings."""
 
 ORDINARY_RESEMBLANCE = -0.01
-"""Most frames of clean videos have a resemblance below this value.
-
-A frame's resemblance is its similarity to the degraded descriptions minus its similarity to the clean descriptions.
-"""
+"""Most frames of clean videos have a mean resemblance below this value."""
 
 REFERENCE_EMBEDDINGS = 2
-"""Number of embeddings, a second apart, that represent the beginning of the video."""
+"""The number of embeddings that represent the beginning of the video."""
 
 
 @cache
@@ -64,11 +64,14 @@ def load_directions() -> NDArray[np.float64]:
 def measure_siglip_changes(embeddings: Arrays, statistics: Arrays, pixels: PixelChanges) -> dict[str, Curve]:
     """Return three non-negative signals, with one value per sample.
 
-    - `description_change`: The increase in resemblance since the beginning. Increases at cuts are not counted.
-    - `description_excess`: How far the resemblance exceeds both its initial value and `ORDINARY_RESEMBLANCE`. Increases
-      at cuts are counted.
+    - `description_change`: The increase in resemblance since the beginning, as a root mean square over the four kinds.
+      Increases at cuts are not counted.
+    - `description_excess`: How far the mean resemblance exceeds the larger of its initial value and
+      `ORDINARY_RESEMBLANCE`. Increases at cuts are counted.
     - `content_change`: The cosine distance from the beginning, which grows when a subject deforms or dissolves.
       Increases at cuts are not counted.
+
+    All three signals are reduced where a new prompt may have requested other lighting, such as nightfall.
 
     Args:
         embeddings: The arrays of `Embeddings`.
@@ -116,14 +119,15 @@ def _compare_with_beginning(
 def _select_reference_rows(sample_indices: NDArray[np.intp], pixels: PixelChanges) -> slice:
     """Return the rows of the embeddings that represent the beginning, given the sample index of each embedding.
 
-    These are the first embeddings after any skipped opening, such as a fade-in. They all belong to one scene.
+    These are the first embeddings after any skipped opening, such as a fade-in. There are at most
+    `REFERENCE_EMBEDDINGS` of them. They all belong to one scene, and are at most a third of all rows.
     """
     num_rows = len(sample_indices)
     num_skipped_samples = pixels.reference.start
     num_skipped_rows = int(np.sum(sample_indices < num_skipped_samples))
     first_row = min(num_skipped_rows, num_rows - 1)  # A short video may have no embedding after its opening.
 
-    scene_numbers = pixels.number_scenes(sample_indices)
-    num_rows_in_scene = int(np.sum(scene_numbers[first_row:] == scene_numbers[first_row]))
+    scene_indices = pixels.find_scene_indices(sample_indices)
+    num_rows_in_scene = int(np.sum(scene_indices[first_row:] == scene_indices[first_row]))
     third_of_video = max(1, num_rows // 3)
     return slice(first_row, first_row + min(REFERENCE_EMBEDDINGS, num_rows_in_scene, third_of_video))

@@ -47,6 +47,7 @@ class StableTime(SeverityReader):
     """
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
+        """Return the stable time within frames start <= i < stop."""
         fps = series["fps"][0] if series.get("fps") else None
         if fps is None or stop <= start:
             return None
@@ -55,6 +56,7 @@ class StableTime(SeverityReader):
         return (end - start) / fps
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
+        """Return the result of `window` for several videos at once."""
         if stop <= start or not can_measure_batch(series):
             return window_each_video(self, series, start, stop)
         onsets = find_batch_onsets(series, start, stop)  # [videos], NaN without an onset
@@ -62,6 +64,7 @@ class StableTime(SeverityReader):
         return np.asarray((ends - start) / series["fps"][:, 0])
 
     def score_prefix(self, prefix: Prefix) -> Score:
+        """Return the score of a video's first frames. Its `parts` are recomputed from the stored series."""
         onset = find_onset(prefix.series, 0, prefix.num_frames)
         parts: dict[str, Part] = {
             "capped": onset is None,

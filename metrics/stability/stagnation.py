@@ -35,19 +35,22 @@ from metrics.stability.subject_travel import measure_segment_travel
 __all__ = ["Stagnation"]
 
 HORIZON_SECONDS = 5
-"""Length of the segments within which the layout is compared. It is the same for videos of every length."""
+"""The length of a segment. It is the same for videos of every length."""
 
 MIN_SECONDS = HORIZON_SECONDS + 1
 """Shorter videos get no score."""
 
 CROSSING_TRAVEL = 0.09
-"""The result of `measure_segment_travel` from which a segment shows progress.
+"""A segment shows progress if its subject's travel (`measure_segment_travel`) exceeds this value.
 
-A distinct subject reaches it by crossing 30 % of the frame. No static training video is missed because of this rule.
+A clearly visible subject reaches the value by crossing 30 % of the frame. Static videos stay below it.
 """
 
 THRESHOLD_STEEPNESS = 4
-"""The exponent of the soft threshold. At twice the change of the threshold, a sample's `stagnant` value is 0.06."""
+"""The exponent n in `stagnant = 1 / (1 + (change / change_at_threshold) ** n)`.
+
+`stagnant` is 1 without any change, 0.5 at the threshold, and 0.06 at twice the threshold.
+"""
 
 STAGNANT = 0.5
 """A sampled frame counts as stagnant if its value in the series `stagnant` is at least this."""
@@ -79,8 +82,9 @@ TOO_SHORT = f"the video is too short: stagnation compares frames {HORIZON_SECOND
 class Stagnation(FeatureReader):
     """Percentage of a video that shows no progress.
 
-    `parts` contains `onset_frame` and `onset_seconds`. They are None unless the video ends in a stagnant segment of at
-    least a third of its length. `notes` says if a part of the frame was left out; see `metrics.stability.notes`.
+    `parts` contains `onset_frame` and `onset_seconds`. Both are None unless the stagnation lasts until the end, and
+    covers at least a third of the video. `notes` says if a part of the frame was left out; see
+    `metrics.stability.notes`.
 
     Series, two samples per second: `frame` (the frame index of each sample) and `stagnant` (0 to 1).
     """
@@ -115,7 +119,7 @@ class Stagnation(FeatureReader):
 
     def build_score(self, frames: list[int], similarity: Curve, threshold: float, video: VideoFacts) -> Score:
         """Return the score for the result of `measure_similarity` and a similarity threshold."""
-        # The threshold is soft, so that the score does not jump: 1 without change, and 0.5 at the threshold.
+        # The threshold is soft, so that a small difference between two videos cannot make their scores jump.
         change, change_at_threshold = 1 - similarity, 1 - threshold
         relative_change = change / change_at_threshold
         stagnant = np.round(1 / (1 + relative_change**THRESHOLD_STEEPNESS), decimals=4)
@@ -125,13 +129,16 @@ class Stagnation(FeatureReader):
 
 
 def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) -> Score:
-    """Return the score for the arrays of `ImageStatistics` and a threshold on the result of `measure_similarity`."""
+    """Return the score of a video, given the arrays of `ImageStatistics`.
+
+    A similarity is 1 minus a change. Samples whose similarity is above `threshold` are stagnant.
+    """
     if isinstance(video.fps, AssumedFps):
         return Score(None, reason=UNKNOWN_RATE)
     if video.num_frames < max(2, MIN_SECONDS * video.fps):
         return Score(None, reason=TOO_SHORT)
-    # A segment makes progress if its image changes, or if its subject travels. To combine both signals, express the
-    # travel as an image change: a travel of `CROSSING_TRAVEL` equals the change at the threshold.
+    # A segment shows progress if its image changes, or if its subject travels. Express the travel as an equivalent
+    # image change, so that one threshold serves both: a travel of `CROSSING_TRAVEL` equals `change_at_threshold`.
     change_at_threshold = 1 - threshold
     travel = measure_segment_travel(statistics, _count_horizon_samples(video.fps))
     travel_as_change = change_at_threshold * travel / CROSSING_TRAVEL
@@ -141,9 +148,12 @@ def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) ->
 
 
 def measure_similarity(statistics: Arrays, fps: float, min_change: Curve | float = 0.0) -> Curve:
-    """Return, for each sample, the higher similarity of two segments: the one that starts and the one that ends there.
+    """Return each sample's similarity, which is 1 minus the change of a segment.
 
-    A segment's similarity is 1 minus its change. `min_change` is a lower bound on the change of each segment.
+    A sample is judged by two segments: the one that starts there, and the one that ends there. The higher similarity is
+    used, because one segment without progress makes the sample stagnant.
+
+    `min_change` is a lower bound on the change, with one value per segment. It lets a subject's travel count as change.
     """
     horizon = _count_horizon_samples(fps)
     change = np.maximum(measure_segment_change(statistics, horizon), min_change)  # [segments]
@@ -157,12 +167,12 @@ def measure_similarity(statistics: Arrays, fps: float, min_change: Curve | float
 
 
 def _count_horizon_samples(fps: float) -> int:
-    """Return the number of samples between the first and the last sample of a segment."""
+    """Return the number of steps from the first to the last sample of a segment."""
     return max(1, int(HORIZON_SECONDS * min(fps, SAMPLES_PER_SECOND)))
 
 
 def find_stagnation_onset(frames: list[int], stagnant: Curve, num_frames: int) -> int | None:
-    """Return the frame from which a video stays stagnant until its end.
+    """Return the frame from which nearly all of the remaining video is stagnant.
 
     Return None if there is no such frame, or if the stagnant part is shorter than a third of the video.
     """
@@ -174,7 +184,8 @@ def find_stagnation_onset(frames: list[int], stagnant: Curve, num_frames: int) -
         return None
 
     first = starts[0]
-    # The stagnation may have begun as early as the frame after the previous sample.
+    # The onset is the frame of that sample. But the stagnation may have begun as early as the frame after the previous
+    # sample, so the test for a third of the video counts from there.
     earliest_frame = frames[first - 1] + 1 if first > 0 else 0
     stagnant_frames = num_frames - earliest_frame
     return frames[first] if stagnant_frames >= num_frames / 3 else None

@@ -19,10 +19,12 @@ SETTLING_SAMPLES = 5 * SAMPLES_PER_SECOND
 
 
 def measure_subject_distance(statistics: Arrays, embeddings: Arrays, video: VideoFacts) -> Curve:
-    """Return, for every sample, the cosine distance to the nearest reference frame before it, from 0 to 1.
+    """Return, for every sample, the smallest cosine distance to any earlier reference frame, from 0 to 1.
 
     The references are the frames of the opening, and those of the first seconds of each later prompt. A video may
     therefore show a requested new subject, and may return to an earlier one.
+
+    Reference frames get 0. Samples before the first reference, such as a fade-in, also get 0.
 
     Args:
         statistics: The arrays of `ImageStatistics`.

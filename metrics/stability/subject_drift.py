@@ -51,7 +51,9 @@ TOO_SHORT = f"subject drift compares a video with its opening, which needs at le
 )
 @dataclass
 class SubjectDrift(EmbeddingReader):
-    """The largest cosine distance from the opening that lasts for eight seconds, between class tokens of DINOv2.
+    """The largest distance from the opening that persists for eight seconds, or for four at the end of a video.
+
+    The distance of two frames is the cosine distance between their class tokens of DINOv2.
 
     With the same settings as `degradation`, the two metrics share one pass through the network.
 
@@ -114,7 +116,10 @@ def score_subject_drift(statistics: Arrays, embeddings: Arrays, threshold: float
 
 
 def find_subject_onset(series: Series, stop: int, threshold: float) -> int | None:
-    """Return the first frame before `stop` whose lasting distance reaches a threshold, or None if there is none."""
+    """Return the first frame before `stop` from which a distance of at least `threshold` persists.
+
+    Return None if there is no such frame.
+    """
     changed_samples = np.flatnonzero(_measure_lasting_distance(series, 0, stop) >= threshold)
     if len(changed_samples) == 0:
         return None
@@ -123,16 +128,10 @@ def find_subject_onset(series: Series, stop: int, threshold: float) -> int | Non
 
 
 def _measure_lasting_distance(series: Series, start: int, stop: int) -> Curve:
-    """Return the lasting distance of each sample in frames start <= i < stop.
+    """Return, for each sample in frames start <= i < stop, the distance that lasts for the next `LASTING_SECONDS`.
 
-    A brief peak has a low lasting distance: 0.9 for 3 s, amid distances of 0.1, gives 0.1. For each sample:
-
-    1. Collect the distances of the next `LASTING_SECONDS`, or up to `stop` if that comes first.
-    2. If they cover the whole `LASTING_SECONDS`, discard the lowest one, so that a single outlier has no effect.
-    3. Take the minimum of the remaining distances and the sample's own distance.
-
-    A sample less than `FINAL_SECONDS` before `stop` gets negative infinity, because too little video follows it.
-    `measure_lasting_level` has the exceptions for very short ranges and very low frame rates.
+    This is the minimum distance over that time, apart from one low outlier. A peak of 0.9 for 3 s, amid distances of
+    0.1, therefore gives 0.1. See `measure_lasting_level` for the samples near `stop`.
     """
     distances = window_values(np.array(series["frame"], float), np.array(series["distance"], float), start, stop)
     fps = fill_missing_fps(series["fps"][0])

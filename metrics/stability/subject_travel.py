@@ -17,7 +17,7 @@ FOREGROUND_SIGMA = 1.0
 """Blur of the differences from the background, in thumbnail pixels. It suppresses sparks, rain and shifting edges."""
 
 RESTLESS_FACTOR = 2.0
-"""A pixel's threshold for foreground is this multiple of its median difference over time, plus the next constant.
+"""A pixel's threshold for foreground is this multiple of its median difference over time, plus a constant.
 
 Pixels that change all the time, such as moving water, thus get a high threshold.
 """
@@ -26,10 +26,10 @@ FOREGROUND_CONTRAST = 6.0
 """The constant part of the threshold for foreground, as a distance in CIELAB."""
 
 FULL_FOREGROUND = 80.0
-"""A sample gets full weight if its foreground, summed over all pixels, reaches this value. Less gets less weight."""
+"""Samples are weighted by how visible their subject is. The weight is 1 if the summed foreground reaches this value."""
 
 SUBJECT_RADIUS = 0.15
-"""The RMS radius, as a fraction of the frame, above which the foreground is scattered change and not one subject."""
+"""The RMS radius of a large subject, as a fraction of the frame. A more scattered foreground gets less weight."""
 
 
 def measure_segment_travel(statistics: Arrays, horizon: int) -> NDArray[np.float64]:
@@ -55,6 +55,8 @@ def _restore_color_thumbnails(statistics: Arrays) -> NDArray[np.float32]:
 
 def _measure_travel(images: NDArray[np.float32]) -> float:
     """Return the standard deviation of the subject's position over time, as a fraction of the frame.
+
+    The result is reduced if the subject is faint or scattered.
 
     Args:
         images: [samples, size, size, 3] The color thumbnails of one segment.

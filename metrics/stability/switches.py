@@ -1,12 +1,13 @@
-"""Subtract the changes that a new prompt may have requested from a curve of change.
+"""Adjust a curve of change, so that the changes that a new prompt may have requested do not count.
 
 A curve of change has one value per sample (two per second): how much a measurement differs from its value at the
 beginning of the video. A switch is the first sample of a new prompt. The texts of the prompts are not read. Instead,
 two kinds of change are assumed to be requested:
 
 1. Any change during a transition, which is the first 2 s (four samples) of a new prompt.
-2. The slow change during one prompt after the first, such as nightfall. If several of these prompts change the video,
-   only the largest of their changes is subtracted. A drift that continues through several prompts thus still counts.
+2. A slow change, such as nightfall, during a prompt after the first. Each of these prompts changes the curve by some
+   amount, and only the largest amount so far is subtracted. A drift that continues through several prompts is therefore
+   only partly removed.
 
 Example: the curve rises by 50 at the switch, and by 5 later in the second prompt. Both rises are subtracted.
     >>> first_prompt, second_prompt = [0.0, 0.0], [50.0, 50.0, 50.0, 50.0, 55.0]
@@ -30,7 +31,7 @@ from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve
 from metrics.stability.scene_changes import remove_scene_changes
 
 TRANSITION_SAMPLES = 2 * SAMPLES_PER_SECOND
-"""The number of samples after a switch in which the look may change freely."""
+"""The number of samples in a transition, starting with the switch."""
 
 
 def mark_transitions(count: int, switches: Sequence[int]) -> NDArray[np.bool_]:
@@ -50,9 +51,11 @@ def discount_requested_change(change: Curve, switches: Sequence[int]) -> Curve:
 
     # 2. Measure how much each prompt after the first has contributed to the remaining change.
     stops = [*switches[1:], len(change)]
-    by_prompt = [_isolate_change(change, start, stop) for start, stop in zip(switches, stops, strict=True)]
-    direction = np.sign(change)
-    contributions = direction * by_prompt  # [prompts, samples]; negative if a prompt opposes the total change
+    prompt_ranges = zip(switches, stops, strict=True)
+    change_by_prompt = np.array([_isolate_change(change, start, stop) for start, stop in prompt_ranges])
+    # The curve may be negative. Flip the signs, so that a positive contribution always means "away from 0".
+    direction = np.sign(change)  # [samples]
+    contributions = direction * change_by_prompt  # [prompts, samples]
 
     # At each sample, subtract the largest positive contribution from the size of the change, and keep the sign.
     largest_contribution = np.maximum(contributions.max(axis=0), 0)

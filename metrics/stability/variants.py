@@ -1,7 +1,7 @@
 """The variants of `degradation` and `stable_time`, and how to read a simpler variant's result from a score.
 
-A variant is the model that judges the frames. A score also stores the results of the simpler, bundled variants, under
-keys with the variant's name as a prefix. Scores of different variants can then be compared by a variant they share.
+A variant is the model that judges the frames. A score also stores the results of the simpler variants, under keys with
+the variant's name as a prefix. Scores of different variants can then be compared by a variant they share.
 
 Example: a score of the SigLIP variant that also stores the result of the pixels variant.
     >>> score = Score(2.0, {"variant": SIGLIP, "kinds": "blur", "pixels_value": 1.0, "pixels_kinds": ""})
@@ -65,7 +65,7 @@ def variant_of(model: str) -> str:
     """Return the variant for a value of the `model` setting.
 
     Raises:
-        SettingError: `model` is neither a variant nor the path of a local copy of a variant's checkpoint.
+        SettingError: `model` is not the name of a variant, an absolute path, or a checkpoint's folder.
     """
     is_hub_name = model.startswith(HUB_PREFIX)
     name = model.partition("@")[0] if is_hub_name else model  # without the revision
@@ -73,9 +73,11 @@ def variant_of(model: str) -> str:
         return name
     folder = Path(model)
     config = folder / "config.json"
-    if not is_hub_name and (folder.is_absolute() or config.is_file()):
-        # Look for "dinov2" in the checkpoint's configuration. If results are opened on a machine that lacks the folder,
-        # look in the folder's path instead.
+    # An absolute path is accepted even if it does not exist, because results may come from another machine.
+    is_checkpoint_folder = not is_hub_name and (folder.is_absolute() or config.is_file())
+    if is_checkpoint_folder:
+        # Look for "dinov2" in the checkpoint's configuration, or in the path if the configuration cannot be read. Any
+        # other checkpoint is taken to be SigLIP. Its hash is checked when it is loaded.
         description = config.read_text("utf-8", errors="replace") if os.access(config, os.R_OK) else model
         return DINOV2 if "dinov2" in description else SIGLIP
     raise SettingError(
@@ -113,7 +115,7 @@ def list_variants(score: ScoreLike) -> tuple[str, ...]:
 def view_variant(score: ScoreLike, variant: str) -> Score:
     """Return the score of a simpler variant that is stored inside `score`.
 
-    If `score` stores no such result, as for its own variant, return it unchanged.
+    If `variant` is the score's own variant, or is not stored in it, return a `Score` with the same contents.
     """
     if f"{variant}_value" not in score.parts:
         return Score(score.value, score.parts, score.series, score.reason)
@@ -121,6 +123,7 @@ def view_variant(score: ScoreLike, variant: str) -> Score:
     value = parts.pop("value")
     series = _remove_prefix(score.series, f"{variant}_")
     view = Score(None if value is None else float(value), parts, series)
+    # A score computed with `variant` would also store the results of its own simpler variants, so attach them.
     simpler = {name: view_variant(score, name) for name in list_simpler_variants(variant)}
     return attach_variants(view, simpler)
 

@@ -28,7 +28,7 @@ BAR_EDGE_LINES = 3
 """The picture must begin within this many lines after a bar."""
 
 BLACK_BAR_LEVEL, WHITE_BAR_LEVEL = 20, 235
-"""The gray levels up to which a bar is black, and from which it is white."""
+"""A bar is black at or below the first gray level, and white at or above the second."""
 
 
 def measure_bar(lines: Lines) -> int:
@@ -48,7 +48,7 @@ def measure_bar(lines: Lines) -> int:
     # A clear sky is uniform too. So a bar must be black or white, or have a counterpart at the opposite border.
     is_black_or_white = level <= BLACK_BAR_LEVEL or level >= WHITE_BAR_LEVEL
     opposite_length = count_leading(is_bar_line[::-1])
-    has_counterpart = opposite_length + BLURRED_LINES >= length
+    has_counterpart = opposite_length + BLURRED_LINES >= length  # at least as thick, apart from a blurred edge
     if has_straight_edge and (is_black_or_white or has_counterpart):
         return length + BLURRED_LINES
     return 0

@@ -17,8 +17,11 @@ from metrics.runtime.weights import load_pretrained
 from metrics.stability.features.sampling import SAMPLE_SIZE, Image, normalize_exposure
 from metrics.stability.features.vision_transformer import Array, VisionTransformer, standardize
 
-LAYERS = (2, 4, 6, 9)
-"""The layers whose outputs the bundled texture network is trained to imitate. `embedding` uses only layer 9."""
+MIDDLE_LAYER = 9
+"""The layer, out of 12, that describes the texture and structure of an image."""
+
+LAYERS = (2, 4, 6, MIDDLE_LAYER)
+"""The layers of DINOv2 that the small network in the module `texture` is trained to imitate."""
 
 TOKEN_EPSILON = 1e-5
 """Added to the variance of a token before it is standardized."""
@@ -44,10 +47,10 @@ class Activations:
     def summarize(self) -> Arrays:
         """Return two vectors that describe the image.
 
-        `embedding` has the mean and the standard deviation of each channel of a middle layer. `subject` is the class
+        `embedding` has the mean and the standard deviation of each channel of `MIDDLE_LAYER`. `subject` is the class
         token.
         """
-        patches = self.select_patches(LAYERS[-1])
+        patches = self.select_patches(MIDDLE_LAYER)
         return {"embedding": np.concatenate([patches.mean(axis=0), patches.std(axis=0)]), "subject": self.class_token}
 
 

@@ -105,7 +105,7 @@ def _load_siglip(folder: Path, device: str) -> Encoder:
 class Embeddings:
     """Feature with the arrays `frame` (int64 [N]) and `embedding` (float32 [N, features], not normalized).
 
-    DINOv2 also gives `subject` (float32 [N, 384], not normalized).
+    DINOv2 also gives `subject`, its class token (float32 [N, 384], not normalized).
     """
 
     model: str
@@ -127,7 +127,11 @@ class EmbeddingReader(FeatureReader):
     _encoder: Encoder | None = None
 
     def open(self, feature: Feature, prompt: str) -> FeaturePass:
-        if not isinstance(feature, Embeddings):
+        """Start measuring a feature on one video.
+
+        `Embeddings.load` would load the network again for each frame rate, so this method keeps one encoder instead.
+        """
+        if not isinstance(feature, Embeddings):  # Any other feature is started in the usual way.
             return feature.load().begin(prompt)
         if self._encoder is None:
             self._encoder = load_encoder(feature.model, feature.device)
@@ -149,7 +153,7 @@ class EmbeddingPass:
 
     def arrays(self) -> Arrays:
         self._embed(self._sampler.finish())
-        vectors = {name: rows.array((0, 0)) for name, rows in self._vectors.items()}
+        vectors = {name: rows.array(empty=(0, 0)) for name, rows in self._vectors.items()}
         return {"frame": np.array(self._frames, np.int64), **vectors}
 
     def _embed(self, images: list[Image]) -> None:

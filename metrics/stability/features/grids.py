@@ -20,10 +20,10 @@ MIN_GRID_FRACTION = 0.6
 """Fraction of a line along which an edge or a gap must run to divide a grid of videos."""
 
 BLACK_GAP_LEVEL, WHITE_GAP_LEVEL = 10, 245
-"""The gray levels up to which, and from which, a pixel can be part of a gap between the videos of a grid."""
+"""A pixel is black at or below `BLACK_GAP_LEVEL`, and white at or above `WHITE_GAP_LEVEL`."""
 
 GAP_REACH = 12
-"""A gap must be narrow, so the lines at this distance on both sides of it must not be black or white."""
+"""A gap is narrow. To tell it from a wide blank area, a line is compared with the lines this far from it."""
 
 DIVIDER_TOLERANCE = 2
 """The number of lines by which a divider may miss its exact position."""
@@ -40,7 +40,7 @@ def _has_divider(lines: Lines) -> bool:
     divider_fractions = np.maximum(measure_edges(lines), _measure_gaps(lines))  # [lines]
 
     def is_divided_at(position: float) -> bool:
-        line = round(position * len(divider_fractions))
+        line = round(position * len(divider_fractions))  # the first line after the exact position
         nearby = divider_fractions[line - DIVIDER_TOLERANCE : line + DIVIDER_TOLERANCE]
         return bool(nearby.max() >= MIN_GRID_FRACTION)
 
@@ -50,12 +50,13 @@ def _has_divider(lines: Lines) -> bool:
 def _measure_gaps(lines: Lines) -> NDArray[np.float64]:
     """Return, for each line, how much it looks like a narrow gap. The result is 1 for a perfect gap.
 
-    This is the line's fraction of blank (black or white) pixels, minus the larger such fraction of the two lines that
-    are `GAP_REACH` away. A wide blank area, such as a night sky, therefore gives 0.
+    A gap is a blank line between lines that are not blank. A wide blank area, such as a night sky, gives 0.
     """
     mean_image = lines.mean(axis=0)
     white_fractions = (mean_image >= WHITE_GAP_LEVEL).mean(axis=1)
     black_fractions = (mean_image <= BLACK_GAP_LEVEL).mean(axis=1)
     blank_fractions = np.maximum(white_fractions, black_fractions)
-    blank_nearby = np.maximum(np.roll(blank_fractions, GAP_REACH), np.roll(blank_fractions, -GAP_REACH))
+    blank_before = np.roll(blank_fractions, GAP_REACH)  # of the line that is `GAP_REACH` lines earlier
+    blank_after = np.roll(blank_fractions, -GAP_REACH)
+    blank_nearby = np.maximum(blank_before, blank_after)
     return np.asarray(blank_fractions - blank_nearby)

@@ -1,7 +1,7 @@
 """Color, contrast, detail and texture of two small frames per second, shared by all metrics of this package.
 
-Every statistic is measured on a 112 x 112 image in CIELAB. At that size, resolution and compression hardly matter. Bars
-and still images at the border of the frame are left out.
+The `STATISTICS` are measured on a 112 x 112 image, most of them in CIELAB. At that size, resolution and compression
+hardly matter. Bars and still images at the border of the frame are left out.
 
 Example:
     >>> values, thumbnail = measure_image(np.zeros((IMAGE_SIZE, IMAGE_SIZE, 3), np.uint8))
@@ -52,10 +52,14 @@ STATISTICS = (
 - `lightness`, `green_red`, `blue_yellow`: The means of L, a and b.
 - `chroma`: The mean distance of a color from gray.
 - `contrast`, `color_spread`: The standard deviations of the lightness and of the color.
-- `edges`, `grain`: The fine detail in the most detailed tenth, and in the least detailed quarter, of the tiles.
+- `edges`: The fine detail in the most detailed 10 % of the image, which is divided into 14 x 14 tiles.
+- `grain`: The fine detail in the least detailed 25 % of the image.
 - `sharpness`: The ratio of fine to coarse detail.
 - `color_detail`: The fine detail in a and b.
-- `black`, `clipped`: How much of the image is nearly black, and how much has a color channel near 0 or 255.
+- `black`: The square root of the fraction of the image that is nearly black.
+- `clipped`: The fraction of the image that has an RGB channel near 0 or 255.
+
+`contrast`, `color_spread`, `edges`, `grain`, `sharpness` and `color_detail` are stored as logarithms.
 """
 
 _FLOORS = MappingProxyType(
@@ -66,21 +70,27 @@ _FLOORS = MappingProxyType(
 Without them, a tiny change in a nearly uniform image would cause a large change of the statistic.
 """
 
-_CLIPPED_LEVEL, _UNCLIPPED_LEVEL = 5, 30
-"""An 8-bit level counts as fully black up to 5, and as not black from 30 on. The ramp between tolerates compression."""
+_BLACK_LEVEL, _NOT_BLACK_LEVEL = 5, 30
+"""Blackness is 1 up to level 5, and falls linearly to 0 at level 30. Compression thus changes it only slightly."""
 
-_NEAR_BLACK = np.clip((_UNCLIPPED_LEVEL - np.arange(256, dtype=np.float32)) / (_UNCLIPPED_LEVEL - _CLIPPED_LEVEL), 0, 1)
+_LEVELS = np.arange(256, dtype=np.float32)
+_NEAR_BLACK = np.clip((_NOT_BLACK_LEVEL - _LEVELS) / (_NOT_BLACK_LEVEL - _BLACK_LEVEL), 0, 1)
 _NEAR_WHITE = _NEAR_BLACK[::-1].copy()
-"""Lookup tables with the closeness of each 8-bit level to black and to white, from 0 to 1."""
+"""Lookup tables with the blackness and the whiteness of each 8-bit level."""
 
 
 @dataclass(frozen=True)
 class ImageStatistics:
     """The feature that all stability metrics read.
 
-    Its arrays are `frame` (int64 [N]), `thumbnail` (float32 [N, 28, 28]), `colors` (float16 [N, 196, 3]; see
-    `measure_tile_colors`), `STATISTICS` (float64 [N]), `texture` (float16 [N, features]; see `describe_texture`) and
-    `notes` (bool, one for each of `PICTURE_NOTES`).
+    Its arrays, for N sampled frames:
+
+    - `frame` (int64 [N]): The frame indices.
+    - `thumbnail` (float32 [N, 28, 28]): The lightness.
+    - `colors` (float16 [N, 196, 3]): The results of `measure_tile_colors`.
+    - `texture` (float16 [N, features]): The results of `describe_texture`.
+    - One array (float64 [N]) for each name in `STATISTICS`.
+    - `notes` (bool [3]): Whether each of `PICTURE_NOTES` applies.
     """
 
     fps: float = DEFAULT_FPS
@@ -149,11 +159,7 @@ def measure_tile_colors(image: Image) -> NDArray[np.float32]:
 
 
 def measure_image(image: Image) -> tuple[dict[str, float], NDArray[np.float32]]:
-    """Return the `STATISTICS` of a 112 x 112 image, and a thumbnail of its lightness.
-
-    `contrast`, `color_spread` and the four statistics of detail are logarithms, so a difference between two images is a
-    log ratio.
-    """
+    """Return the `STATISTICS` of a 112 x 112 image, and a thumbnail of its lightness."""
     import cv2
 
     lab = np.asarray(cv2.cvtColor(image.astype(np.float32) / 255, cv2.COLOR_RGB2Lab), np.float32)

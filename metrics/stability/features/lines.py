@@ -1,5 +1,7 @@
 """View the opening of a video as rows or columns of pixels, and find the straight edges that run along them.
 
+The modules `bars`, `still_images` and `grids` use this to find the parts of a frame that do not show the video.
+
 Example: an image that is black in its first ten rows, and gray below. Both rows at the boundary lie on the edge.
     >>> lines = np.zeros((1, 20, 8), np.int16)
     >>> lines[:, 10:] = 100
@@ -27,13 +29,13 @@ BLURRED_LINES = 1
 """The number of lines in which resizing mixes the two sides of an edge."""
 
 EDGE_RATIO, EDGE_MARGIN = 1.5, 3
-"""A pixel lies on an edge if its gradient exceeds `EDGE_RATIO` times the gradient nearby, plus `EDGE_MARGIN`."""
+"""A pixel lies on an edge if `gradient > EDGE_RATIO * nearby_gradient + EDGE_MARGIN`."""
 
 NEARBY_DISTANCES = (4, 5)
-"""The distances, in lines, at which the gradient nearby is measured. Closer lines are part of a blurred edge."""
+"""The distances, in lines, at which the nearby gradient is measured. Closer lines are part of a blurred edge."""
 
 MIN_SETTLED_SAMPLES = 2 * SAMPLES_PER_SECOND
-"""The first second is left out only if this many samples remain."""
+"""`skip_first_second` drops the first second only if at least this many samples remain."""
 
 
 def skip_first_second(lines: Lines) -> Lines:

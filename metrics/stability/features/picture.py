@@ -4,7 +4,7 @@ Only bands along the border are removed, and only if they end at a straight edge
 shot has no such edge, and stays part of the picture. The picture is found once, in the samples of the first 5 s (the
 opening), and all samples are cropped to it.
 
-Example: black bars of 28 rows at the top and the bottom. One blurred row is removed with each.
+Example: black bars of 28 rows at the top and the bottom. One more row is removed with each, in case of blur.
     >>> images = np.random.default_rng(0).integers(60, 200, (10, 224, 224, 3), np.uint8)
     >>> images[:, :28] = images[:, -28:] = 0
     >>> picture = find_picture(images)
@@ -26,7 +26,7 @@ from metrics.stability.features.sampling import OPENING_SAMPLES, SAMPLE_SIZE, Fr
 from metrics.stability.features.still_images import measure_still_image
 
 PICTURE_NOTES = ("bars", "fixed_region", "grid")
-"""The remarks that a picture can have: bars were removed, a still image was removed, or it is a grid of videos."""
+"""The notes that a picture can have: bars were removed, a still image was removed, or it is a grid of videos."""
 
 
 @dataclass(frozen=True)
@@ -88,10 +88,11 @@ def find_picture(images: Frames) -> Picture:
     import cv2
 
     gray = np.array([cv2.cvtColor(image, cv2.COLOR_RGB2GRAY) for image in images], np.int16)  # [samples, H, W]
+    # Trim the top and the bottom. Then swap the axes to trim the left and the right side in the same way.
     rows, row_notes = _trim_borders(gray)
     columns, column_notes = _trim_borders(gray[:, rows].swapaxes(1, 2))
     if column_notes:
-        # A still image at the side can hide the bars above and below the video, so search the remaining columns again.
+        # A band at the side can hide the bars above and below the video, so search the remaining columns again.
         rows, row_notes = _trim_borders(gray[:, :, columns])
     inside = skip_first_second(gray[:, rows, columns])
     notes = {*row_notes, *column_notes}

@@ -1,6 +1,6 @@
 """Select frames by time and normalize them, so that scores do not depend on the frame rate or the resolution.
 
-A selected frame is called a sample. There are two samples per second.
+A selected frame is called a sample. There are two samples per second. Below 2 fps, every frame is a sample.
 
 Example:
     >>> sampler = FrameSampler(fps=8.0, size=4)
@@ -74,9 +74,9 @@ class FrameSampler:
         return samples
 
     def finish(self) -> list[Image]:
-        """Return the video's last frame as a second sample if the video has only one sample. Otherwise return [].
+        """Return the last frame as a second sample, if a video of several frames has only one sample so far.
 
-        The metrics need at least two samples to compare.
+        The metrics need at least two samples to compare. For any other video, return [].
         """
         if self._last_frame is None:
             return []
@@ -103,17 +103,14 @@ def normalize_exposure(image: Image) -> NDArray[np.float32]:
     """
     import cv2
 
-    rms_level = cv2.norm(image) / np.sqrt(image.size) / 255
-    gain = TARGET_LEVEL / max(rms_level, MIN_LEVEL) / 255
+    rms_level = cv2.norm(image) / np.sqrt(image.size) / 255  # from 0 to 1
+    gain = TARGET_LEVEL / max(rms_level, MIN_LEVEL) / 255  # It also converts 8-bit values to the range from 0 to 1.
     # This is (gain * image - mean) / std, in two passes over the image.
     return np.asarray(image * np.float32(gain / INPUT_STD) - np.float32(INPUT_MEAN / INPUT_STD), np.float32)
 
 
 def fill_missing_fps(stored_fps: float | None) -> float:
-    """Return `stored_fps`, or 2 frames per second if it is None or 0.
-
-    `stored_fps` is the value of a score's series `fps`. It is None or 0 only if a Python caller passed that value.
-    """
+    """Return the frame rate that is stored with a score. If it is None or 0, assume one frame per sample: 2 fps."""
     return stored_fps or SAMPLES_PER_SECOND
 
 

@@ -1,6 +1,6 @@
 """Measure a still image at the border of the frame, such as the input image that a demo shows beside its video.
 
-A line is a row or a column of pixels, and line 0 is at the border. A line is fixed if it does not change over time.
+A line is a row or a column of pixels, and line 0 is at the border. A line is fixed if it hardly changes over time.
 There are two ways to recognize a still image:
 
 1. The first half of the frame is fixed, and the second half is a video that starts from the same image.
@@ -36,7 +36,7 @@ LEAK_LINES = 4
 """Compression can make this many lines of a still image change along with the video beside them."""
 
 CALM_LINES = 2
-"""Compression can make this many lines of the video look fixed, like the still image beside them."""
+"""Compression can make about this many lines of the video look fixed, like the still image beside them."""
 
 MOTION_LINES = 4
 """The number of lines after the edge that are checked for motion."""
@@ -48,13 +48,13 @@ MIN_MOVING_FRACTION = 0.5
 """The fraction of the pixels in `MOTION_LINES` that must move."""
 
 MAX_HALVES_DIFFERENCE = 0.25
-"""Two halves show the same image if their difference has less than this fraction of the sum of their variances."""
+"""Two halves show the same image if `var(first - second) < MAX_HALVES_DIFFERENCE * (var(first) + var(second))`."""
 
-VIDEO_CHANGE_RATIO = 2
-"""The half with the video must change more than this many times as much as the half with the still image."""
+VIDEO_CHANGE_RATIO, VIDEO_CHANGE_MARGIN = 2, 0.5
+"""The second half is a video if `video_change > VIDEO_CHANGE_RATIO * image_change + VIDEO_CHANGE_MARGIN`.
 
-VIDEO_CHANGE_MARGIN = 0.5
-"""Gray levels added to that threshold, because the still image may not change at all."""
+The margin, in gray levels, is needed because the still image may not change at all.
+"""
 
 
 def measure_still_image(lines: Lines) -> int:
@@ -72,21 +72,18 @@ def measure_still_image(lines: Lines) -> int:
     if is_too_thin or leaves_too_little_picture:
         return 0
 
-    edge = _find_edge_near(settled, num_fixed)
-    if edge is None:
+    edge_line = _find_edge_near(settled, num_fixed)
+    if edge_line is None:
         return 0
-    first_line_after_edge = edge + 1
-    picture_start = first_line_after_edge + BLURRED_LINES
+    picture_start = edge_line + 1 + BLURRED_LINES  # Skip the edge's own line, and the blur after it.
     is_moving = pixel_change[picture_start : picture_start + MOTION_LINES] > MIN_MOVING_CHANGE
     return picture_start if is_moving.mean() >= MIN_MOVING_FRACTION else 0
 
 
 def _find_edge_near(lines: Lines, first_changing_line: int) -> int | None:
-    """Return the line with the clearest straight edge near the end of the fixed lines, or None if there is none."""
-    # The edge can come before the first changing line, because the video's first lines may be calm. It can also come
-    # after that line, because compression leaks motion into the still image.
-    start = first_changing_line - CALM_LINES
-    stop = first_changing_line + LEAK_LINES
+    """Return the line near `first_changing_line` that lies most clearly on a straight edge, or None if none does."""
+    start = first_changing_line - CALM_LINES  # The video's first lines may look fixed, so the edge may be earlier.
+    stop = first_changing_line + LEAK_LINES  # The still image's last lines may change, so the edge may be later.
     edge_fractions = measure_edges(lines)[start:stop]
     if edge_fractions.max() < MIN_EDGE_FRACTION:
         return None
@@ -99,7 +96,7 @@ def _starts_with_input_image(first_sample: NDArray[np.int16], line_change: NDArr
     Args:
         first_sample: Gray levels [lines, pixels].
         line_change: The mean range of gray levels over time in each line.
-        num_fixed: The number of leading lines that never change.
+        num_fixed: The number of leading lines that are fixed.
     """
     # The lines around the middle are left out, because compression mixes the halves there.
     half = len(line_change) // 2
@@ -115,6 +112,8 @@ def _starts_with_input_image(first_sample: NDArray[np.int16], line_change: NDArr
 def _has_equal_halves(image: NDArray[np.int16]) -> bool:
     """Return whether the first and the last half of the lines show the same image, as an input and its video do."""
     half = len(image) // 2
+    # Average the lines of each half, and subtract that average from every line of the half. This removes differences in
+    # brightness. It also removes any gradient along the lines, which would make unrelated halves look alike.
     first = image[:half] - image[:half].mean(axis=0)
     second = image[-half:] - image[-half:].mean(axis=0)
     variance_if_unrelated = np.var(first) + np.var(second)

@@ -27,7 +27,11 @@ LAYERS = ((24, 5, 3), (48, 3, 2), (96, 3, 2), (96, 3, 1), (128, 3, 1))
 """The output channels, kernel size and stride of each convolution. Each is padded by one pixel and ends in a ReLU."""
 
 Network = Mapping[str, NDArray[np.float32]]
-"""The arrays `weightN` [kernel, kernel, inputs, outputs] and `biasN` of each layer, and those of the layer `damage`."""
+"""The weights by name.
+
+Convolution N, counted from 0, has `weightN` [kernel, kernel, inputs, outputs] and `biasN`. The output layer has
+`weight_damage` and `bias_damage`.
+"""
 
 
 @cache
@@ -41,8 +45,8 @@ def load_network() -> Network:
 def describe_texture(image: Image, network: Network) -> NDArray[np.float32]:
     """Return a feature vector with the mean and the standard deviation of each channel over the image.
 
-    The vector covers the convolutions except the first, and then the output layer `damage`. That layer has one channel
-    for each kind of synthetic damage, such as added blur, and estimates its strength from 0 to 1.
+    The vector has these statistics for every convolution except the first, and finally for the output layer. The
+    output layer estimates the strength, from 0 to 1, of each kind of synthetic damage, such as added blur.
     """
     activations = normalize_exposure(resize_square(image, INPUT_SIZE))
     outputs: list[NDArray[Any]] = []  # each [positions, channels]

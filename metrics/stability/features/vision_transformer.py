@@ -20,7 +20,7 @@ NORM_EPSILON = 1e-6
 
 GELU_COEFFICIENTS = (0.797507884, 0.0370056458, -0.000351517)
 GELU_LIMIT = 7.0
-"""NumPy has no error function, so erf(x / √2) is approximated by tanh(a x + b x³ + c x⁵).
+"""GELU needs the error function, which NumPy lacks. So erf(x / √2) is approximated by tanh(a x + b x³ + c x⁵).
 
 a, b and c are `GELU_COEFFICIENTS`. The polynomial changes its sign for large x, so x² is capped at `GELU_LIMIT`².
 GELU's error is below 3e-5, a twentieth of the error of the usual approximation with two terms.
@@ -110,7 +110,7 @@ def standardize(tokens: Array, epsilon: float) -> Array:
 
 
 def gelu(values: Array) -> Array:
-    """Return the Gaussian error linear unit. The steps work in place, because this is the largest array."""
+    """Return the Gaussian error linear unit. The result is built in place, to avoid large temporary arrays."""
     linear, cubic, quintic = GELU_COEFFICIENTS
     squares = np.minimum(np.square(values), np.float32(GELU_LIMIT**2))
     # Horner's scheme for a x + b x³ + c x⁵.
