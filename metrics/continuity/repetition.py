@@ -133,21 +133,21 @@ class Repetition(FeatureReader):
     """Similarity of a video to its own earlier content, in percent. An exact loop scores 100.
 
     The lag of two frames is the number of frames from one to the other. The mean distance between frames normally grows
-    with the lag, but it drops at a lag where the video repeats. Each drop is divided by the largest distance at any
-    shorter lag. The score is the largest of these ratios, in percent.
+    with the lag, but it drops at a lag where the video repeats. Each drop is divided by the largest distance up to
+    that lag. The score is the largest of these ratios, in percent.
 
     Very short lags do not count (see `MIN_LAG`), and neither do very long ones (see `lag_distances`). Distances are
     measured on 16 x 16 thumbnails, so they are smaller than the distances between full frames.
 
     A video that never repeats scores near 0. So does a frozen video, which `stillness` detects. Natural periodic motion
     also counts as repetition, so the score suggests a lag to inspect and does not rank models. `parts` contains that
-    lag, the distance at that lag, and the largest distance at a shorter lag.
+    lag, the distance at that lag, and the largest distance up to that lag.
 
     Series: `rms_by_lag`, in gray levels and starting at lag 0, and `num_frames`, a single value. They describe the
     whole video, so shorter windows have no score.
 
-    Source: the distances follow NoRepeat in RIFLEx (arXiv:2502.15894), appendix D, but in gray levels and at many lags
-        instead of the model's period. Scoring their drop is ours.
+    Source: RIFLEx (arXiv:2502.15894), appendix D. Its NoRepeat compares frames at one lag, at which the model is
+        expected to repeat. This metric compares frames at many lags, in gray levels. The score is our own definition.
     """
 
     def features(self) -> tuple[Feature, ...]:

@@ -87,7 +87,7 @@ STATIC_RANGE = 2
 """A pixel belongs to the fixed background if it varies by at most this many gray levels."""
 
 SEAM_RATIO = 1.5
-"""A cycle is not smooth if its largest frame difference is this many times both of its neighbors."""
+"""The largest difference between adjacent frames is a jump if it is this many times the previous and the next one."""
 
 NATURAL_CORRELATION = 0.6
 """Natural repeated motion can reach this `replay_correlation`. Only a higher correlation is evidence of a replay."""
@@ -154,7 +154,8 @@ def _select_match(earlier_frames: NDArray[np.intp], distances: NDArray[np.float6
     latest_first = earlier_frames[::-1]
     relative = _relate_to_frames_in_between(distances[::-1])
 
-    # Choose the shortest lag that is nearly as good as the best lag, and at least as good as the next longer lag.
+    # A loop matches at every multiple of its period, so choose the shortest lag that is nearly as good as the best.
+    # A lag just below the period can be nearly as good too, so skip a lag if the next one is better.
     is_near_best = relative <= TIE_RATIO * relative.min()
     next_relative = np.append(relative[1:], np.inf)
     next_is_no_better = relative <= next_relative
@@ -191,14 +192,14 @@ def _is_subject_cycle(recent_frames: NDArray[np.uint8]) -> bool:
     That requires a partly fixed image, motion without a jump, and a last frame that resembles an earlier one.
     """
     is_moving = np.ptp(recent_frames, axis=0) > STATIC_RANGE  # [pixels]
-    if is_moving.mean() > MAX_CYCLE_AREA or _has_seam(recent_frames):
+    if is_moving.mean() > MAX_CYCLE_AREA or _has_jump(recent_frames):
         return False
     from_last_frame = _pairwise_distances(recent_frames[-1:], recent_frames[:-1])[0]
     distances_by_lag = from_last_frame[::-1]
     return bool(_relate_to_frames_in_between(distances_by_lag).min() <= CYCLE_DISTANCE)
 
 
-def _has_seam(frames: NDArray[np.uint8]) -> bool:
+def _has_jump(frames: NDArray[np.uint8]) -> bool:
     """Return whether the largest difference between adjacent frames far exceeds the one before and the one after it."""
     differences = np.abs(np.diff(frames.astype(np.int16), axis=0)).mean(axis=1)
     peak = int(differences.argmax())

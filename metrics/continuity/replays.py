@@ -1,7 +1,7 @@
 """Find the replays in a video: spans that show earlier frames again, forwards (a loop) or backwards (a reversal).
 
-`replay_matching` matches each frame with the most similar earlier frame, and stores three series: the lag back to that
-match, the distance to it, and the correlation of the motion at the two frames. The correlation is negative if the
+`replay_matching` matches frames with the earlier frames that they may repeat. It stores three series: the lag back to
+the match, the distance to it, and the correlation of the motion at the two frames. The correlation is negative if the
 motion runs backwards.
 
 A frame is evidence of a replay if both the image and the motion repeat: the distance is small, and the correlation is
@@ -32,20 +32,25 @@ from metrics.packed_series import has_values, to_array
 MAX_DISTANCE = 0.4
 """The largest `replay_distance` of a replayed frame."""
 
-CALM_SPEED, TRAVEL_SPEED = 10.0, 80.0
-"""Two speeds, as the change of the thumbnails in gray levels per second, at which a camera may revisit earlier views.
+MAX_REVISIT_DISTANCE = 0.18
+"""This stricter limit replaces `MAX_DISTANCE` when the camera moves.
 
-A camera may be panning back if the motion runs backwards at `CALM_SPEED` or faster. It may be driving another lap of a
-route if the motion runs forwards at `TRAVEL_SPEED` or faster.
+A moving camera can revisit an earlier view without replaying any frames, so the match must be closer.
 """
 
-MAX_REVERSED_DISTANCE = 0.18
-"""The largest `replay_distance` of a replayed frame if the camera may be panning back or driving another lap."""
+PAN_SPEED = 10.0
+"""From this speed on, backward motion may be a camera that pans back over the same view.
+
+A speed is the change of the thumbnails, in gray levels per second.
+"""
+
+TRAVEL_SPEED = 80.0
+"""From this speed on, forward motion may be a camera that drives another lap of the same route."""
 
 MIN_EVIDENCE_SECONDS = 0.4
 """A replay is confirmed when the sum of its frames' evidence, divided by the frame rate, reaches this value.
 
-A frame's evidence is between 0 and 0.4 (see `_weigh_evidence`). Even an exact replay therefore needs one second.
+A frame's evidence is at most 0.4 (see `_weigh_evidence`). Even an exact replay therefore needs one second.
 """
 
 GAP_SECONDS = 1.25
@@ -123,8 +128,8 @@ def _weigh_evidence(
     The evidence is 0 if the frame's distance to its match is too large. Only positive evidence counts.
     """
     runs_backwards = correlations < 0
-    may_retrace = np.where(runs_backwards, speeds >= CALM_SPEED, speeds >= TRAVEL_SPEED)
-    max_distances = np.where(may_retrace, MAX_REVERSED_DISTANCE, MAX_DISTANCE)
+    camera_moves = np.where(runs_backwards, speeds >= PAN_SPEED, speeds >= TRAVEL_SPEED)
+    max_distances = np.where(camera_moves, MAX_REVISIT_DISTANCE, MAX_DISTANCE)
     image_returns = distances <= max_distances
     return np.where(image_returns, np.abs(correlations) - NATURAL_CORRELATION, 0.0)
 

@@ -86,16 +86,16 @@ def find_lasting_freeze(series: SeriesByMetric, fps: float, first_pair: int = 0)
     if motion is None:
         return None
     for start in motion.list_lasting_starts(first_pair):
-        if motion.comes_to_standstill(start) or motion.is_motionless_freeze(start, is_opening=start == first_pair):
+        if motion.is_lasting_freeze(start, is_first_pair=start == first_pair):
             return start
     return None
 
 
 def can_rule_out_freeze(series: SeriesByMetric, seconds: float) -> bool:
-    """Return whether a video of this duration is known not to be frozen, given that it has no lasting freeze.
+    """Return whether a video can be declared not frozen, after `find_lasting_freeze` has found nothing.
 
-    That holds for a video of at least twice `FREEZE_SECONDS`. In a shorter video, a freeze that is too short to be
-    found could still fill most of the video. So a shorter video must also change in most of its frames.
+    That search misses freezes shorter than `FREEZE_SECONDS`. Such a freeze can fill most of a video that is shorter
+    than twice `FREEZE_SECONDS`. Such a short video is declared not frozen only if most of its frames change.
     """
     if seconds >= 2 * FREEZE_SECONDS:
         return True
@@ -180,50 +180,36 @@ class _Motion:
         motion_after = self.difference[start : start + self.lasting_pairs].mean()
         return bool(motion_before >= STANDSTILL_RATIO * motion_after)
 
-    def is_motionless_freeze(self, start: int, *, is_opening: bool) -> bool:
+    def is_lasting_freeze(self, start: int, *, is_first_pair: bool) -> bool:
         """Return whether the frozen pairs from `start` on are a freeze, and not a pause in a quiet scene.
 
-        No small area may keep moving. In addition, one of these conditions must hold:
-
-        1. The search has only just begun (`is_opening`), and the frames are copies of one picture.
-        2. The motion stops abruptly.
-        3. Nothing moves for a long time.
+        Args:
+            start: A result of `list_lasting_starts`.
+            is_first_pair: Whether `start` is the first pair that the model generated.
         """
         if self.local_change is None:  # Older results are judged by their frozen pairs alone.
             return True
-        if self._still_moves_somewhere(start):
-            return False
-        if is_opening and self._shows_one_picture(start):
+        if self.comes_to_standstill(start):
             return True
-        stops_abruptly = self._moved_visibly_before(start)  # Frozen pairs directly follow visible motion.
-        return stops_abruptly or self._stays_motionless(start, is_opening=is_opening)
 
-    def _still_moves_somewhere(self, start: int) -> bool:
-        """Return whether a small area moves in the first second from `start`, or during most of `FREEZE_SECONDS`."""
+        # The scene is only quiet if a small area moves in the first second, or during most of `FREEZE_SECONDS`.
         changes = self._select_changes_during(start, FREEZE_SECONDS)
         change_in_first_second = changes[0]  # It compares frame `start` with the frame one second later.
-        return bool(change_in_first_second >= VISIBLE_CHANGE or np.median(changes) >= VISIBLE_CHANGE)
-
-    def _shows_one_picture(self, start: int) -> bool:
-        """Return whether the frames are copies of one picture for `FREEZE_SECONDS`."""
-        return bool(self._select_changes_during(start, FREEZE_SECONDS).max() <= ROUNDING_CHANGE)
-
-    def _moved_visibly_before(self, start: int) -> bool:
-        """Return whether the video visibly moved in the second before `start`."""
-        if self.local_change is None:
+        if change_in_first_second >= VISIBLE_CHANGE or np.median(changes) >= VISIBLE_CHANGE:
             return False
-        return self._was_moving(start) and bool(self.local_change[start] >= VISIBLE_CHANGE)
 
-    def _stays_motionless(self, start: int, *, is_opening: bool) -> bool:
-        """Return whether nothing moves for `QUIET_FREEZE_SECONDS` from `start` on.
+        # Nothing moves. This is a freeze if it directly follows visible motion.
+        change_in_second_before = self.local_change[start]
+        if self._was_moving(start) and change_in_second_before >= VISIBLE_CHANGE:
+            return True
 
-        If the video ends sooner, return False. The exception is a video that is frozen from the first searched pair on
-        (`is_opening`), for which the rest of the video is enough.
-        """
+        # Otherwise the motion has faded, or never began. A calm scene can pause, so require more evidence.
+        stays_motionless = self._select_changes_during(start, QUIET_FREEZE_SECONDS).max() < VISIBLE_CHANGE
+        if is_first_pair:  # A video that never moves is frozen, even if it is shorter than `QUIET_FREEZE_SECONDS`.
+            repeats_one_picture = changes.max() <= ROUNDING_CHANGE
+            return bool(stays_motionless or repeats_one_picture)
         has_enough_time_left = start + QUIET_FREEZE_SECONDS * self.fps <= len(self.is_frozen)
-        if has_enough_time_left or is_opening:
-            return bool(self._select_changes_during(start, QUIET_FREEZE_SECONDS).max() < VISIBLE_CHANGE)
-        return False
+        return bool(stays_motionless and has_enough_time_left)
 
     def _was_moving(self, start: int) -> bool:
         """Return whether enough pairs in the second before `start` are not frozen."""

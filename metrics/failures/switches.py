@@ -104,7 +104,7 @@ class Switches:
         return requested
 
     def select_returns(self, resets: Collection[int], fps: float) -> set[int]:
-        """Return the resets that a switch back to the first prompt requests. No other switch requests a reset.
+        """Return the resets that are explained by a switch back to the first prompt.
 
         A reset may come up to `CUT_TOLERANCE_SECONDS` before the switch, and up to `RESPONSE_SECONDS` after it.
         """

@@ -112,8 +112,8 @@ class SeverityReader(EmbeddingReader):
 class Degradation(SeverityReader):
     """The highest severity, relative to the beginning of a video, that lasts for four seconds.
 
-    A severity that begins in the last four seconds cannot last that long. It still counts, but only up to the mean
-    severity of the video's last three seconds.
+    Degradation that begins in the last four seconds is also scored, although it cannot last that long. Its severity is
+    capped at the mean severity of the video's last three seconds, so that a few bad final frames do not count in full.
 
     If a degraded video recovers, its score and its onset remain unchanged.
 

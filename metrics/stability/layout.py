@@ -19,7 +19,7 @@ This removes large areas such as a bright sky, which would make unrelated frames
 """
 
 FLAT_AMPLITUDE = 0.5
-"""A barely visible standard deviation of the lightness (0 to 100). A thumbnail with less detail counts as blank."""
+"""A thumbnail is nearly blank if its lightness (0 to 100) varies by less than this, as a standard deviation."""
 
 
 def layout_vectors(thumbnails: NDArray[np.float32]) -> NDArray[np.float64]:

@@ -47,7 +47,8 @@ def classify_persistence(series: Series, num_frames: int) -> Persistence | None:
     fps = float(np.array(series["fps"], float)[0])
     if num_frames - onset <= LASTING_SECONDS * fps:
         return "only_at_end"
-    # A stored value of `degraded` looks a few seconds ahead, possibly past `num_frames`. Recompute it without them.
+    # Each stored `degraded` flag depends on the next few seconds, which may lie beyond `num_frames`.
+    # Recompute the flags from only the samples before `num_frames`.
     frames = np.array(series["frame"], int)
     is_kept = frames < num_frames
     prefix = build_series(frames[is_kept].tolist(), np.array(series["severity"], float)[is_kept], fps)

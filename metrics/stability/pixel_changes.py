@@ -49,10 +49,12 @@ class PixelChanges:
         signals: One non-negative curve for each kind of change that can be damage, such as `less_contrast`.
         layout_change: 0 where the layout is the same as at the beginning, and 1 where it is unrelated.
         reference: The samples that represent the beginning. The slice starts at 0, unless the opening is skipped.
-        cuts: Whether each sample is the first of a new scene, or part of the transition to a new prompt.
+        cuts: True where a sudden change is not damage: at the first sample of a new scene, and at every sample of the
+            transition to a new prompt.
         switches: The first sample of each prompt after the first.
         is_relit: Whether each sample is much darker or brighter than the beginning, without being blank.
-        new_view: From 0 (the opening view) to 1 (the camera shows other content). Also 0 if the video looks damaged.
+        new_view: How far the camera has moved from the opening view, from 0 (same view) to 1 (other content). The value
+            is set to 0 if the video looks damaged.
     """
 
     signals: dict[str, Curve]
@@ -68,15 +70,16 @@ class PixelChanges:
         return len(self.cuts)
 
     def discount_new_light(self, damage: Curve) -> Curve:
-        """Apply step 2 to a neural network's estimate of damage, but only at the samples marked in `is_relit`.
+        """Subtract the change that a new prompt may have requested from a network's estimate of damage.
 
-        The texture network, DINOv2 and SigLIP mistake a change of lighting, such as a requested nightfall, for damage.
+        Only the samples whose lighting has changed (`is_relit`) are adjusted. The networks mistake a change of
+        lighting, such as a requested nightfall, for damage.
         """
         discounted = discount_requested_change(damage, self.switches)
         return np.asarray(np.where(self.is_relit, discounted, damage))
 
     def find_scene_indices(self, samples: NDArray[np.intp]) -> NDArray[np.intp]:
-        """Return the index of the scene that contains each of `samples`: the number of marks in `cuts` up to there."""
+        """Return the scene index of each of `samples`. Every sample that is marked in `cuts` starts a new scene."""
         return np.cumsum(self.cuts, dtype=np.intp)[samples]
 
     def mark_scene_starts(self, samples: NDArray[np.intp]) -> NDArray[np.bool_]:

@@ -3,8 +3,9 @@
 SigLIP embeds images and texts in one space. Each embedded frame is compared with texts that describe degraded and clean
 images. The embeddings of these texts are shipped, so scoring needs neither the text encoder nor a tokenizer.
 
-A frame has one resemblance for each of four kinds of degraded image: its similarity to that kind's descriptions, minus
-its similarity to the clean descriptions.
+The texts describe four kinds of degradation: oversaturated, blurry, noisy and melted. For each kind, a frame has
+
+    resemblance = similarity to that kind's descriptions - similarity to the clean descriptions
 
 A sample is one of the frames that `ImageStatistics` measures, two per second. Only some samples have an embedding.
 """
@@ -64,10 +65,10 @@ def load_directions() -> NDArray[np.float64]:
 def measure_siglip_changes(embeddings: Arrays, statistics: Arrays, pixels: PixelChanges) -> dict[str, Curve]:
     """Return three non-negative signals, with one value per sample.
 
-    - `description_change`: The increase in resemblance since the beginning, as a root mean square over the four kinds.
-      Increases at cuts are not counted.
-    - `description_excess`: How far the mean resemblance exceeds the larger of its initial value and
-      `ORDINARY_RESEMBLANCE`. Increases at cuts are counted.
+    - `description_change`: How much the four resemblances have risen since the beginning, combined as a root mean
+      square. Increases at cuts are not counted.
+    - `description_excess`: The mean of the four resemblances, minus a baseline. The baseline is that mean at the
+      beginning, but at least `ORDINARY_RESEMBLANCE`. Increases at cuts are counted.
     - `content_change`: The cosine distance from the beginning, which grows when a subject deforms or dissolves.
       Increases at cuts are not counted.
 

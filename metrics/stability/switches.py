@@ -5,9 +5,9 @@ beginning of the video. A switch is the first sample of a new prompt. The texts 
 two kinds of change are assumed to be requested:
 
 1. Any change during a transition, which is the first 2 s (four samples) of a new prompt.
-2. A slow change, such as nightfall, during a prompt after the first. Each of these prompts changes the curve by some
-   amount, and only the largest amount so far is subtracted. A drift that continues through several prompts is therefore
-   only partly removed.
+2. One slow change during a prompt after the first, such as nightfall. A request changes the video during one prompt,
+   whereas degradation continues through several. So if several prompts have a slow change, only the largest of these
+   changes is subtracted.
 
 Example: the curve rises by 50 at the switch, and by 5 later in the second prompt. Both rises are subtracted.
     >>> first_prompt, second_prompt = [0.0, 0.0], [50.0, 50.0, 50.0, 50.0, 55.0]
@@ -49,18 +49,24 @@ def discount_requested_change(change: Curve, switches: Sequence[int]) -> Curve:
     # 1. Subtract the changes during the transitions, in the same way as the changes at cuts.
     change = remove_scene_changes(change, cuts=mark_transitions(len(change), switches))
 
-    # 2. Measure how much each prompt after the first has contributed to the remaining change.
-    stops = [*switches[1:], len(change)]
-    prompt_ranges = zip(switches, stops, strict=True)
-    change_by_prompt = np.array([_isolate_change(change, start, stop) for start, stop in prompt_ranges])
-    # The curve may be negative. Flip the signs, so that a positive contribution always means "away from 0".
-    direction = np.sign(change)  # [samples]
-    contributions = direction * change_by_prompt  # [prompts, samples]
-
-    # At each sample, subtract the largest positive contribution from the size of the change, and keep the sign.
-    largest_contribution = np.maximum(contributions.max(axis=0), 0)
-    remaining_size = np.maximum(np.abs(change) - largest_contribution, 0)
+    # 2. Subtract the largest slow change. The curve may be negative, so work on its absolute value and keep its sign.
+    direction = np.sign(change)
+    requested_size = _measure_largest_slow_change(change, switches, direction)
+    remaining_size = np.maximum(np.abs(change) - requested_size, 0)
     return np.asarray(direction * remaining_size)
+
+
+def _measure_largest_slow_change(change: Curve, switches: Sequence[int], direction: Curve) -> Curve:
+    """Return, for each sample, the most that any single prompt has moved the curve so far.
+
+    Only movement in the sample's `direction` counts: upward for 1, and downward for -1.
+    """
+    largest = np.zeros(len(change))
+    stops = [*switches[1:], len(change)]
+    for start, stop in zip(switches, stops, strict=True):
+        moved_by_prompt = direction * _isolate_change(change, start, stop)
+        largest = np.maximum(largest, moved_by_prompt)
+    return largest
 
 
 def _isolate_change(change: Curve, start: int, stop: int) -> Curve:

@@ -25,7 +25,7 @@ FALSE_ALARMS = [
     ("lap_at_8_fps_stored_at_24", "reset", resets, "TRAVEL_SPEED", np.inf),
     ("swinging_leaf", "reset", resets, "MIN_VISIBLE_STEP", 0.0),
     ("swinging_leaf", "reset", resets, "MIN_VISIBLE_FADE", 0.0),
-    ("similar_laps", "loop", replays, "MAX_REVERSED_DISTANCE", replays.MAX_DISTANCE),
+    ("similar_laps", "loop", replays, "MAX_REVISIT_DISTANCE", replays.MAX_DISTANCE),
     ("similar_laps", "loop", replays, "TRAVEL_SPEED", np.inf),
     ("forest_in_slow_motion", "moving_still", moving_stills, "MAX_RESIDUAL_PER_SHIFT", 1.0),
     ("quiet_forest", "freeze", freezes, "VISIBLE_CHANGE", np.inf),
