@@ -1,4 +1,4 @@
-"""Compare every frame with the opening of its video. `metrics.failures.resets` uses this to find returns to it.
+"""Compare every frame with the opening of its video. `metrics.failures.resets` finds resets in the results.
 
 Example: the third frame shows the first one again, darker.
     >>> first, other = 2 * np.random.default_rng(0).integers(0, 128, (2, 32, 32), dtype=np.uint8)

@@ -189,7 +189,8 @@ def _pairwise_distances(queries: NDArray[np.uint8], candidates: NDArray[np.uint8
 def _is_subject_cycle(recent_frames: NDArray[np.uint8]) -> bool:
     """Return whether consecutive frames show a subject's natural cycle.
 
-    That requires a partly fixed image, motion without a jump, and a last frame that resembles an earlier one.
+    Three conditions must hold. Part of the image is a fixed background. The motion has no jump, which would be the
+    restart of a loop. And the last frame resembles an earlier frame.
     """
     is_moving = np.ptp(recent_frames, axis=0) > STATIC_RANGE  # [pixels]
     if is_moving.mean() > MAX_CYCLE_AREA or _has_jump(recent_frames):

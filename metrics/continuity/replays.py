@@ -145,7 +145,7 @@ def _estimate_start(span: Span, earliest_start: int, fps: float) -> int:
     estimate = max(1, first_frame_with_evidence - clip_frames)
     if abs(estimate - earliest_start) > 2 * clip_frames:
         return estimate
-    # The estimate is imprecise. This close to `earliest_start`, assume that the replay began as early as possible.
+    # The estimate is imprecise, and is near `earliest_start`. So assume that the replay began as early as possible.
     return min(earliest_start, first_frame_with_evidence)
 
 

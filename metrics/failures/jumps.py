@@ -3,7 +3,8 @@
 A step is a pair of adjacent frames whose second frame is not a mere repeat. The module `steps` measures each step, and
 this module classifies the steps that are jumps:
 
-- A seam is a jump at a boundary between two generated chunks.
+- A seam is a jump at a boundary between two generated chunks. The metric `seams` can also measure subtler seams, whose
+  step is too small for a jump. These are reported too.
 - A flash is a jump in brightness or contrast that keeps the layout of the image.
 - A cut is any other jump, unless a keyframe of the codec explains it.
 """
@@ -58,11 +59,6 @@ def read_cuts(detector: Series) -> list[int]:
 def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iterator[Finding]:
     """Yield every jump, classified as a seam, flash or cut. A cut within one scene gets the label "jump".
 
-    A chunk boundary is reported as a seam in two cases:
-
-    - The metric `seams` has stored a high seam contrast for the boundary.
-    - The boundary is listed in the argument `seams`, and its step is large and abrupt.
-
     If no metric stored frame differences, yield the cuts that `CUT_DETECTORS` found instead.
 
     Args:
@@ -70,6 +66,7 @@ def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iter
         fps: The frame rate.
         seams: The first frame of every chunk after the first, whether or not the boundary is visible.
     """
+    chunk_boundaries = seams
     detector_by_cut = {cut: detector for detector in CUT_DETECTORS for cut in read_cuts(series.get(detector, {}))}
     difference = read_differences(series)
     if difference is None:
@@ -77,26 +74,13 @@ def find_jumps(series: SeriesByMetric, fps: float, seams: Sequence[int]) -> Iter
         return
 
     steps = measure_steps(series, difference, fps, detector_by_cut)
-    contrast_by_frame = _read_seam_contrasts(series.get("seams", {}))
-    min_contrast = _choose_min_contrast(contrast_by_frame.values())
-    # Examine every large step, and every chunk boundary that the metric `seams` has measured. A boundary with a high
-    # contrast is a seam even if its step is small.
-    measured_boundaries = np.array(list(contrast_by_frame.keys()), np.float64)
-    has_measured_contrast = np.isin(steps.frames, measured_boundaries)
-    candidates = np.flatnonzero(~steps.is_small | has_measured_contrast)
-    for step in candidates.tolist():
+    measured_seams = _find_measured_seams(series.get("seams", {}))  # by frame
+    is_measured_seam = np.isin(steps.frames, list(measured_seams.keys()))
+    for step in np.flatnonzero(~steps.is_small | is_measured_seam).tolist():
         frame = int(steps.frames[step])
-        contrast = contrast_by_frame.get(frame) or 0.0
-        if contrast >= min_contrast:
-            yield Finding(
-                frame=frame,
-                kind="seam",
-                evidence=contrast / SEAM_CONTRAST,
-                metric="seams",
-                size=contrast,
-                unit="× inside of chunks",
-            )
-        elif jump := _classify_step(steps, step, is_at_boundary=frame in seams):
+        if frame in measured_seams:
+            yield measured_seams[frame]
+        elif jump := _classify_step(steps, step, is_at_boundary=frame in chunk_boundaries):
             yield jump
 
 
@@ -106,6 +90,24 @@ def _describe_detected_cuts(detector_by_cut: Mapping[int, str]) -> Iterator[Find
         follows_another_cut = frame - 1 in detector_by_cut
         if not follows_another_cut:
             yield Finding(frame=frame, kind="cut", evidence=1.0, metric=detector, size=1.0, unit="cut")
+
+
+def _find_measured_seams(seam_series: Series) -> dict[int, Finding]:
+    """Return the chunk boundaries at which the metric `seams` measured a high seam contrast, by frame."""
+    contrast_by_frame = _read_seam_contrasts(seam_series)
+    min_contrast = _choose_min_contrast(contrast_by_frame.values())
+    findings = {}
+    for frame, contrast in contrast_by_frame.items():
+        if frame is not None and contrast is not None and contrast >= min_contrast:
+            findings[int(frame)] = Finding(
+                frame=int(frame),
+                kind="seam",
+                evidence=contrast / SEAM_CONTRAST,
+                metric="seams",
+                size=contrast,
+                unit="× inside of chunks",
+            )
+    return findings
 
 
 def _read_seam_contrasts(seam_series: Series) -> dict[float | None, float | None]:

@@ -118,7 +118,7 @@ class Stagnation(FeatureReader):
         return score_stagnation(tables[ImageStatistics(video.fps)], load_calibration().stagnant_similarity, video)
 
     def build_score(self, frames: list[int], similarity: Curve, threshold: float, video: VideoFacts) -> Score:
-        """Return the score for the result of `measure_similarity` and a similarity threshold."""
+        """Return the score for each sample's similarity, which is 1 minus its change, and a similarity threshold."""
         # The threshold is soft, so that a small difference between two videos cannot make their scores jump.
         change, change_at_threshold = 1 - similarity, 1 - threshold
         relative_change = change / change_at_threshold
@@ -137,28 +137,34 @@ def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) ->
         return Score(None, reason=UNKNOWN_RATE)
     if video.num_frames < max(2, MIN_SECONDS * video.fps):
         return Score(None, reason=TOO_SHORT)
+    horizon = _count_horizon_samples(video.fps)
+    image_change = measure_segment_change(statistics, horizon)  # [segments]
+    travel = measure_segment_travel(statistics, horizon)  # [segments]
+
     # A segment shows progress if its image changes, or if its subject travels. Express the travel as an equivalent
     # image change, so that one threshold serves both: a travel of `CROSSING_TRAVEL` equals `change_at_threshold`.
     change_at_threshold = 1 - threshold
-    travel = measure_segment_travel(statistics, _count_horizon_samples(video.fps))
     travel_as_change = change_at_threshold * travel / CROSSING_TRAVEL
-    similarity = measure_similarity(statistics, video.fps, min_change=travel_as_change)
+    segment_change = np.maximum(image_change, travel_as_change)
+
+    similarity = _convert_to_sample_similarity(segment_change, horizon)
     score = Stagnation().build_score(statistics["frame"].tolist(), similarity, threshold, video)
     return replace(score, parts={**score.parts, "notes": ",".join(list_picture_notes(statistics))})
 
 
-def measure_similarity(statistics: Arrays, fps: float, min_change: Curve | float = 0.0) -> Curve:
-    """Return each sample's similarity, which is 1 minus the change of a segment.
+def measure_similarity(statistics: Arrays, fps: float) -> Curve:
+    """Return each sample's similarity from the image change alone. The threshold is fitted on these values."""
+    horizon = _count_horizon_samples(fps)
+    return _convert_to_sample_similarity(measure_segment_change(statistics, horizon), horizon)
+
+
+def _convert_to_sample_similarity(segment_change: Curve, horizon: int) -> Curve:
+    """Return each sample's similarity, given each segment's change.
 
     A sample is judged by two segments: the one that starts there, and the one that ends there. The higher similarity is
     used, because one segment without progress makes the sample stagnant.
-
-    `min_change` is a lower bound on the change, with one value per segment. It lets a subject's travel count as change.
     """
-    horizon = _count_horizon_samples(fps)
-    change = np.maximum(measure_segment_change(statistics, horizon), min_change)  # [segments]
-    similarity = 1 - change
-
+    similarity = 1 - segment_change
     # Segment s starts at sample s. The last `horizon` samples start no segment, and use the last one.
     starting_here = np.pad(similarity, (0, horizon), mode="edge")  # [samples]
     # Segment s ends at sample s + horizon. The first `horizon` samples end no segment.

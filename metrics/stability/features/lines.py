@@ -20,7 +20,7 @@ Lines = NDArray[np.int16]
 """Gray levels [samples, lines, pixels]. The lines are rows or columns, counted from one border of the frame."""
 
 MIN_PICTURE_FRACTION = 0.2
-"""Bars and still images are removed only if this fraction of the lines remains."""
+"""Bars and still images are removed only if at least this fraction of the lines remains."""
 
 MIN_EDGE_FRACTION = 0.5
 """Fraction of a line along which an edge must run to count as straight."""
