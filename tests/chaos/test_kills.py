@@ -7,6 +7,7 @@ undisturbed run byte for byte, with no leftover process or temporary file. No fi
 from __future__ import annotations
 
 import itertools
+import json
 import os
 import random
 import signal
@@ -135,9 +136,16 @@ def _processes(folder: Path) -> list[int]:
 
 
 def _finished_video_times(folder: Path) -> dict[str, int]:
-    """Return the modification time of every finished video."""
-    pairs = ((path, path.with_suffix(".mkv")) for path in folder.glob("cells/*/*.json"))
-    return {path.stem: video.stat().st_mtime_ns for path, video in pairs if video.exists()}
+    """Return the modification time of every finished video.
+
+    A video whose record the test has deleted is not finished, even if a later attempt has stored a failure beside it.
+    """
+    times = {}
+    for path in folder.glob("cells/*/*.json"):
+        video = path.with_suffix(".mkv")
+        if json.loads(path.read_bytes())["video_sha256"] and video.exists():
+            times[path.stem] = video.stat().st_mtime_ns
+    return times
 
 
 def _files(folder: Path) -> list[tuple[str, Path]]:
