@@ -48,7 +48,9 @@ def strike(subject, prompt, stage, worker=os.getpid):
         os.unlink(f"{FOLDER}/faults/{names[0]}")
     token = "token_" + "".join(chr(ord("a") + int(digit)) for digit in number)
     log("fault", subject, prompt, stage, kind, token)
-    if subject == "mine":
+    # The command itself saves some records. No model runs at that point, so no model could start a server.
+    is_command_saving = stage == "saving" and os.getpid() == int(os.readlink(f"{FOLDER}/command"))
+    if subject == "mine" and not is_command_saving:
         start_server(own_session=int(number) % 2 == 1)
     if kind == "slow":
         time.sleep(float(os.readlink(f"{FOLDER}/slow_seconds")))
