@@ -14,8 +14,10 @@ from dataclasses import replace
 
 from bench._system.console import abbreviate, count_noun, pluralize
 from bench.errors import is_terminating
+from bench.failures.policy import is_retried
 from bench.planning.grid import Grid
 from bench.planning.task import Task
+from bench.store.records import Record
 from bench.store.store import Store
 
 
@@ -66,6 +68,30 @@ def describe_postponed(groups: Sequence[Sequence[Task]]) -> str:
     videos = count_noun(len(labels), "video comes", "videos come")
     them = pluralize(len(labels), "it", "them")
     return f"{videos} last, because an earlier command began but did not finish {them}: {abbreviate(labels, 3)}"
+
+
+def describe_earlier_errors(grid: Grid, tasks: Sequence[Task], store: Store) -> str:
+    """Return a note on the stored errors that need `--redo failed`, or "" if there are none.
+
+    The summary gives this advice too. But if a postponed video ends every command, no command reaches its summary.
+    """
+    if grid.redo or not any(task.interruptions for task in tasks):
+        return ""
+    pending_keys = {task.cell.key for task in tasks}
+    other_cells = [cell for cell in grid.cells if cell.key not in pending_keys]
+    count = sum(map(_needs_redo, filter(None, map(store.find_without_series, other_cells))))
+    if not count:
+        return ""
+    videos = count_noun(count, "video has an error", "videos have errors")
+    return f"{videos} from an earlier command. To retry, pass --redo failed"
+
+
+def _needs_redo(record: Record) -> bool:
+    """Return whether a video or one of its scores has failed, and repeating the command does not retry it."""
+    if record.status == "skipped":
+        return False
+    failures = [record.find_failure(), *(score.find_failure() for score in record.latest_scores.values())]
+    return any(not is_retried(failure, redo="") for failure in filter(None, failures))
 
 
 @contextmanager

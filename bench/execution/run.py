@@ -21,7 +21,7 @@ from bench._system.console import log_message
 from bench.execution.executors import note_idle_gpus, open_executor
 from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import open_scaled_pool, plan_work
-from bench.execution.interruptions import describe_postponed, postpone_interrupted, tidy_marks
+from bench.execution.interruptions import describe_earlier_errors, describe_postponed, postpone_interrupted, tidy_marks
 from bench.execution.phases import Phases, Progress, log_tracebacks
 from bench.execution.placement import place_plugins
 from bench.execution.redo import compute_grid_key, resume_redo
@@ -85,7 +85,10 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
             store.begin_redo(compute_grid_key(grid), grid.redo_id)
         update_records(grid, catalog, pending.renamed, store)
         warnings = save_skipped(grid, pending.skipped, store)
-        for note in filter(None, (pending.explain_rescoring(), describe_postponed(postponed), idle_gpus)):
+        earlier_errors = describe_earlier_errors(grid, tasks, store)
+        for note in filter(
+            None, (pending.explain_rescoring(), describe_postponed(postponed), earlier_errors, idle_gpus)
+        ):
             progress.note(note)
         phases = Phases(grid, store, pool, TaskPlanner.for_grid(grid, catalog), progress, finished)
         outcomes = phases.run(schedule, postponed)

@@ -85,3 +85,24 @@ def test_an_interrupted_video_comes_last_except_after_ctrl_c(number, scheme, ord
     assert [call(*command), call(*command)] == [128 + number, 0]
     assert list(map(int, Path("order").read_text().split())) == order
     assert not open_store(out).find_marks()
+
+
+def test_earlier_errors_are_named_before_a_video_that_keeps_ending_the_command(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    fail = "levels[0] == 2 and Path('fail').exists() and 1 / 0"
+    stop = "levels[0] == 3 and signal.raise_signal(signal.SIGTERM)"
+    write({"level.py": define_metric(f"{fail}; {stop}", "import signal\n"), "fail": ""})
+    monkeypatch.setattr("bench.execution.executors.scaling.count_usable_cores", lambda: 1)
+    Path("videos").mkdir()
+    for level in (2, 3):
+        np.save(f"videos/{level}.npy", np.full((2, 16, 16, 3), level, np.uint8))
+
+    def has_advice(*options):
+        code = call("score", "videos", "--plugin", "level.py", "--metrics", "level", "--out", "out", *options)
+        assert code == 128 + signal.SIGTERM
+        return "1 video has an error from an earlier command. To retry, pass --redo failed" in capsys.readouterr().err
+
+    assert [has_advice(), has_advice()] == [False, True]
+    Path("fail").unlink()
+    assert [has_advice("--redo", "failed"), has_advice()] == [False, False]
