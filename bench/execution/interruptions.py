@@ -78,8 +78,8 @@ def describe_earlier_errors(grid: Grid, tasks: Sequence[Task], store: Store) -> 
     if grid.redo or not any(task.interruptions for task in tasks):
         return ""
     pending_keys = {task.cell.key for task in tasks}
-    other_cells = [cell for cell in grid.cells if cell.key not in pending_keys]
-    count = sum(map(_needs_redo, filter(None, map(store.find_without_series, other_cells))))
+    records = [store.find_without_series(cell) for cell in grid.cells if cell.key not in pending_keys]
+    count = sum(_needs_redo(record) for record in records if record is not None)
     if not count:
         return ""
     videos = count_noun(count, "video has an error", "videos have errors")

@@ -85,10 +85,13 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
             store.begin_redo(compute_grid_key(grid), grid.redo_id)
         update_records(grid, catalog, pending.renamed, store)
         warnings = save_skipped(grid, pending.skipped, store)
-        earlier_errors = describe_earlier_errors(grid, tasks, store)
-        for note in filter(
-            None, (pending.explain_rescoring(), describe_postponed(postponed), earlier_errors, idle_gpus)
-        ):
+        notes = (
+            pending.explain_rescoring(),
+            describe_postponed(postponed),
+            describe_earlier_errors(grid, tasks, store),
+            idle_gpus,
+        )
+        for note in filter(None, notes):
             progress.note(note)
         phases = Phases(grid, store, pool, TaskPlanner.for_grid(grid, catalog), progress, finished)
         outcomes = phases.run(schedule, postponed)
