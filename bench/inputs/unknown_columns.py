@@ -26,25 +26,36 @@ def find_differing_columns(videos: Sequence[VideoEntry]) -> list[str]:
 
 def describe_merged_models(videos: Sequence[VideoEntry], manifest: str) -> str:
     """Return a warning if videos of one model and prompt differ in an extra column; empty otherwise."""
-    with_prompt = [video for video in videos if video.prompt]
-    groups = group_by(with_prompt, lambda video: (video.method, normalize_prompt(video.prompt)))
-    samples = [group for group in groups.values() if len(group) > 1]
-    columns = dict.fromkeys(column for group in samples for column in find_differing_columns(group))
-    sampled = [video for group in samples for video in group]
-    values = {column: list(dict.fromkeys(dict(video.extra).get(column, "") for video in sampled)) for column in columns}
-    # Prefer columns whose values recur across prompts, as model names do. Ids and run times do not recur.
-    suspects = [column for column in columns if len(values[column]) <= max(map(len, samples))]
-    if not suspects and not all(video.seed for video in sampled):
-        suspects = list(columns)
-    if not suspects:
+    columns = _find_model_columns(videos)
+    if not columns:
         return ""
-    described = [
-        f"{column!r} ({abbreviate([escape_text(value) for value in values[column]], 3)})" for column in suspects
-    ]
+    described = [f"{column!r} ({abbreviate(list(map(escape_text, values)), 3)})" for column, values in columns.items()]
     return (
         f"{escape_text(manifest)}: videos with the same prompt differ in the column {join_words(described)}, but are "
         "averaged as samples of one model. If a column names the model, rename it to `method`"
     )
+
+
+def _find_model_columns(videos: Sequence[VideoEntry]) -> dict[str, list[str]]:
+    """Return the extra columns that may name a model, each with its distinct values."""
+    with_prompt = [video for video in videos if video.prompt]
+    by_model_and_prompt = group_by(with_prompt, lambda video: (video.method, normalize_prompt(video.prompt)))
+    groups = [group for group in by_model_and_prompt.values() if len(group) > 1]
+    averaged_videos = [video for group in groups for video in group]
+    columns = dict.fromkeys(column for group in groups for column in find_differing_columns(group))
+    differing = {column: _list_distinct_values(averaged_videos, column) for column in columns}
+
+    # Model names recur for every prompt, so they do not outnumber one prompt's videos. Ids and run times do.
+    max_models = max(map(len, groups), default=0)
+    recurring = {column: values for column, values in differing.items() if len(values) <= max_models}
+    if recurring:
+        return recurring
+    # Seeds explain why a prompt has several videos. Without them, any differing column may be the reason.
+    return {} if all(video.seed for video in averaged_videos) else differing
+
+
+def _list_distinct_values(videos: Sequence[VideoEntry], column: str) -> list[str]:
+    return list(dict.fromkeys(dict(video.extra).get(column, "") for video in videos))
 
 
 def describe_split_models(videos: Sequence[VideoEntry], manifest: str) -> str:

@@ -2,7 +2,7 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import combinations, pairwise
 from typing import Literal, TypeVar
@@ -36,6 +36,15 @@ class IdColumn:
 
     prompts: dict[int, str]
     certain: bool
+
+
+@dataclass(frozen=True)
+class _SplitName:
+    """The words and numbers of a file name, split around an id of the list."""
+
+    before: Sequence[str]
+    id: Sequence[str]
+    after: Sequence[str]
 
 
 def pair_by_list(videos: VideoNames, listing: PromptList) -> dict[ColumnKind, list[Pairing]]:
@@ -109,24 +118,36 @@ def _pair_by_ids(videos: VideoNames, cells: Sequence[str], texts: Sequence[str])
     prompt_by_key = _map_unique_prompts(zip(ids, texts, strict=True))
     if "" in prompt_by_key or len(prompt_by_key) < 2 or all(key.replace(" ", "").isdecimal() for key in prompt_by_key):
         return Pairing(())
-    prompts = []
-    seeds = []
-    templates = set()
-    for tokens in map(tokenize_name, videos.names):
-        spans = [(a, b) for a, b in combinations(range(len(tokens) + 1), 2) if " ".join(tokens[a:b]) in prompt_by_key]
-        start, stop = max(spans, key=lambda span: span[1] - span[0], default=(0, 0))
-        trailing = pairwise(("", *tokens[stop:]))
-        trailing_numbers = [token for label, token in trailing if token.isdecimal() and label != "frames"]
-        prompts.append(prompt_by_key.get(" ".join(tokens[start:stop]), ""))
-        seeds.append(trailing_numbers[0] if len(trailing_numbers) == 1 else "")
-        before, after = tokens[:start], tokens[stop:]
-        for repeat_start, repeat_stop in spans:  # `fox_0301/i2v_fox` has the id twice.
-            if repeat_start >= stop and tokens[repeat_start:repeat_stop] == tokens[start:stop]:
-                after = (*tokens[stop:repeat_start], *tokens[repeat_stop:])
-        templates.add(tuple("#" if token.isdecimal() else token for token in (*before, "", *after)))
-    if len(templates) > 1:  # `clip` and `clip (3)` are not two samples of the id `clip`.
+    names = [_split_at_id(tokenize_name(name), prompt_by_key) for name in videos.names]
+    if len(set(map(_make_template, names))) > 1:  # `clip` and `clip (3)` are not two samples of the id `clip`.
         return Pairing(())
-    return Pairing(tuple(prompts), tuple(seeds) if all(seeds) else (), BY_LIST)
+    prompts = tuple(prompt_by_key.get(" ".join(name.id), "") for name in names)
+    seeds = tuple(map(_read_seed, names))
+    return Pairing(prompts, seeds if all(seeds) else (), BY_LIST)
+
+
+def _split_at_id(tokens: Sequence[str], ids: Container[str]) -> _SplitName:
+    """Split a name at the longest id that it contains. If it has none, the whole name follows an empty id."""
+    spans = combinations(range(len(tokens) + 1), 2)
+    id_spans = [(start, stop) for start, stop in spans if " ".join(tokens[start:stop]) in ids]
+    start, stop = max(id_spans, key=lambda span: span[1] - span[0], default=(0, 0))
+    return _SplitName(tokens[:start], tokens[start:stop], tokens[stop:])
+
+
+def _read_seed(name: _SplitName) -> str:
+    """Return the only number after the id, apart from a length such as `frames81`; otherwise an empty string."""
+    numbers = [token for label, token in pairwise(("", *name.after)) if token.isdecimal() and label != "frames"]
+    return numbers[0] if len(numbers) == 1 else ""
+
+
+def _make_template(name: _SplitName) -> tuple[str, ...]:
+    """Return a name with placeholders for its id and its numbers. One generator's names all have the same template."""
+    after = name.after
+    for start in range(len(name.after)):
+        stop = start + len(name.id)
+        if name.after[start:stop] == name.id:  # `fox_0301/i2v_fox` has the id twice.
+            after = (*name.after[:start], *name.after[stop:])
+    return tuple("#" if token.isdecimal() else token for token in (*name.before, "", *after))
 
 
 def _map_unique_prompts(pairs: Iterable[tuple[Key, str]]) -> dict[Key, str]:
