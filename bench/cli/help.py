@@ -9,6 +9,7 @@ import click
 
 from bench._system.portability import requote_example
 from bench._system.wrapping import wrap_for
+from bench.cli.repeated_options import warn_of_repeated_options
 
 _UNBREAKABLE_HYPHEN = "\ue000"
 """A private-use character that stands for a hyphen while Click wraps a text."""
@@ -51,6 +52,13 @@ class Command(click.Command):
     def __init__(self, *arguments: Any, examples: Sequence[str], **settings: Any) -> None:
         super().__init__(*arguments, **settings)
         self.examples = examples
+
+    def parse_args(self, context: click.Context, arguments: list[str]) -> list[str]:
+        """Parse the command line, and warn of the values that a repeated option overrides."""
+        remaining = super().parse_args(context, list(arguments))  # Click consumes the list.
+        if not context.resilient_parsing:  # Shell completion must print nothing else.
+            warn_of_repeated_options(context, arguments)
+        return remaining
 
     def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """Write one section per heading. Options without a heading come first."""

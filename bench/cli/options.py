@@ -5,7 +5,7 @@ from typing import Any, TypeVar
 
 import click
 
-from bench._system.console import split_commas
+from bench._system.console import log_message, split_commas
 from bench.cli.help import GroupedOption
 from bench.errors import ConfigError
 
@@ -180,6 +180,9 @@ def fold_run_settings(options: Mapping[str, Any]) -> dict[str, Any]:
     from bench.config.profile import merge_overrides
 
     settings = {f"run.{name}": options[name] for name in RUN_SETTINGS if options[name] is not None}
+    for key, value in merge_overrides(options["overrides"]).items():
+        if settings.get(key, value) != value:
+            log_message(f"warning: --set {key} is ignored, because the option of the same name is given too. Omit one")
     others = {name: value for name, value in options.items() if name not in RUN_SETTINGS}
     return others | {"overrides": merge_overrides(options["overrides"], settings)}
 
