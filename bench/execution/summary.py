@@ -25,7 +25,7 @@ from bench.planning.task import Outcome
 from bench.store.hidden_videos import describe_hidden_videos, find_hidden_videos
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store, name_log
-from metrics.decoding.sources import RANGE_GUESSED
+from metrics.decoding.sources import NON_SQUARE_PIXELS, RANGE_GUESSED
 from metrics.runtime.availability import OMITTED
 
 
@@ -209,7 +209,7 @@ def summarize_run(
     )
     reasons.update(entry.score.reason for entry in skipped_scores if entry.metric not in explained)
 
-    warnings = [*warnings, *_describe_truncated_prompts(scores), *_describe_guessed_ranges(videos)]
+    warnings = [*warnings, *_describe_truncated_prompts(scores), *_describe_doubtful_frames(videos)]
     attempts: list[Record | StoredScore] = [*videos, *(entry.score for entry in failed_scores)]
     failures = list(filter(None, (attempt.find_failure() for attempt in attempts)))
     blamed = Counter(decide(failure.stage, failure.cause).blame for failure in failures)
@@ -317,8 +317,14 @@ def _describe_truncated_prompts(scores: Sequence[_VideoScore]) -> Iterator[str]:
         yield f"{metric}: {count} truncated to {length}, and the rest does not affect the score: {examples}"
 
 
-def _describe_guessed_ranges(videos: Sequence[Record]) -> Iterator[str]:
-    """Yield a warning that names the NumPy files whose range of values is a guess."""
+def _describe_doubtful_frames(videos: Sequence[Record]) -> Iterator[str]:
+    """Yield warnings that name the files whose pixels are not square, or whose range of values is a guess."""
+    distorted = [video for video in videos if any(flag.startswith(NON_SQUARE_PIXELS) for flag in video.flags)]
+    if paths := [escape_text(video.source) for video in distorted]:
+        yield (
+            f"{abbreviate(paths, 3)}: the pixels are not square, so the scored frames have other proportions than a "
+            "player shows. Score the original files, or rescale these to their displayed size"
+        )
     if paths := [escape_text(video.source) for video in videos if RANGE_GUESSED in video.flags]:
         yield (
             f"{abbreviate(paths, 3)}: few values are negative, but the floats are read as -1 to 1. If they run from 0 "

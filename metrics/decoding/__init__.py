@@ -34,7 +34,7 @@ Color and orientation:
 - Matrix and range tags are respected. HDR is converted without tone mapping. Transparent pixels keep their color.
 - 16-bit images keep their high byte. Images of floats must lie in [0, 1], and those of 32-bit integers are rejected.
 - Rotation and mirroring from display matrices and EXIF are applied. Angles more than 2° from a right angle are
-  rejected. The sample aspect ratio is ignored.
+  rejected. The sample aspect ratio is not applied. It is flagged if it differs from 1 by more than 2%.
 """
 
 from metrics.conversion import ChunkConverter, FramesError

@@ -56,6 +56,7 @@ def read_container_frames(
         codec = stream.codec_context.codec
         condition.lossy = bool(codec.lossy or codec.name == "gif")  # GIF is limited to 256 colors
         rate = condition.rate = _read_frame_rate(container, stream)
+        condition.pixel_aspect = float(stream.sample_aspect_ratio or 1)
         converter = RgbConverter(draft_side, color_conversion)
         corrupt_timestamps: set[int | None] = set()
         times: list[float] = []

@@ -41,6 +41,12 @@ RANGE_GUESSED = "floats read as -1 to 1"
 IRREGULAR_STEPS = "irregular steps"
 """Start of the flag of a video that was resampled to a frame rate that does not divide its own."""
 
+NON_SQUARE_PIXELS = "non-square pixels"
+"""Start of the flag of a video that players stretch to another shape than its stored frames have."""
+
+PIXEL_ASPECT_TOLERANCE = 0.02
+"""Pixels this close to 1:1 count as square. Rounding a scaled video's size leaves ratios such as 1280:1281."""
+
 EVEN_FPS_TOLERANCE = 0.05
 """Largest relative difference between nominal and actual frame rate. Short videos have coarse timestamps."""
 
@@ -66,6 +72,7 @@ class Condition:
         pause: Seconds for which a variable-rate video holds one frame, if that is unusually long; otherwise 0.
         irregular: The video's frame rate and the rate it is resampled to, if the first is not a multiple of the second.
         range_guessed: Whether the floats of a NumPy file are read as -1 to 1, although few of them are negative.
+        pixel_aspect: The displayed width of a stored pixel, divided by its height. Frames are not stretched by it.
     """
 
     damaged: int = 0
@@ -78,6 +85,7 @@ class Condition:
     irregular: tuple[float, float] | None = None
     pause: float = 0.0
     range_guessed: bool = False
+    pixel_aspect: float = 1.0
 
     def flags(self) -> tuple[str, ...]:
         """Return short warnings to show next to the video's scores. Records store them, so keep their wording.
@@ -102,6 +110,8 @@ class Condition:
             flags.append(f"{IRREGULAR_STEPS} from {self.irregular[0]:.4g} to {self.irregular[1]:.4g} fps")
         if self.range_guessed:
             flags.append(RANGE_GUESSED)
+        if abs(self.pixel_aspect - 1) > PIXEL_ASPECT_TOLERANCE:
+            flags.append(f"{NON_SQUARE_PIXELS} ({self.pixel_aspect:.3g}:1)")
         return tuple(flags)
 
 

@@ -10,6 +10,7 @@ import pytest
 
 from bench import Monitor, load, score_frames
 from bench.analysis.human_eval.judgements import load_saved_judgements
+from bench.analysis.ranking.flags import collect_flags
 from bench.analysis.records.sources import gather
 from bench.store.reviews import REVIEW_FORMAT
 from metrics import read_frames
@@ -18,6 +19,7 @@ from metrics.conversion import detect_batch_range
 from tests.support import stores
 from tests.support.fake_gpus import report_gpus
 from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, write_inputs
+from tests.support.video_files import write_video
 
 
 @pytest.fixture(autouse=True)
@@ -118,3 +120,16 @@ def test_later_frames_decide_the_range_if_the_first_ones_allow_both():
 def test_monitor_accepts_bright_floats(capsys):
     assert Monitor("out", metrics="exposure", fps=8).log(1, [make_bright_video(dark_pixels=10)], ["a wall"])
     assert capsys.readouterr().err.count("read as -1 to 1") == 1
+
+
+def test_non_square_pixels_are_scored_as_stored_with_a_warning(capsys):
+    frames = np.random.default_rng(0).integers(0, 256, (4, 32, 32, 3), np.uint8)
+    Path("ours").mkdir()
+    for name, aspect in {"narrow": "8/9", "wide": "26/15", "rounded": "1280/1281", "untagged": None}.items():
+        write_video(f"ours/{name}.mp4", frames, "libx264", pixels="yuv420p", pixel_aspect=aspect)
+    assert call("score", "ours", "--metrics", "flickering", "--executor", "serial", "--out", "out") == 0
+    (warning,) = [line for line in capsys.readouterr().err.splitlines() if "pixels are not square" in line]
+    assert {file.stem for file in Path("ours").iterdir() if file.name in warning} == {"narrow", "wide"}
+    records = stores.Store("out").records()
+    assert len({record.scores["flickering"].value for record in records}) == 1
+    assert "distorted 2/4" in [flag.word for flag in collect_flags(["ours"], records, {})["ours"]]

@@ -30,10 +30,12 @@ def picture_frames(num_frames=12, height=48, width=64, seed=0):
     return np.stack([texture[i : i + height, 2 * i : 2 * i + width] for i in range(num_frames)])
 
 
-def write_video(path, frames, codec="ffv1", fps=8, pixels="bgr0", times=None):
+def write_video(path, frames, codec="ffv1", fps=8, pixels="bgr0", times=None, pixel_aspect=None):
     with av.open(str(path), "w") as container:
         stream = container.add_stream(codec, rate=fps)
         stream.width, stream.height, stream.pix_fmt = frames.shape[2], frames.shape[1], pixels
+        if pixel_aspect:
+            stream.codec_context.sample_aspect_ratio = Fraction(pixel_aspect)
         for i, image in enumerate(frames):
             frame = av.VideoFrame.from_ndarray(image, format="rgb24")
             frame.pts, frame.time_base = (i if times is None else times[i]), Fraction(1, fps)

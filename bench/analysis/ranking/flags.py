@@ -16,7 +16,7 @@ from bench.store.records import UNNAMED_RELEASES, Record
 from bench.store.run_info import EXTERNAL
 from generators.api import MethodInfo
 from metrics.decoding import END_UNKNOWN, UNEVEN_FPS_PREFIX
-from metrics.decoding.sources import IRREGULAR_STEPS
+from metrics.decoding.sources import IRREGULAR_STEPS, NON_SQUARE_PIXELS
 from metrics.failures.freezes import can_rule_out_freeze
 from metrics.failures.time_to_failure import read_checks
 from metrics.packed_series import has_values, to_array
@@ -57,6 +57,7 @@ class FlagKind(Enum):
     PROMPT_TRUNCATED = auto()
     FIRST_PROMPT_ONLY = auto()
     REMARK = auto()
+    NON_SQUARE_PIXELS = auto()
 
 
 @dataclass(frozen=True)
@@ -133,6 +134,7 @@ FLAGS: Mapping[FlagKind, Flag] = {
         "{videos} were resampled in {detail}, which adds judder and raises motion metrics. Use a --rate that divides "
         "every frame rate.",
     ),
+    FlagKind.NON_SQUARE_PIXELS: Flag("distorted {count}", "{videos} have {detail}, and were scored as stored."),
     FlagKind.OFFLOADED: Flag("offloaded {count}", "{videos} were generated with {detail}, which takes longer."),
     FlagKind.OLD_RELEASE: Flag(
         "made by {detail}",
@@ -187,6 +189,7 @@ DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
     FlagKind.ASSUMED_FRAME_RATE: lambda record: ASSUMED_RATE_FLAG in record.flags,
     FlagKind.VARIABLE_FRAME_RATE: lambda record: _find_record_flag(record, f"{UNEVEN_FPS_PREFIX} "),
     FlagKind.IRREGULAR_STEPS: lambda record: _find_record_flag(record, IRREGULAR_STEPS),
+    FlagKind.NON_SQUARE_PIXELS: lambda record: _find_record_flag(record, NON_SQUARE_PIXELS),
     FlagKind.OFFLOADED: lambda record: record.memory,
     FlagKind.OLD_RELEASE: _get_unnamed_release,
     FlagKind.PROMPT_TRUNCATED: _list_truncating_metrics,
