@@ -59,6 +59,9 @@ OTHER_QUANTITY_WORDS = frozenset(
     }
 )
 
+TRAINER_OPTIONS = ("--s", "--d")
+"""The steps and the seed in a trainer's list of sample prompts, as in `a cat --s 20 --d 42`."""
+
 PROMPT_WORDS = frozenset({*COLUMN_ALIASES["prompt"]["words"], "captions", "descriptions", "prompts", "texts"})
 
 SEQUENCE_WORDS = frozenset(
@@ -138,6 +141,8 @@ def find_suspect_fields(rows: Sequence[Row], has_one_video: bool = False) -> lis
         for name, value in row.unread.items():
             if isinstance(value, dict) and value.keys() <= row.columns.keys():
                 continue  # `flatten_entry` has copied these fields to the top level.
+            if name in TRAINER_OPTIONS and str(value).isdecimal():
+                continue
             for path, nested in _flatten((name,), value):
                 cells_by_path.setdefault(path, []).append((row, nested))
     videos = {get_video_name(row) for row in rows}

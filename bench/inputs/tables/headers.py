@@ -1,5 +1,6 @@
 """Find the header of a table of cells, name its columns, and recognize rows that hold no data."""
 
+import re
 from collections.abc import Sequence
 from itertools import pairwise
 
@@ -43,7 +44,12 @@ def is_decoration_row(cells: Sequence[str], num_columns: int) -> bool:
     """Return True for an empty row, a border, or a comment in a table with several columns."""
     if not any(cell.strip(BORDER_CHARS) for cell in cells):
         return True
-    return num_columns > 1 and cells[0].startswith("# ") and not any(cells[1:])
+    return num_columns > 1 and is_comment_row(cells)
+
+
+def is_comment_row(cells: Sequence[str]) -> bool:
+    """Return True for a row that has only a comment, such as `# nature`, `## 1. Sea` or `#`."""
+    return re.match(r"#+\s|#\Z", cells[0]) is not None and not any(cells[1:])
 
 
 def is_summary_row(cells: Sequence[str]) -> bool:

@@ -265,7 +265,7 @@ class _TableReader:
         rows = [(number, cells) for number, cells in body if _is_data_row(cells, header)]
         if _has_unnamed_row_numbers(header, rows):
             header = ["", *header]
-        rows = self._drop_totals(rows)
+        rows = self._drop_totals(self._drop_comments(rows))
 
         title_by_index = headers.name_columns(header, rows, name, self.schema)
         titles = list(title_by_index.values())
@@ -277,6 +277,15 @@ class _TableReader:
 
         numbers = [number for number, _ in rows]
         return [build_row(f"{name}, row {n}", entry, mapping) for n, entry in zip(numbers, entries, strict=True)]
+
+    def _drop_comments(self, rows: NumberedRows) -> NumberedRows:
+        """Return a single column of prompts without its comments, unless all rows look like comments."""
+        # A cell with several lines is a prompt that starts with a Markdown heading.
+        prompts = [(number, cells) for number, cells in rows if "\n" in cells[0] or not headers.is_comment_row(cells)]
+        if self.schema.is_prompt_list and 0 < len(prompts) < len(rows):
+            self.guesses.append("without comments")
+            return prompts
+        return rows
 
     def _drop_totals(self, rows: NumberedRows) -> NumberedRows:
         """Return the rows without the sums or means that a spreadsheet has at its end."""

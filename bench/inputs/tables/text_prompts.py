@@ -16,7 +16,7 @@ import re
 import unicodedata
 from collections.abc import Callable, Sequence
 from functools import partial
-from itertools import accumulate, groupby, pairwise
+from itertools import accumulate, dropwhile, groupby, pairwise
 from typing import Any
 
 from bench.errors import ConfigError
@@ -52,12 +52,15 @@ ParsedColumns = dict[str, list[str]]
 _compile = partial(re.compile, flags=re.DOTALL | re.IGNORECASE)
 
 _NON_PROMPT_LINES = {
-    "comments": _compile(r"#+\s*[^\W\d].*|//.*|;.*"),  # `# animals`, but not `#1 fan`
+    "comments": _compile(r"#|#+\s*(?:[^\W\d]|--|==).*|//.*|;.*"),  # `# animals`, `# ---`, but not `#1 fan`
     "titles": _compile(r"\[[^\[\]]*\]|(?:.*\s)?\**(?:prompts|captions|texts)\**:\**"),  # `[animals]`, `My prompts:`
     "negative prompts": _compile(r"negative(?:[ _]prompts?)?\s*[:=].*"),  # `Negative prompt: blur`
     "settings": _compile(r"steps: \d+,.*"),  # `Steps: 20, Seed: 4`
 }
 """Lines to skip, unless the file has no others."""
+
+_HASH_LINE = _compile(r"#|#+[^\d#].*")
+"""A line such as `# 1. Sea`. It is a comment, unless all prompts of the list are written like this."""
 
 _MID_SENTENCE = re.compile(r"[a-z(]")
 """The start of a line that continues a sentence."""
@@ -194,14 +197,19 @@ def _unwrap_paragraphs(lines: Lines, name: str) -> Lines:
         width = max(len(lines[n - 1]) for n in numbers)
         return width >= MIN_WRAP_WIDTH and all(len(f"{lines[n - 1]} {lines[n].split()[0]}") > width for n in numbers)
 
-    paragraphs = [list(group) for has_text, group in groupby(lines, lambda number: bool(lines[number])) if has_text]
+    def skip_heading(block: list[int]) -> list[int]:
+        return list(dropwhile(lambda number: _HASH_LINE.fullmatch(lines[number]), block)) or block[:1]
+
+    blocks = [list(group) for has_text, group in groupby(lines, lambda number: bool(lines[number])) if has_text]
+    paragraphs = list(map(skip_heading, blocks))
     if any(_MID_SENTENCE.match(lines[paragraph[0]]) for paragraph in paragraphs):  # The prompts are not capitalized.
         return {}
     inner_lines = [number for paragraph in paragraphs for number in paragraph[1:]]
     after_open_sentence = [number for number in inner_lines if lines[number - 1].rstrip("\"'”)")[-1:] not in ".!?"]
     mid_sentence = [number for number in after_open_sentence if _MID_SENTENCE.match(lines[number])]
     if mid_sentence and len(paragraphs) > 1 and follow_full_lines(inner_lines):
-        return {paragraph[0]: " ".join(lines[number] for number in paragraph) for paragraph in paragraphs}
+        joined = {paragraph[0]: " ".join(lines[number] for number in paragraph) for paragraph in paragraphs}
+        return {n: joined.get(n, lines[n]) for n in sorted(lines.keys() - inner_lines) if lines[n]}
 
     mid_paragraph = [next((n for n in paragraph if MID_PARAGRAPH.match(lines[n])), 0) for paragraph in paragraphs]
     if 1 < len(mid_sentence) == len(after_open_sentence) < len(inner_lines) and follow_full_lines(mid_sentence):
@@ -217,12 +225,16 @@ def _unwrap_paragraphs(lines: Lines, name: str) -> Lines:
 
 
 def _find_non_prompt_lines(lines: Lines) -> dict[int, str]:
-    return {
+    """Return the kind of each line that is not a prompt, by line number."""
+    kinds = {
         number: kind
         for kind, pattern in _NON_PROMPT_LINES.items()
         for number, line in lines.items()
         if pattern.fullmatch(line) and not _is_bracketed_prompt(line)
     }
+    with_comments = kinds | {number: "comments" for number, line in lines.items() if _HASH_LINE.fullmatch(line)}
+    has_other_prompts = any(re.search(r"\w", line) for number, line in lines.items() if number not in with_comments)
+    return with_comments if has_other_prompts else kinds
 
 
 def _drop_non_prompt_lines(lines: Lines, name: str) -> tuple[Lines, list[str]]:
@@ -360,7 +372,7 @@ def _explain_unclear_fields(lines: Sequence[str], texts: Sequence[str], file_lin
     message += "Delete the other fields"
     if set(lines) <= set(file_lines) and VIDEO_SEPARATOR not in file_lines and (header := _suggest_header(lines)):
         message += f", or add a header line that names each field, such as `{header}`"
-    if texts == file_lines:  # Below this header, a comment would be a prompt too.
+    if texts == file_lines:  # Below this header, a title would be a prompt too.
         message += ". If each whole line is one prompt, add the header `prompt`"
     if _split_fields(texts, bars_join_prompts=True) is not None:
         message += ". If bars join the prompts of one video, pass --switch-every, or write `rain[5s] | sun[5s]`"

@@ -142,3 +142,48 @@ def test_prompt_changes_may_be_given_by_chunk(tmp_path: Path) -> None:
     (tmp_path / "p.jsonl").write_text(json.dumps({**entry, "n_chunks": 3}))
     with pytest.raises(ConfigError, match=r"line 1: `switch_chunks` must list .* 2 prompts, \[3\] of 3"):
         load_prompts(str(tmp_path / "p.jsonl"))
+
+
+COMMENTS = ["# --- sea ---", "# 1. Sea", "## 2) Sea", "#", "# =====", "#-----", "# (old)", "# 🌊", f"# {'-' * 70}"]
+
+
+@pytest.mark.parametrize("comment", COMMENTS)
+@pytest.mark.parametrize(
+    "layout",
+    [
+        "{0}\na cat\na dog\n{0}\nan owl",
+        "{0}\n1. a cat\n2. a dog\n{0}\n3. an owl\n{0}",
+        "{0}\na cat\n\n{0}\na dog\n\n{0}\nan owl",
+        "{0}\nid|prompt\n1|a cat\n2|a dog\n{0}\n3|an owl",
+    ],
+)
+def test_comments_are_not_prompts(tmp_path, layout, comment):
+    entries = read_prompts(save(tmp_path, "p.txt", layout.format(comment)))
+    assert [entry.text for entry in entries] == ["a cat", "a dog", "an owl"]
+
+
+@pytest.mark.parametrize(
+    ("text", "schedules"),
+    [
+        ("# 1. A cat\n# 2. A dog", [["# 1. A cat"], ["# 2. A dog"]]),
+        ("# animals\n# 1. A cat\n# ---\n# 2. A dog", [["# 1. A cat"], ["# 2. A dog"]]),
+        ("# 1. Sport\n#1 fan cheers\na dog # 2", [["#1 fan cheers"], ["a dog # 2"]]),
+        ("# 1\nrain\nsun\n###\n# 2\nday\nnight", [["rain", "sun"], ["day", "night"]]),
+        ("prompt\n# 1. Pets\na cat\n#\n#1 fan", [["a cat"], ["#1 fan"]]),
+        ("prompt\n# 1. A cat\n# 2. A dog", [["# 1. A cat"], ["# 2. A dog"]]),
+        ('prompt\n"# Scene\nA cat"\nA dog', [["# Scene\nA cat"], ["A dog"]]),
+        (
+            "# 1. Sea\nA frog floats on a pond in the warm\nsun.\n\n# 2. Sky\nA bird flies.",
+            [["A frog floats on a pond in the warm sun."], ["A bird flies."]],
+        ),
+    ],
+)
+def test_prompts_are_told_from_comments(tmp_path, text, schedules):
+    entries = read_prompts(save(tmp_path, "p.txt", text))
+    assert [[segment.text for segment in entry.texts] for entry in entries] == schedules
+
+
+@pytest.mark.parametrize(("options", "may_be_time"), [("--w 832 --f 81 --d 42 --s 20", False), ("--d 5s", True)])
+def test_steps_of_a_trainer_are_not_switch_times(tmp_path, capsys, options, may_be_time):
+    read_prompts(save(tmp_path, "p.txt", f"a cat {options}\na dog {options}"))
+    assert ("switch times" in capsys.readouterr().err) == may_be_time

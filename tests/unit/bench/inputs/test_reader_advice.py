@@ -119,7 +119,7 @@ FULL_LINES = ["A frog floats on a pond in the sun", "a red bird spreads its long
         ("p.txt", "\n".join(FULL_LINES), "empty line after each", "\n\n".join([*FULL_LINES, ""]), FULL_LINES[0]),
         ("p.txt", "A b.\nIt is.\n\nC d.\nHe is.", "empty line after each", "A b.\n\nIt is.\n\nC d.\n\nHe is.", "A b."),
         ("p.txt", "1. a b\n2. c d\ne f", "with its number", "1. a b\n2. c d\n3. e f", "a b"),
-        ("p.txt", "- a b\n- c d\n# 3D\n- e f", "delete any titles", "- a b\n- c d\n- e f", "a b"),
+        ("p.txt", "- a b\n- c d\n3D\n- e f", "delete any titles", "- a b\n- c d\n- e f", "a b"),
         ("p.txt", "a b\nc\n---\nd\n---\ne", "all such lines with ###", "a b\nc\n###\nd\n###\ne", "a b"),
         ("p.txt", "a b\nc\n---\nd", "remove them", "a b\nc\nd", "a b"),
         ("p.txt", "prompt@@x\na@@b@@c\nd@@e\nf@@g", "double quotes", 'prompt@@x\n"a@@b"@@c\nd@@e\nf@@g', "a@@b"),
