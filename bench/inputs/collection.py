@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from bench._system.console import abbreviate, count_noun, escape_text, join_words, log_message
+from bench._system.console import abbreviate, count_noun, escape_text, join_words, log_message, muted_messages
 from bench._system.containers import group_by
 from bench.config.protocol import VideoRequirements
 from bench.errors import ConfigError
@@ -381,17 +381,18 @@ def _pair_with_selection(
     note = f"note: the protocol selects {len(selected)} of the {len(prompts)} prompts in {escape_text(label)}"
     with_selection: list[VideoEntry] = []
     if len(videos) % len(selected) == 0:
-        with suppress(ConfigError):  # The names may refer to the whole list, which is tried next.
+        with suppress(ConfigError), muted_messages():  # The names may refer to the whole list, which is tried next.
             with_selection = _pair_with_list(videos, selected, label, options.names)
     if with_selection and not any(video.in_list_order for video in with_selection):
         log_message(f"{note}; the videos are paired with these")
-        return with_selection
+        return _pair_with_list(videos, selected, label, options.names)  # The trial logged no warnings.
     try:
         paired = _pair_with_list(videos, prompts, label, options.names)
     except ConfigError:
         if not with_selection:
             raise
-        paired = with_selection  # The names identify no prompt in either list, so their order decides.
+        # The names identify no prompt in either list, so their order decides.
+        paired = _pair_with_list(videos, selected, label, options.names)
     texts = {prompt.text for prompt in selected}
     kept = [replace(video, listed=len(texts)) for video in paired if video.prompt in texts]
     if len({video.prompt for video in kept}) < len(texts):

@@ -297,7 +297,7 @@ def warn_of_strays(videos: Sequence[VideoEntry], prompt: str) -> None:
 
 
 def warn_of_doubtful_numbers(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:
-    """Say which number was taken as the prompt's, if another one fits too or if it may be an epoch."""
+    """Say how the numbers in the names were read, if they fit another pairing too, have gaps or may be epochs."""
     folders_by_doubt = defaultdict(list)
     for videos, pairing in pairings:
         if doubt := _describe_doubt(videos, pairing, listing):
@@ -313,8 +313,21 @@ def _describe_doubt(videos: VideoNames, pairing: Pairing, listing: PromptList) -
     is_ordered_by_epoch = pairing.rule == IN_ORDER and not labels.isdisjoint(MODEL_LABELS)
     if is_ordered_by_epoch or (number is not None and number.names_model):
         return f"the number in {videos.names[0]!r} decides its prompt. If it is an epoch or a step, {remedy}"
-    if number is None or rival is None or rival.number is None:
+    in_order = f"pass --names {quote_argument('*')} with a list that has one line per video, in the files' order"
+    if pairing.skipped_number is not None:
+        return (
+            f"the file numbers have a gap at {pairing.skipped_number}, and the prompts are assigned in file order. "
+            f"That is wrong if a video was generated again later. To state the order, {in_order}; or {remedy}"
+        )
+    if number is None or rival is None:
         return ""
+    if rival.number is None:  # The same number counts the videos in another order.
+        if _contradicts_names(rival.texts, videos, listing):
+            return ""
+        return (
+            "the file numbers fit two orders of the prompts. They are read as each prompt's videos in a row (A A B B), "
+            f"not as repeats of the whole list (A B A B). To state the order, {in_order}; or {remedy}"
+        )
     for rank in range(len(find_varying_numbers(videos.names))):
         for pattern in list_number_patterns(videos.names, rank):
             with suppress(ConfigError):  # The pattern counts from the wrong start, or with the wrong number.

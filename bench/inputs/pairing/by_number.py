@@ -35,7 +35,7 @@ def pair_by_number(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]
     for pairing in _pair_by_prompt_number(candidates, fields, names, listing):
         yield replace(pairing, rival=_find_rival(pairing, fields, listing))
     if len(candidates) == 1 and candidates == _select_prompt_fields(fields):  # Each epoch repeats the whole list.
-        yield from _pair_by_running_number(candidates[0], listing.deduplicate())
+        yield from _pair_by_running_number(candidates[0], fields, listing.deduplicate())
 
 
 def numbers_cover_list(videos: VideoNames, listing: PromptList) -> bool:
@@ -196,7 +196,9 @@ def _may_be_model_version(field: NumberField) -> bool:
     return has_unknown_label and not field.padded and max(field.values) <= SMALL_SET_SIZE
 
 
-def _pair_by_running_number(field: NumberField, prompts: Sequence[str]) -> Iterator[Pairing]:
+def _pair_by_running_number(
+    field: NumberField, fields: Sequence[NumberField], prompts: Sequence[str]
+) -> Iterator[Pairing]:
     """Yield the pairing of consecutively numbered videos, with several samples of each prompt in a row."""
     values = field.values
     per_prompt, remainder = divmod(len(values), len(prompts))
@@ -206,7 +208,14 @@ def _pair_by_running_number(field: NumberField, prompts: Sequence[str]) -> Itera
         texts = tuple(prompts[(value - first) // per_prompt] for value in values)
         seeds = tuple(str((value - first) % per_prompt) for value in values)
         rule = f"the number in their names, from {first}, {per_prompt} in a row for each prompt"
-        yield Pairing(texts, seeds, rule, by_position=True, number=field)
+        repeated_list = Pairing(tuple(prompts[(value - first) % len(prompts)] for value in values))
+        is_clear = len(prompts) == 1 or _seeds_restart_per_prompt(fields, texts, per_prompt)
+        yield Pairing(texts, seeds, rule, by_position=True, number=field, rival=None if is_clear else repeated_list)
+
+
+def _seeds_restart_per_prompt(fields: Sequence[NumberField], texts: Sequence[str], per_prompt: int) -> bool:
+    """Return whether the names give every prompt the same seeds: `1_seed7`, `2_seed8`, `3_seed7`, `4_seed8`."""
+    return len(set(read_seeds(fields, (), texts))) == per_prompt
 
 
 def _pair_by_batches(names: Sequence[Tokens], fields: Sequence[NumberField], listing: PromptList) -> Pairing | None:

@@ -13,6 +13,7 @@ Example:
 
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from bench._system.console import escape_text
 from bench.errors import ConfigError
@@ -45,7 +46,19 @@ def pair_by_order(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
         return
     are_numbered_copies = other_templates == [longest[:-1]]  # Only the first of `output`, `output (1)` has no number.
     if are_numbered_copies or (not other_templates and _define_order(varying)):
-        yield pair_in_list_order(videos, listing)
+        skipped_number = _find_skipped_number(varying, are_numbered_copies)
+        yield replace(pair_in_list_order(videos, listing), skipped_number=skipped_number)
+
+
+def _find_skipped_number(varying: Sequence[NumberField], are_numbered_copies: bool) -> int | None:
+    """Return the first number that a counter skips, as it does when a video is deleted and generated again."""
+    if not varying or _is_timestamp(varying[0]):
+        return None
+    numbers = set(varying[0].values)
+    # A counter that starts beyond the list continues an earlier run. Windows numbers its copies from 2.
+    may_start_late = min(numbers) > len(numbers) or are_numbered_copies
+    first = min(numbers) if may_start_late else 1
+    return next((number for number in range(first, max(numbers)) if number not in numbers), None)
 
 
 def _may_not_count_prompts(counter: NumberField, fields: Sequence[NumberField], listing: PromptList) -> bool:

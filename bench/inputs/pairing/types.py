@@ -68,7 +68,8 @@ class Pairing:
         by_line: whether the names contain line numbers, so that an extra line in the list would shift the prompts.
         first_number: the number that the names give the first prompt, or None if they do not number the prompts.
         number: the number in the names that was taken as the prompt's, if any.
-        rival: the pairing by another number that fits the list as well, if any.
+        rival: the pairing by another number, or in another order, that fits the list as well, if any.
+        skipped_number: the first number that the names skip, if the videos are paired in order nevertheless.
     """
 
     texts: tuple[str, ...]
@@ -81,3 +82,4 @@ class Pairing:
     first_number: int | None = field(default=None, compare=False)
     number: NumberField | None = field(default=None, compare=False)
     rival: Pairing | None = field(default=None, compare=False)
+    skipped_number: int | None = field(default=None, compare=False)

@@ -62,3 +62,12 @@ def test_rolling_forcing_selects_200_of_the_extended_moviegen_prompts() -> None:
     assert known[requirements.selected_from].name == "MovieGen, extended by Self-Forcing"
     (accepted,) = requirements.prompts
     assert len(set(requirements.selected_lines)) == len(known[accepted].short_hashes) == requirements.number == 200
+
+
+@pytest.mark.parametrize(("numbers", "num_warnings"), [(LINES, 0), (range(6), 0), (range(12), 1), ((21, 23, 24), 1)])
+def test_only_the_chosen_pairing_gets_warnings(numbers, num_warnings, prompt_file, tmp_path, capsys):
+    (tmp_path / "model").mkdir()
+    for number in numbers:
+        (tmp_path / "model" / f"{number}.mp4").touch()
+    collect([str(tmp_path / "model")], prompt_file, "", requirements=REQUIREMENTS)
+    assert capsys.readouterr().err.count("warning") == num_warnings

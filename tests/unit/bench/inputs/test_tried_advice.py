@@ -187,3 +187,40 @@ def test_clear_numbers_get_no_warning(template, num_samples, capsys):
     lines = {template.format(line, sample): line for line in range(4) for sample in range(num_samples)}
     assert pair(write(lines)) == lines
     assert not capsys.readouterr().err
+
+
+@pytest.mark.parametrize("template", ["wan_{:05d}_", "{}_seed7"])
+@pytest.mark.parametrize(
+    ("numbers", "warning", "assumed", "actual"),
+    [
+        (range(1, 9), "two orders", [0, 0, 1, 1, 2, 2, 3, 3], [0, 1, 2, 3, 0, 1, 2, 3]),
+        (range(8), "two orders", [0, 0, 1, 1, 2, 2, 3, 3], [0, 0, 1, 1, 2, 2, 3, 3]),
+        ([1, 3, 4, 5], "gap at 2", [0, 1, 2, 3], [0, 2, 3, 1]),
+        ([0, 1, 3, 4], "gap at 2", [0, 1, 2, 3], [0, 1, 3, 2]),
+        ([2, 3, 4, 5], "gap at 1", [0, 1, 2, 3], [1, 2, 3, 0]),
+        ([17, 19, 20, 21], "gap at 18", [0, 1, 2, 3], [0, 2, 3, 1]),
+    ],
+)
+def test_a_guessed_order_gets_a_warning_whose_advice_works(template, numbers, warning, assumed, actual, capsys):
+    names = list(map(template.format, numbers))
+    assert pair(write(names)) == dict(zip(names, assumed, strict=True))
+    (pattern,) = re.findall(f"warning: out: .*{warning}.*--names '(.*?)'.*one line per video", capsys.readouterr().err)
+    Path("p.txt").write_text("\n".join(PROMPTS[line] for line in actual))
+    assert pair("out", pattern) == dict(zip(names, actual, strict=True))
+    assert not capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        pytest.param([f"{n}_seed{7 + n % 2}" for n in range(8)], id="seeds restart"),
+        pytest.param([f"{n}_{PROMPTS[n // 2].split()[-1]}" for n in range(8)], id="words of the prompts"),
+        pytest.param([f"wan_{n:05d}_" for n in range(17, 21)], id="continued counter"),
+        pytest.param([f"20250301_10{n}722" for n in range(4)], id="timestamps"),
+        pytest.param(["video", "video (2)", "video (3)", "video (4)"], id="copies on Windows"),
+        pytest.param(["0", "1", "3"], id="missing video"),
+    ],
+)
+def test_a_clear_order_gets_no_warning(names, capsys):
+    pair(write(names))
+    assert not capsys.readouterr().err
