@@ -17,7 +17,7 @@ from bench.config.provenance import current_release
 from bench.config.settings import get_added_defaults
 from bench.planning.grid import Grid
 from bench.store.store import Store
-from generators.supervision.redaction import redact_settings
+from generators.supervision.redaction import are_equal_as_stored
 
 _SKYREELS: dict[str, tuple[Any, Any]] = {
     "scheduler_settings.flow_shift": (5.0, 8.0),
@@ -149,7 +149,7 @@ def _describe_changes(old: Settings, new: Settings, prefix: str = "") -> Iterato
         before, after = old.get(name), new.get(name)
         if isinstance(after, tuple):
             after = list(after)
-        is_unchanged = redact_settings({name: before}) == redact_settings({name: after})
+        is_unchanged = are_equal_as_stored({name: before}, {name: after})
         if is_unchanged or not (prefix or (name in old and name in new)):
             continue
         if isinstance(before, dict) and isinstance(after, dict):

@@ -21,6 +21,7 @@ import hashlib
 import json
 import time
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from enum import Enum
 from functools import cache
 from pathlib import Path
@@ -38,7 +39,7 @@ from bench.config.relative_paths import describe_relative_paths, with_absolute_p
 from bench.config.typed_values import get_defaults, read_section
 from bench.config.value_types import read_annotation
 from bench.errors import ConfigError, PluginError, wrap_errors
-from generators.supervision.redaction import HIDDEN, redact_settings
+from generators.supervision.redaction import are_equal_as_stored, has_hidden, redact_settings, restore_hidden
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics._compat.signatures import rename_arguments
 from metrics.api import MetricInfo, SupportsResolvedSettings
@@ -126,18 +127,18 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
 
 def drop_hidden_defaults(cls: type[Any], stored: Settings) -> Settings:
     """Return stored settings without the secrets that equal their default, which the class then supplies."""
-    if not HIDDEN.search(repr(stored)):
+    if not has_hidden(stored):
         return stored
     defaults = redact_settings(get_defaults(cls))
-    hidden = [name for name, value in stored.items() if HIDDEN.search(repr(value)) and value == defaults.get(name)]
+    restored = restore_hidden(stored, known=defaults)
+    hidden = [name for name, value in stored.items() if has_hidden(value) and restored[name] == defaults.get(name)]
     return {name: value for name, value in stored.items() if name not in hidden}
 
 
 def require_secrets(metric: str, settings: Settings) -> None:
     """Skip a metric, as if its weights were missing, if a setting is only the placeholder from a results folder."""
-    for name, value in settings.items():
-        if HIDDEN.search(repr(value)):
-            raise MissingWeightsError(f"secrets are not stored, so pass --set metrics.{metric}.{name}=VALUE")
+    if options := [f"--set metrics.{metric}.{name}=VALUE" for name, value in settings.items() if has_hidden(value)]:
+        raise MissingWeightsError(f"secrets are not stored, so pass {' '.join(options)}")
 
 
 def _replace_default(default: Any, value: Any, where: str) -> Any:
@@ -214,7 +215,7 @@ def matches_settings(stored: Settings, wanted: Settings) -> bool:
     }
     ignored = ("device", OMITTED, COLOR_CONVERSION)
     actual = {name: value for name, value in stored.items() if name not in ignored}
-    return expected == actual or bool(redact_settings(expected) == redact_settings(actual))
+    return expected == actual or are_equal_as_stored(expected, actual)
 
 
 def score_settings(metric: Plugin[MetricInfo], settings: Settings, color_conversion: str = "exact") -> dict[str, Any]:
@@ -255,7 +256,26 @@ def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict
 def construct(cls: type[Any], settings: Settings, where: str) -> Any:
     """Instantiate a method or metric. This is cheap, because plugins load their weights on first use."""
     with withhold_stdin(), use_modules_of(cls), wrap_errors(ConfigError, f"{where}: its settings"):
-        return cls(**_restore_custom_types(cls, with_absolute_paths(cls, settings, get_defaults(cls))))
+        return instantiate(cls, _restore_custom_types(cls, with_absolute_paths(cls, settings, get_defaults(cls))))
+
+
+def instantiate(cls: type[Any], settings: Settings) -> Any:
+    """Call a dataclass, but do not let its validation reject the placeholder of a hidden setting.
+
+    A metric with a placeholder only serves to plan and to read stored series. `require_secrets` keeps it from scoring.
+    """
+    hidden = {name: value for name, value in settings.items() if has_hidden(value)}
+    if not hidden or not isinstance(getattr(cls, "info", None), MetricInfo):
+        return cls(**settings)
+    metric = object.__new__(cls)
+    visible = {name: value for name, value in settings.items() if name not in hidden}
+    for arguments in (settings, visible):
+        with suppress(Exception):  # Even if the default is rejected too, a dataclass has set its fields by then.
+            metric.__init__(**arguments)
+            break
+    for name, placeholder in hidden.items():  # A default must not pass for the hidden value.
+        object.__setattr__(metric, name, placeholder)
+    return metric
 
 
 def review_settings(cls: type[Any], section: Settings, settings: Settings, where: str) -> Iterator[str]:

@@ -25,6 +25,7 @@ from bench.planning.task import Outcome
 from bench.store.hidden_videos import describe_hidden_videos, find_hidden_videos
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store, name_log
+from generators.supervision.redaction import has_hidden
 from metrics.decoding.sources import NON_SQUARE_PIXELS, RANGE_GUESSED
 from metrics.runtime.availability import OMITTED
 
@@ -60,6 +61,7 @@ class RunSummary:
         exceeded_timeout: The value of `run.timeout` if a video or score has run out of time, or else 0.
         tracebacks: Where the tracebacks of the errors are, or "" if there are none.
         logs: The files with the output of the processes that have failed.
+        without_secrets: The metrics in `not_computed` that lack a setting, because the results folder hides it.
     """
 
     planned: int
@@ -89,6 +91,7 @@ class RunSummary:
     exceeded_timeout: float = 0.0
     tracebacks: str = ""
     logs: tuple[str, ...] = ()
+    without_secrets: tuple[str, ...] = ()
 
     @property
     def exit_code(self) -> int:
@@ -152,7 +155,11 @@ class RunSummary:
             lines.append(f"Not computed: {', '.join(others)}.")
         if self.asked_for:
             lines.append(f"error: requested metrics were not computed: {', '.join(self.asked_for)}")
-        all_explained = self.explained and self.explained == self.not_computed
+        if self.without_secrets:
+            lines.append(
+                f"To compute {join_words(self.without_secrets)}, repeat the command with the --set shown above."
+            )
+        all_explained = self.not_computed and {*self.explained, *self.without_secrets} == set(self.not_computed)
         if self.skipped > self.without_torch + self.unsupported or (self.skipped_scores and not all_explained):
             lines.append("Once the missing weights or packages are installed, run the same command again.")
         if self.invalid_input:
@@ -235,6 +242,7 @@ def summarize_run(
         not_replaced=len(not_replaced),
         machine_faults=blamed["machine"],
         exceeded_timeout=grid.profile.run.timeout if has_timeouts else 0.0,
+        without_secrets=tuple(name for name in skipped_metrics if has_hidden(grid.metrics.get(name))),
     )
 
 

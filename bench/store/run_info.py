@@ -19,7 +19,7 @@ from bench.errors import ConfigError
 from bench.store.files import check_format, nan_to_none, parse_as, read_json, schema_error, write_json
 from bench.store.records import Name, Seed
 from generators.api import MethodInfo
-from generators.supervision.redaction import ENVIRONMENT, Secrets, find_secrets, redact_settings
+from generators.supervision.redaction import ENVIRONMENT, Secrets, find_env_values, find_secrets, redact_settings
 from metrics.api import MetricInfo
 
 EXTERNAL = "given"
@@ -393,7 +393,7 @@ def read_secrets(path: Path) -> Secrets:
     """Return the secrets that an earlier release has stored in a valid run.json. Its records may quote them."""
     raw = read_json(path)
     history = [video_set["settings"] for video_set in raw.get("history", ())]
-    return find_secrets([raw["settings"], history], environment={})
+    return find_secrets([raw["settings"], history], environment={}) | find_env_values(raw["settings"])
 
 
 def write_info(path: Path, info: RunInfo) -> None:

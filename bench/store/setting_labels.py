@@ -16,6 +16,7 @@ from typing import Any
 from bench._system.console import to_one_line
 from bench._system.containers import list_strings
 from bench._system.shortening import ELLIPSIS, count_shared_items, shorten_titles
+from generators.supervision.redaction import restore_hidden
 
 MAX_VALUE_WIDTH = 50
 
@@ -35,6 +36,7 @@ def find_differing_settings(rows: Sequence[Mapping[str, Any]]) -> list[dict[str,
 
     Releases add settings, so a top-level setting is compared only between the rows that have it.
     """
+    rows = restore_hidden(rows, known=rows)
     differing: list[dict[str, Any]] = [{} for _ in rows]
     for name in _list_keys(rows):
         indices = [index for index, row in enumerate(rows) if name in row]

@@ -21,7 +21,7 @@ Secrets = dict[str, str]
 """Maps each secret to the name of its variable, option or setting."""
 
 ENVIRONMENT = "env"
-"""The name of the settings tables whose values are all treated as secrets."""
+"""The name of the settings tables whose values are never stored."""
 
 MIN_SECRET_LENGTH = 6
 """Shorter values are not redacted, because they would also match ordinary text."""
@@ -37,8 +37,9 @@ PUBLIC_NAME = re.compile(r"(?i)[-_](file|path|dir|env|name)$|(cache|ckpt|checkpo
 
 KEY_SHAPE = re.compile(
     r"(?i)(?![/.])(?=[\w+/=.:~%-]{10,}$)"  # At least ten characters that are no path, with one of these:
-    r"(sk-|hf_"  # a common prefix of keys,
-    r"|.*([a-z\d]{16}|(?=[a-z]*\d)[a-z\d]{12})"  # a long run of letters and digits,
+    r"(sk-"  # a common prefix of keys,
+    r"|.*(?=[a-z]*\d)[a-z\d]{12}"  # a long run of letters and digits,
+    r"|.*([a-z]{32}|(?=[a-z]{16})(?-i:[A-Z]*([a-z]+[A-Z]+){4}))"  # more letters or changes of case than a name has,
     r"|(?!.*_).*(\d[a-z]*){4}).*"  # or a run with four digits, unless it is a name such as `pool3_2048`.
 )
 
@@ -64,6 +65,13 @@ def find_secrets(settings: object = None, environment: Mapping[str, str] = os.en
         secrets |= _find_in_setting(name, value, is_variable=True)
     map_texts(settings, lambda name, text: secrets.update(_find_in_setting(name, text)))
     return secrets
+
+
+def find_env_values(settings: object) -> Secrets:
+    """Return all values of `env` tables. They are secrets only in the output of the program that gets them."""
+    values: Secrets = {}
+    map_texts(settings, lambda name, text: values.update({text: name} if _is_in_env_table(name) else {}))
+    return {text: name for text, name in values.items() if not REFERENCE.fullmatch(text)}
 
 
 def redact(text: str, secrets: Secrets) -> str:
@@ -92,11 +100,32 @@ def redact_settings(settings: Any) -> Any:
 
     def hide(name: str, text: str) -> str:
         for secret in sorted([*keys, *_find_in_setting(name, text)], key=len, reverse=True):
-            digest = hashlib.sha256(secret.encode(errors="replace")).hexdigest()
-            text = text.replace(secret, f"<hidden-{digest[:4]}>")
+            text = text.replace(secret, _format_placeholder(secret))
         return text
 
     return map_texts(public, hide)
+
+
+def restore_hidden(settings: Any, known: object) -> Any:
+    """Replace each placeholder whose value occurs in `known`. Release 0.13.0 also stored long words as placeholders."""
+    if not has_hidden(settings):
+        return settings
+    candidates: set[str] = set()
+    map_texts(known, lambda _, text: candidates.update([text, *re.findall(r"[\w+/.~%-]{10,}", text)]))
+    values = {_format_placeholder(text): text for text in sorted(candidates)}
+    return map_texts(settings, lambda _, text: HIDDEN.sub(lambda match: values.get(match[0], match[0]), text))
+
+
+def has_hidden(settings: object) -> bool:
+    """Return whether nested settings contain a placeholder."""
+    return bool(HIDDEN.search(repr(settings)))
+
+
+def are_equal_as_stored(first: object, second: object) -> bool:
+    """Return whether two tables of settings are equal. A placeholder equals the value that it hides."""
+    stored = [redact_settings(first), redact_settings(second)]
+    first, second = restore_hidden(stored, known=stored)
+    return first == second
 
 
 def map_texts(value: Any, convert: Callable[[str, str], object], name: str = "") -> Any:
@@ -114,6 +143,11 @@ def map_texts(value: Any, convert: Callable[[str, str], object], name: str = "")
     return tuple(items) if isinstance(value, tuple) else items
 
 
+def _format_placeholder(secret: str) -> str:
+    digest = hashlib.sha256(secret.encode(errors="replace")).hexdigest()
+    return f"<hidden-{digest[:4]}>"
+
+
 def _is_in_env_table(name: str) -> bool:
     return ENVIRONMENT in name.split(".")[:-1]
 
@@ -129,7 +163,7 @@ def _is_secret(name: str, value: str, *, is_variable: bool = False) -> bool:
 
 def _find_in_setting(name: str, text: str, *, is_variable: bool = False) -> dict[str, str]:
     found = _find_in_text(text) | {password: "password" for _, password in URL_PASSWORD.findall(text)}
-    if _is_in_env_table(name) or _is_secret(name, text, is_variable=is_variable):
+    if _is_secret(name, text, is_variable=is_variable):
         found[text] = name
     elif (argument := re.fullmatch(r"([\w.+-]+)=(\S+)", text)) and _is_secret(argument[1], argument[2]):
         found[argument[2]] = argument[1]

@@ -68,7 +68,7 @@ from generators.api import (
 from generators.native_format import NativeFormat, cropped_fraction
 from generators.pipelines import check_option
 from generators.supervision.output_log import OutputLog
-from generators.supervision.redaction import find_secrets
+from generators.supervision.redaction import find_env_values, find_secrets
 from generators.supervision.video_context import get_video_context
 from generators.video_files import write_clip, write_images
 from generators.weights import MissingWeightsError
@@ -311,7 +311,8 @@ class Command:
         """Call the program once and yield its new frames at native resolution; append each timing to `part_infos`."""
         drop = self.repeated(len(context))
         log_paths = filter(None, [get_video_context().log_path])
-        secrets = find_secrets([get_video_context().settings, self.argv, self.files, {"env": self.env}])
+        settings = [get_video_context().settings, self.argv, self.files, {"env": self.env}]
+        secrets = find_secrets(settings) | find_env_values(settings)
         named_secrets = find_secrets([self.argv, self.files], build_environment(self.env))
         log = OutputLog(*log_paths, secrets=secrets, copy_secrets=named_secrets)
         with (

@@ -11,7 +11,7 @@ from bench.config.profile import Settings
 from bench.identity.comparison import list_differences, list_mixed_files, shorten_outside_path
 from bench.store.records import Record
 from bench.store.run_info import is_program, select_video_settings, settings_of_runs, without_limits
-from generators.supervision.redaction import ENVIRONMENT, map_texts
+from generators.supervision.redaction import ENVIRONMENT, are_equal_as_stored, map_texts
 
 
 def separate_versions(first: RunRecords, other: RunRecords) -> RunRecords:
@@ -62,7 +62,9 @@ def _align_limits(first: RunRecords, other: RunRecords, method: str) -> dict[str
     if not all(map(is_program, sections)) or sections[0]["run"] != sections[1]["run"]:
         return {}
     has_default_limits = all(section[name] == value for section in sections for name, value in KEY_VALUES.items())
-    if has_default_limits or _describe_settings(first, method) != _describe_settings(other, method):
+    if has_default_limits or not are_equal_as_stored(
+        _describe_settings(first, method), _describe_settings(other, method)
+    ):
         return {}
     first_keys = {sample: key for key, sample in _list_samples(first, method).items()}
     new_keys = {key: first_keys[sample] for key, sample in _list_samples(other, method).items() if sample in first_keys}
@@ -88,7 +90,7 @@ def _list_samples(run: RunRecords, method: str) -> dict[str, tuple[str, int]]:
 def is_other_part(first: RunRecords, other: RunRecords, method: str) -> bool:
     """Return whether two runs have a model with the same settings and files, for different prompts or seeds."""
     settings = _describe_settings(first, method)
-    if settings is None or settings != _describe_settings(other, method):
+    if settings is None or not are_equal_as_stored(settings, _describe_settings(other, method)):
         return False
     first_records, other_records = ([r for r in run.records if r.method == method] for run in (first, other))
     if not all(record.prompt.text for record in (*first_records, *other_records)):

@@ -11,6 +11,7 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from bench._compat.hidden_words import restore_score_settings
 from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import abbreviate, count_noun, escape_text, log_message
 from bench._system.portability import parse_stored_path
@@ -175,6 +176,7 @@ def gather(
     if hidden_rows := find_hidden_rows(runs, methods or wanted):
         runs = [read_results_folder(store, hidden_rows=hidden_rows) for store in stores]
     run = merge_runs(runs)
+    run = replace(run, records=tuple(restore_score_settings(run.records, [run.info])))
     final_keys = choose_final_keys(run) if len(stores) > 1 else {}
     run = rename_keys(run, final_keys)
     imported, import_warnings = merge_imports(run, stores, imports)

@@ -9,6 +9,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from bench._compat.hidden_words import restore_score_settings
 from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import count_noun, join_words
 from bench.analysis.inline_code import without_backticks
@@ -150,6 +151,7 @@ def combine_versions(*versions: tuple[Sources, str, str], named: Collection[str]
             records.append(replace(use_name_as_prompt(record), key=key, method=side, title=titles[side]))
             places[key] = run.places[record.key]
     runs = [run for run, _, _ in versions]
+    records = list(restore_score_settings(records, [run.info for run in runs]))
     old = runs[0].info
     in_old = {metric.name for metric in old.metrics}
     only_new = [metric for metric in runs[-1].info.metrics if metric.name not in in_old]

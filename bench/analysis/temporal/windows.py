@@ -22,9 +22,10 @@ import numpy as np
 
 from bench.analysis.stats.intervals import Array
 from bench.config.catalog import strip_file_hash
-from bench.config.settings import drop_hidden_defaults
+from bench.config.settings import drop_hidden_defaults, instantiate
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
+from generators.supervision.redaction import restore_hidden
 from metrics.aggregation.drift import (
     DRIFTS,
     PREFIX_LENGTHS,
@@ -153,7 +154,8 @@ def restore_metric(score: StoredScore, cls: type[Any]) -> Metric:
     """
     names = {field.name for field in dataclasses.fields(cls) if field.init}
     settings = drop_hidden_defaults(cls, score.settings)
-    metric: Metric = cls(**{name: value for name, value in settings.items() if name in names})
+    settings = restore_hidden(settings, known=list(score.series))  # A setting may name the series to read.
+    metric: Metric = instantiate(cls, {name: value for name, value in settings.items() if name in names})
     return metric
 
 

@@ -28,7 +28,7 @@ from bench.planning.reuse.moved_project import has_moved_with_project, with_move
 from bench.store.cell import Cell
 from bench.store.run_info import RunInfo, list_video_sets, select_video_settings, without_limits
 from bench.store.store import Store, open_store
-from generators.supervision.redaction import redact_settings
+from generators.supervision.redaction import redact_settings, restore_hidden
 
 PROGRESS = ("missing", "skipped", "failed", "corrupt", "ok")
 """The states of a video under one key, from worst to best. Unlike a failed video, a corrupt one is always repeated."""
@@ -104,6 +104,7 @@ def _with_start_settings(grid: Grid, stored: Settings, is_program: bool) -> Grid
     if not isinstance(stored.get("first_chunk"), Mapping):
         return grid
     section = {name: value for name, value in stored["first_chunk"].items() if not name.startswith("_")}
+    section = restore_hidden(section, known=redact_settings(grid.first_chunk))
     for name, value in redact_settings(grid.first_chunk).items():
         if name in section and section[name] == value:  # Keys contain the real value of a secret.
             section[name] = grid.first_chunk[name]
@@ -208,6 +209,7 @@ def _has_same_settings(grid: Grid, method: str, info: RunInfo) -> bool:
     """Return whether a method has the stored settings. Its code may have changed, which the folder's name ignores."""
     settings = {"methods": grid.methods, "first_chunk": grid.first_chunk, "run": info.settings.get("run", {})}
     current, stored = (without_limits(select_video_settings(own, method)) for own in (settings, info.settings))
+    stored = restore_hidden(stored, known=current)
     has_same_format = msgspec.to_builtins(grid.profile.video) == info.settings.get("video")
     # The values of `env` are not stored.
     return has_same_format and not current.get("env") and content_key(current) == content_key(stored)

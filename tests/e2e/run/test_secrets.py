@@ -13,6 +13,7 @@ from pathlib import Path
 import pyarrow.parquet as pq
 import pytest
 
+from bench.analysis.records.sources import gather
 from bench.store.records import write_record
 from bench.store.store import Store
 from tests.support.tiny_grid import BRIGHTNESS, PROFILE, arguments, call, write_inputs
@@ -145,7 +146,10 @@ def test_no_file_has_a_key_and_the_run_resumes(capfd):
     assert call(*score) == 0
     assert "secrets are not stored" not in "".join(capfd.readouterr())
     call(*score, "--method", "added", "--frames", "3")
-    assert "--set metrics.judge.token=VALUE" in "".join(capfd.readouterr())
+    output = "".join(capfd.readouterr())
+    assert "--set metrics.judge.token=VALUE" in output
+    assert "To compute judge, repeat the command with the --set shown above." in output
+    assert "missing weights" not in output
     assert [video.scores["judge"].status for video in Store("out").records() if video.method == "added"] == ["skipped"]
 
     assert call("report", "out", "--xlsx", "--bundle", "out/shared.zip") == 0
@@ -154,6 +158,23 @@ def test_no_file_has_a_key_and_the_run_resumes(capfd):
         quote = f"used ${name} and $VIDEO_API_KEY"
         assert any(quote in log.read_text() for log in Path("out/logs", owner).iterdir())
         assert quote in Path("out/run.log").read_text()
+
+
+@pytest.mark.parametrize("value", ["fast_attn", "/opt/models/wan", "temporalconsistency", "TemporalConsistency"])
+def test_ordinary_values_stay_in_errors_titles_and_settings(value):
+    plugin = PLUGIN.replace("self.api_key", "self.score_key").replace("api_key: str", "score_key: str")
+    Path("plugin.py").write_text(BRIGHTNESS + plugin)
+    profile = Path("tiny.toml").read_text().replace('api_key = "planted-method"', f'score_key = "{value}"')
+    Path("tiny.toml").write_text(profile.replace('LICENSE = "planted-table"', f'LICENSE = "{value}"'))
+    run("remote", "--set", "methods.remote.score_key=other")
+    run("remote,program")
+
+    store = Store("out")
+    assert store.info().settings["methods"]["remote"]["score_key"] == value
+    assert any(f"used {value} and" in record.reason for record in store.records())
+    assert f"used {value} and" in Path("out/run.log").read_text()
+    titles = {record.title for record in gather([store], all_runs=True).records}
+    assert any("score_key=" in title and Path(value).name in title for title in titles), titles
 
 
 def test_keys_that_an_earlier_release_stored_reach_no_report():

@@ -49,6 +49,7 @@ def test_ordinary_settings_stay_even_if_a_password_is_one_of_their_words(monkeyp
         "eos_token": "<|endoftext|>",
         "key": "state_dict",
         "feature_key": "pool3_2048",
+        "score_keys": ["temporalconsistency", "meanCLIPSimilarity", "val/backgroundconsistency_v2", "hf_transformers"],
         "token": "person",
         "api_key_file": "/home/ubuntu/key.txt",
         "negative_prompt": "a secret: moss-covered door, low key lighting",
@@ -89,6 +90,8 @@ def test_a_long_message_is_not_cut_inside_a_key():
         (["-H", "Authorization: Bearer made-up-42"], "made-up-42"),
         (["--key", "sk-made-up-key"], "sk-made-up-key"),
         (["--key", "madeUp77ggggg"], "madeUp77ggggg"),
+        (["--key", "mAdeUPkeYmaDeuPk"], "mAdeUPkeYmaDeuPk"),
+        (["--key", "madeupke" * 4], "madeupke" * 4),
     ],
 )
 def test_short_keys_are_found_by_a_clear_name_or_by_their_shape(argv, key):
