@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any, TypeVar
 
 from bench.store.records import Failure, Record, StoredScore
-from generators.supervision.redaction import KEY_SHAPE, Secrets, map_texts, redact, redact_settings
+from generators.supervision.redaction import KEY_SHAPE, PREFIXED_KEY, Secrets, map_texts, redact, redact_settings
 
 Result = TypeVar("Result", Record, StoredScore, Failure)
 
@@ -28,6 +28,8 @@ class RecordRedactor:
             self._redact_messages(record),
             failure=record.failure and self._redact_messages(record.failure),
             lost=tuple(redact(reason, self._secrets) for reason in record.lost),
+            memory=PREFIXED_KEY.sub("$KEY", record.memory),
+            extra={name: PREFIXED_KEY.sub("$KEY", text) for name, text in record.extra.items()},
             calls=tuple(replace(call, **map_texts(vars(call), self._redact_data)) for call in record.calls),
             scores={name: self._redact_score(score) for name, score in record.scores.items()},
             failed_rescoring={name: self._redact_score(score) for name, score in record.failed_rescoring.items()},
@@ -49,4 +51,4 @@ class RecordRedactor:
     def _redact_data(self, _name: str, text: str) -> str:
         """Redact a value that programs read. A plain word or path stays, even if a password or a variable equals it."""
         is_plain_word = text.replace("/", "").isidentifier() and not KEY_SHAPE.fullmatch(text)
-        return text if is_plain_word else redact(text, self._secrets)
+        return PREFIXED_KEY.sub("$KEY", text) if is_plain_word else redact(text, self._secrets)

@@ -49,6 +49,15 @@ ASSIGNMENT = re.compile(
 )
 """A name and its value inside a text, such as a URL, a header, a shell command or a configuration file."""
 
+PREFIXED_KEY = re.compile(
+    r"(?:(?<![A-Za-z])|(?<=\\[nt]|\dm)|(?<=%\w\w))"  # The start of a word, also after an escape sequence.
+    r"((?:hf|gh[opsur]|r8)_[A-Za-z\d]{30,}"  # Hugging Face, GitHub and Replicate
+    r"|sk-(?=[\w-]*[A-Z])[\w-]{40,}|sk-[A-Za-z\d]{32,}"  # OpenAI, and the services that follow its format
+    r"|(?:sk-(?:ant|or|proj)-|github_pat_|glpat-|wandb_v1_|xox[bp]-|AIza)[\w-]{20,}"
+    r"|AKIA[A-Z\d]{16})"
+)
+"""A key with a well-known prefix, which is a secret under any name and in any text."""
+
 URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)([^/\s@]+)@")
 
 HIDDEN = re.compile(r"<hidden-[0-9a-f]{4}>")
@@ -163,7 +172,7 @@ def _is_secret(name: str, value: str, *, is_variable: bool = False) -> bool:
 
 def _find_in_setting(name: str, text: str, *, is_variable: bool = False) -> dict[str, str]:
     found = _find_in_text(text) | {password: "password" for _, password in URL_PASSWORD.findall(text)}
-    if _is_secret(name, text, is_variable=is_variable):
+    if _is_secret(name, text, is_variable=is_variable) or (is_variable and PREFIXED_KEY.fullmatch(text)):
         found[text] = name
     elif (argument := re.fullmatch(r"([\w.+-]+)=(\S+)", text)) and _is_secret(argument[1], argument[2]):
         found[argument[2]] = argument[1]
@@ -171,8 +180,8 @@ def _find_in_setting(name: str, text: str, *, is_variable: bool = False) -> dict
 
 
 def _find_in_text(text: str) -> dict[str, str]:
-    """Return the keys that follow their names. Prose and source code, such as `api_key=self.api_key`, have none."""
-    found = {}
+    """Return the keys with a known prefix or after their name. Source code such as `api_key=self.api_key` has none."""
+    found = dict.fromkeys(PREFIXED_KEY.findall(text), "key")
     for name, value in ASSIGNMENT.findall(text):
         is_clear_name = name == "Bearer" or (SECRET_NAME.search(name) and not name.isalpha())
         is_code = re.fullmatch(r"[A-Za-z_.]+|[/.].*", value)  # A variable or a path.

@@ -210,3 +210,18 @@ def test_a_key_that_a_metric_exports_while_it_scores_reaches_no_record():
     run("remote", "--plugin", "late.py", "--metrics", "late")
     assert "ValueError: $LATE_API_KEY" in Path("out/run.log").read_text()
     assert find_leaks("out/cells") == []
+
+
+def test_a_key_with_a_known_prefix_reaches_no_bundle_under_an_ordinary_name():
+    key = "hf_planted" + "x" * 24
+    url = f"https://{key}@example.invalid/model.git"
+    for file in (Path("plugin.py"), Path("tiny.toml")):
+        file.write_text(file.read_text().replace("api_key", "repository").replace("planted-method", url))
+    run("remote")
+    store = Store("out")
+    record = next(record for record in store.records() if record.status == "ok")
+    score = replace(record.scores["judge"], parts={"account": key})
+    store.save(replace(record, extra={"origin": url}, memory=url, scores={"judge": score}))
+
+    assert call("report", "out", "--bundle", "out/shared.zip") == 0
+    assert find_leaks("out") == []

@@ -97,3 +97,18 @@ def test_a_long_message_is_not_cut_inside_a_key():
 def test_short_keys_are_found_by_a_clear_name_or_by_their_shape(argv, key):
     assert key not in str(redact_settings({"argv": argv}))
     assert key not in redact(f"401 for {key}", find_secrets({"argv": argv}, {}))
+
+
+@pytest.mark.parametrize("prefix", ["hf_", "ghp_", "github_pat_", "glpat-", "r8_", "sk-", "sk-proj-", "AIza", "xoxb-"])
+@pytest.mark.parametrize("text", ["{}", "https://{}@example.org/a.git", "?next=t%3D{}", r"'denied\n{}'", "\x1b[31m{}"])
+def test_a_key_with_a_known_prefix_is_a_secret_anywhere(prefix, text):
+    key = prefix + "madeUp" * 6
+    assert redact(text.format(key), {}) == text.format("$KEY")
+    assert "madeUp" not in str(redact_settings({"model_name": text.format(key)}))
+    assert redact(key, find_secrets(environment={"READER": key})) == "$READER"
+
+
+@pytest.mark.parametrize("text", ["hf_hub_download", "rlhf_" + "0a" * 20, "task-" + "0a" * 20, "sk-" + "video-" * 8])
+def test_a_name_that_resembles_a_prefixed_key_stays(text):
+    assert redact(text, {}) == text
+    assert redact_settings({"weights": text}) == {"weights": text}
