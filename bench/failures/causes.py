@@ -23,15 +23,13 @@ from dataclasses import replace
 from bench._system.processes import describe_exit
 from bench.errors import TRANSIENT_ERRNOS, describe_exception, sanitize, walk_chain
 from bench.store.records import Cause, Failure
+from generators.supervision.exit_codes import name_signal
 from generators.supervision.first_error import CONSEQUENCE, NO_OUTPUT, ErrorFinder, remove_hints
 
 CRASH_SIGNALS = ("SIGSEGV", "SIGABRT", "SIGILL", "SIGFPE", "SIGTRAP", "SIGSYS")
 
 OWN_SIGNALS = (*CRASH_SIGNALS, "SIGPIPE")
 """The signals that a process causes itself. All others come from outside."""
-
-SHELL_SIGNAL_OFFSET = 128
-"""A shell, and many programs that handle a signal, exit with this number plus the signal's."""
 
 STDERR_DESCRIPTOR = 2
 
@@ -141,7 +139,7 @@ def _find_own_cause(error: BaseException) -> Cause | None:
         return "timeout"
     if find_killing_signal(error):
         return "killed"
-    has_crashed = _name_signal(_get_exit_code(error)) in CRASH_SIGNALS
+    has_crashed = name_signal(_get_exit_code(error)) in CRASH_SIGNALS
     return _match_message(_extract_evidence(error)) or ("crash" if has_crashed else None)
 
 
@@ -153,7 +151,7 @@ def _extract_evidence(error: BaseException) -> str:
 
 
 def _match_message(text: str) -> Cause | None:
-    signals = {name or _name_signal(int(code)) for name, code in REPORTED_EXIT.findall(text)}
+    signals = {name or name_signal(int(code)) for name, code in REPORTED_EXIT.findall(text)}
     if signals - {"", *OWN_SIGNALS}:
         return "killed"
     for cause, pattern in MESSAGES.items():
@@ -178,16 +176,8 @@ def _get_exit_code(error: BaseException | None) -> int | None:
     return code if isinstance(code, int) else None
 
 
-def _name_signal(exit_code: int | None) -> str:
-    """Return the name of the signal that an exit code stands for, or ""."""
-    if exit_code is None:
-        return ""
-    number = -exit_code if exit_code < 0 else exit_code - SHELL_SIGNAL_OFFSET
-    return {int(known): known.name for known in signal.Signals}.get(number, "")
-
-
 def _find_outside_signal(exit_code: int | None) -> int:
-    name = _name_signal(exit_code)
+    name = name_signal(exit_code)
     return int(signal.Signals[name]) if name and name not in OWN_SIGNALS else 0
 
 

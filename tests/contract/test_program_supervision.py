@@ -187,3 +187,10 @@ def test_each_request_to_a_served_program_is_recorded(tmp_path: Path) -> None:
     received = (tmp_path / "received").read_text()
     assert call.request == json.loads(received.replace(json.loads(received)["work"], "{work}"))
     assert (call.seed, call.argv[-1]) == (call.request["seed"], "{work}")
+
+
+@both_kinds
+@pytest.mark.parametrize(("script", "code"), [("kill -SEGV $$", -11), ("sh -c 'kill -SEGV $$'; exit $?", 139)])
+def test_a_signal_is_named_even_behind_a_shell(script: str, code: int, serve: bool) -> None:
+    with pytest.raises(ProgramError, match=rf"ended with exit code {code} \(SIGSEGV\)"):
+        generate(shell_program(f"ulimit -c 0; {script}", serve=serve))

@@ -67,6 +67,7 @@ from generators.api import (
 )
 from generators.native_format import NativeFormat, cropped_fraction
 from generators.pipelines import check_option
+from generators.supervision.exit_codes import describe_exit_code
 from generators.supervision.output_log import OutputLog
 from generators.supervision.redaction import find_env_values, find_secrets
 from generators.supervision.video_context import get_video_context
@@ -418,7 +419,7 @@ class Command:
         durations: list[float] = []
         code = run_program(launch.argv, launch.cwd, launch.env, log, timeout, durations.append)
         if code != 0:
-            problem = f"timed out after {timeout:g} s" if code is None else f"ended with exit code {code}"
+            problem = f"timed out after {timeout:g} s" if code is None else describe_exit_code(code)
             raise describe_failure(f"{self.argv[0]} {problem}", log, code, timed_out=code is None)
         return ProgramTiming([(durations[0], 0)], None, cold=True)
 

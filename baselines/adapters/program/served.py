@@ -36,6 +36,7 @@ from baselines.adapters.program.calls import Launch
 from baselines.adapters.program.process_group import ProcessGroup, describe_failure
 from baselines.adapters.program.work_folder import WorkFolder
 from generators.supervision.deadline import Deadline
+from generators.supervision.exit_codes import describe_exit_code
 from generators.supervision.first_error import remove_hints
 from generators.supervision.output_log import OutputLog, OutputReader
 
@@ -184,7 +185,7 @@ class ServedProgram:
             code = self._group.finish()
             if unread and was_loaded:
                 raise UnreadRequestError from None
-            problem = f"ended with exit code {code} before " + ("it read a request" if unread else "the video was done")
+            problem = f"{describe_exit_code(code)} before " + ("it read a request" if unread else "the video was done")
         except TimeoutError:
             timed_out = True
             self._group.terminate()
