@@ -16,6 +16,7 @@ from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.programs import describe_interpreter, list_program_problems
 from bench.planning.readiness import (
+    BFLOAT16_CAPABILITY,
     GIGABYTE,
     Machine,
     disk_gb,
@@ -23,6 +24,7 @@ from bench.planning.readiness import (
     list_obstacles,
     methods_without_torch,
     simulated_gpu_memory,
+    warn_of_unfused_attention,
 )
 from bench.planning.scoring_settings import has_default_metrics
 from bench.planning.unusable_metrics import find_unusable_metrics, lacks_network
@@ -91,13 +93,15 @@ def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str])
         yield _describe_gpu()
     for name in grid.methods:
         reasons = _list_obstacles(name, grid, catalog, machine)
-        yield f"{name}: " + ("cannot run here" if reasons else "can run here")
-        yield from (f"  {reason}" for reason in reasons)
+        warnings = warn_of_unfused_attention([name], grid)
+        verdict = "may run out of memory here" if warnings else "can run here"
+        yield f"{name}: " + ("cannot run here" if reasons else verdict)
+        yield from (f"  {reason}" for reason in dict.fromkeys([*reasons, *warnings]))
         yield from (f"  {line}" for line in describe_interpreter(name, grid, catalog))
         if str(grid.methods[name].get("weights", "")).startswith("mini:"):
             yield f"  the profile {profile.name} selects its toy version, not the pretrained model"
         memory = simulated_gpu_memory(name, grid.methods[name])
-        if memory and not any(f"; it needs {memory.describe()}" in reason for reason in reasons):
+        if memory and not warnings and not any(f"; it needs {memory.describe()}" in reason for reason in reasons):
             yield f"  it needs {memory.describe()}"
         if estimate_ram_gb(name, grid.methods[name]):
             yield f"  it needs {describe_worker_ram(grid, [name])}"
@@ -132,6 +136,8 @@ def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine:
 
 
 def _describe_ready_method(name: str, grid: Grid) -> str:
+    if warnings := warn_of_unfused_attention([name], grid):
+        return warnings[0]
     if not estimate_ram_gb(name, grid.methods[name]):
         return "can run"
     return f"can run with about {estimate_worker_bytes(grid) / GIGABYTE:.0f} GB of RAM"
@@ -150,7 +156,10 @@ def _describe_gpu() -> str:
     for index in range(torch.cuda.device_count()):
         properties = torch.cuda.get_device_properties(index)
         problem = describe_unsupported_gpu(index)
-        descriptions[problem or f"GPU {properties.name}, {properties.total_memory / 1e9:.0f} GB"] += 1
+        description = f"GPU {properties.name}, {properties.total_memory / 1e9:.0f} GB"
+        if torch.cuda.get_device_capability(index) < BFLOAT16_CAPABILITY:
+            description += "; below compute capability 8.0, bfloat16 needs far more memory. See `doctor MODEL`"
+        descriptions[problem or description] += 1
     return "\n".join(text if count == 1 else f"{count} x {text}" for text, count in descriptions.items())
 
 

@@ -19,7 +19,14 @@ from bench.planning.downloads import Downloads, find_downloads
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.prepare import PreparedWork
 from bench.planning.programs import program_skip_reasons
-from bench.planning.readiness import NO_TORCH, Machine, estimate_gpu_gb, simulated_gpu_memory, video_gb
+from bench.planning.readiness import (
+    NO_TORCH,
+    Machine,
+    estimate_gpu_gb,
+    estimate_unfused_gb,
+    simulated_gpu_memory,
+    video_gb,
+)
 from bench.planning.schedule import ESTIMATED_GPU, GPU_MINUTES
 from bench.planning.task import PendingWork, TaskPlanner
 from bench.planning.time_estimate import TimeEstimate, estimate_scoring_seconds
@@ -51,7 +58,13 @@ class PretrainedPlan:
     def __init__(self, work: PreparedWork, pending: PendingWork, estimate: TimeEstimate) -> None:
         self._grid = work.part
         self._store = work.store
+        run = self._grid.profile.run
+        self._machine = None  # A cluster's hardware is unknown here.
+        if run.executor != "ray":
+            self._machine = Machine.detect(run.device, Path(self._store.location))
         unfinished = _list_unfinished_cells(work)
+        self._too_large = list(filter(self._is_too_large, dict.fromkeys(cell.method for cell in unfinished)))
+        unfinished = [cell for cell in unfinished if cell.method not in self._too_large]
         needs_start = {
             cell.method for cell in unfinished if cell.start_key and not work.store.has_start(cell.start_key)
         }
@@ -70,7 +83,7 @@ class PretrainedPlan:
         """Return a table with one row per model."""
         rows = [("model", "videos", "to generate", "to score again", "GPU memory, GB", "hours")]
         for name, count in Counter(cell.method for cell in self._grid.cells).items():
-            gigabytes = self._gpu_gb(name, offload=True) if name in self.new else 0
+            gigabytes = self._gpu_gb(name, offload=True) if name in (*self.new, *self._too_large) else 0
             memory = f"{gigabytes:.0f}" if gigabytes else "-"
             hours = f"{self._hours[name]:.1f}" if name in self._hours else "-"
             rows.append((name, str(count), str(self.new[name]), str(self._rescored[name]), memory, hours))
@@ -78,24 +91,29 @@ class PretrainedPlan:
 
     def describe(self) -> Iterator[str]:
         """Yield one labelled sentence for each thing that the run needs."""
-        run = self._grid.profile.run
-        machine = None  # A cluster's hardware is unknown here.
-        if run.executor != "ray":
-            machine = Machine.detect(run.device, Path(self._store.location))
         yield f"prompts: {_describe_prompts(self._grid)}"
+        if self._too_large:
+            models = join_words(self._too_large)
+            yield f"not counted: {models} cannot fit on this GPU in bfloat16 (see the warning above)"
         yield from _describe_downloads(self._downloads, self._incomplete_programs)
         if not self.new:
             return
-        yield f"disk: {self._describe_disk(machine)}"
-        if run.device.startswith("cuda"):
-            yield f"GPU memory: {self._describe_memory()}{_describe_gpus(machine)}"
+        yield f"disk: {self._describe_disk(self._machine)}"
+        if self._grid.profile.run.device.startswith("cuda"):
+            yield f"GPU memory: {self._describe_memory()}{_describe_gpus(self._machine)}"
         yield f"memory: {describe_worker_ram(self._grid, self.new)}"
         yield f"time: {self._describe_time()}"
         yield from self._describe_first_pass()
 
+    def _unfused_gb(self, name: str) -> float:
+        return estimate_unfused_gb(name, self._grid.methods[name]) if self._machine else 0.0
+
+    def _is_too_large(self, name: str) -> bool:
+        return self._machine is not None and self._unfused_gb(name) > max(self._machine.gpu_gb, default=math.inf)
+
     def _gpu_gb(self, name: str, *, offload: bool) -> float:
         """Return the GPU memory for a model and for the first chunks that it still needs; 0 if that is unknown."""
-        size = estimate_gpu_gb(name, self._grid.methods[name], offload=offload)
+        size = max(estimate_gpu_gb(name, self._grid.methods[name], offload=offload), self._unfused_gb(name))
         if name in self._needs_start:
             return max(size, estimate_gpu_gb(FIRST_CHUNK, self._grid.first_chunk, offload=offload))
         return size

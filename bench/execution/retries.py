@@ -18,7 +18,7 @@ from bench.config.settings import OFFLOAD
 from bench.errors import ConfigError
 from bench.execution.methods import AttemptFailed, MethodRunner, next_offload
 from bench.failures.policy import decide, is_loss, merge_failures
-from bench.planning.readiness import GIGABYTE, estimate_gpu_gb
+from bench.planning.readiness import GIGABYTE, describe_unfused_attention, estimate_gpu_gb
 from bench.store.records import Failure
 
 T = TypeVar("T")
@@ -73,12 +73,12 @@ class RetryingMethod:
             if has_offloaded and _is_model_error(failure):
                 self._replace_runner(first_settings)  # The `offload` option may be to blame. Other videos may fit.
                 self.memory = first_memory
-                raise AttemptFailed(_add_obstacle(merge_failures(failures), failure.reason, failure.traceback))
+                raise AttemptFailed(self._add_obstacle(merge_failures(failures), failure.reason, failure.traceback))
             failures.append(failure)
             try:
                 is_retried = self._apply_remedy(failure)
             except ConfigError as refusal:
-                raise AttemptFailed(_add_obstacle(merge_failures(failures), str(refusal))) from None
+                raise AttemptFailed(self._add_obstacle(merge_failures(failures), str(refusal))) from None
             if not is_retried:
                 raise AttemptFailed(merge_failures(failures))
 
@@ -118,6 +118,13 @@ class RetryingMethod:
             return True
         return False
 
+    def _add_obstacle(self, failure: Failure, obstacle: str, traceback: str = "") -> Failure:
+        """Return an out-of-memory failure that also says why offloading did not work, and what else to try."""
+        reason = f"{failure.reason}; cannot retry: {obstacle}"
+        if advice := describe_unfused_attention(self._name, self._settings):
+            reason += f"; {advice}"
+        return replace(failure, reason=reason, traceback=failure.traceback + traceback)
+
     def _replace_runner(self, settings: Settings) -> None:
         self.runner.unload()
         self.runner = (self._create_retry_runner or self._create_runner)(settings)
@@ -144,9 +151,3 @@ class RetryingMethod:
 def _is_model_error(failure: Failure) -> bool:
     """Return whether the model is to blame for a failure, and a new process would not help."""
     return decide(failure.stage, failure.cause).blame == "model" and not is_loss(failure)
-
-
-def _add_obstacle(failure: Failure, obstacle: str, traceback: str = "") -> Failure:
-    """Return a failure that also says why its remedy did not work."""
-    reason = f"{failure.reason}; cannot retry: {obstacle}"
-    return replace(failure, reason=reason, traceback=failure.traceback + traceback)

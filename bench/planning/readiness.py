@@ -6,7 +6,7 @@ that start with `describe_` word the findings for `doctor`, `list` and `--dry-ru
 
 import importlib.util
 import shutil
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
@@ -31,7 +31,7 @@ from generators.weights import (
     required_weights,
     resolve_weights,
 )
-from generators.weights.gpu_memory import GpuMemory, find_gpu_memory
+from generators.weights.gpu_memory import UNFUSED_GB, GpuMemory, find_gpu_memory
 from metrics.registry import BUILT_IN, metric_entry_points
 from metrics.runtime.availability import OptionalPart, is_torch_installed
 from metrics.stability.variants import DINOV2
@@ -44,6 +44,9 @@ NO_TORCH = "the light installation has no torch"
 BYTES_PER_PARAMETER = {"float32": 4, "float16": 2, "bfloat16": 2}
 """The size of one parameter, by dtype."""
 
+BFLOAT16_CAPABILITY = (8, 0)
+"""On an older GPU, such as a T4 or a V100, PyTorch fuses attention only in float16 and float32."""
+
 
 @dataclass(frozen=True)
 class Machine:
@@ -51,17 +54,20 @@ class Machine:
 
     Attributes:
         driver_problem: Why the machine's GPUs cannot be used, or "" if they can or if it has none.
+        capabilities: The compute capability of each usable GPU that the device selects.
     """
 
     gpu_gb: tuple[float, ...]
     free_gb: float
     driver_problem: str = ""
+    capabilities: tuple[tuple[int, int], ...] = ()
 
     @classmethod
     def detect(cls, device: str, results: Path = Path()) -> Self:
         """Measure this machine. The `results` folder need not exist. GPUs are queried only for a CUDA `device`."""
         memory: tuple[float, ...] = ()
         driver_problem = ""
+        capabilities = []
         if device.startswith("cuda") and is_torch_installed():
             from torch import cuda
 
@@ -70,10 +76,12 @@ class Machine:
             problems = [describe_unsupported_gpu(index) for index in range(count)]
             usable = [index for index, problem in enumerate(problems) if not problem]
             memory = tuple(cuda.get_device_properties(index).total_memory / GIGABYTE for index in usable)
+            selected = [index for index in usable if device in ("cuda", f"cuda:{index}")]
+            capabilities = [cuda.get_device_capability(index) for index in selected]
             if problems and not usable:
                 driver_problem = problems[0]
         folder = next(path for path in (results, *results.absolute().parents) if path.is_dir())
-        return cls(memory, shutil.disk_usage(folder).free / GIGABYTE, driver_problem)
+        return cls(memory, shutil.disk_usage(folder).free / GIGABYTE, driver_problem, tuple(capabilities))
 
 
 def list_obstacles(name: str, grid: Grid, machine: Machine) -> list[str]:
@@ -279,11 +287,49 @@ def _describe_gpu_problem(name: str, grid: Grid, machine: Machine) -> Iterator[s
     elif not machine.gpu_gb:
         problem = f'no CUDA GPU, but the profile {grid.profile.name} sets device = "{grid.profile.run.device}"'
         yield f"{problem}; {requirement}" if requirement else problem
+    elif estimate_unfused_gb(name, grid.methods[name]) > max(machine.gpu_gb):
+        yield describe_unfused_attention(name, grid.methods[name])
     elif needed_gb > max(machine.gpu_gb):
         yield (
             f"{requirement}, but the largest GPU has {max(machine.gpu_gb):.0f} GB. If the method has an "
             f"`{OFFLOAD}` setting, the run enables it automatically and takes longer"
         )
+
+
+def _check_fused_attention(settings: Settings) -> list[bool]:
+    """Return whether each GPU that a method may use fuses its attention. The list is empty if that does not matter."""
+    if settings.get("dtype") != "bfloat16" or _is_toy(settings):
+        return []
+    machine = Machine.detect(str(settings.get("device", "cuda")))
+    return [capability >= BFLOAT16_CAPABILITY for capability in machine.capabilities]
+
+
+def estimate_unfused_gb(name: str, settings: Settings) -> float:
+    """Return the GPU memory in GB that a method is known to need because no GPU fuses its attention, or 0."""
+    is_fused = _check_fused_attention(settings)
+    return UNFUSED_GB.get(name, 0.0) if is_fused and not any(is_fused) else 0.0
+
+
+def describe_unfused_attention(name: str, settings: Settings) -> str:
+    """Say what bfloat16 costs a method on an old GPU, and which setting to try. Return "" if that does not apply."""
+    if all(_check_fused_attention(settings)):
+        return ""
+    need = f"needs at least {UNFUSED_GB[name]:.0f} GB" if name in UNFUSED_GB else "may need over 100 GB"
+    section = name if name == FIRST_CHUNK else f"methods.{name}"
+    return (
+        f"below compute capability 8.0, PyTorch cannot fuse attention in bfloat16, so {name} {need} of GPU memory, "
+        f"even with offloading. If that does not fit, try `--set {section}.dtype=float16`, which is untested"
+    )
+
+
+def warn_of_unfused_attention(methods: Collection[str], grid: Grid) -> list[str]:
+    """Return a warning for each of these methods, and their first chunk, that uses bfloat16 on an old GPU."""
+    if grid.profile.run.executor == "ray":  # A cluster's hardware is unknown here.
+        return []
+    models = {name: settings for name, settings in grid.methods.items() if name in methods}
+    if any(_needs_first_chunk(name, grid) for name in models):
+        models[FIRST_CHUNK] = grid.first_chunk
+    return [text for name, settings in models.items() if (text := describe_unfused_attention(name, settings))]
 
 
 def networks_gb(settings: Settings) -> float | None:
@@ -331,9 +377,12 @@ def _list_network_sizes(entries: Sequence[Weights], settings: Settings) -> list[
 
 def simulated_gpu_memory(name: str, settings: Settings) -> GpuMemory | None:
     """Return the simulated GPU memory of a model of Table 1, or None for other methods and for toy weights."""
-    is_toy = str(settings.get("weights", "")).startswith("mini:")
     is_replaced = name == FIRST_CHUNK and not settings.get("refiner")  # The refiner needs most of its memory.
-    return None if is_toy or is_replaced else find_gpu_memory(name)
+    return None if _is_toy(settings) or is_replaced else find_gpu_memory(name)
+
+
+def _is_toy(settings: Settings) -> bool:
+    return str(settings.get("weights", "")).startswith("mini:")
 
 
 def _find_gpu_requirement(name: str, settings: Settings) -> tuple[float, str]:

@@ -17,6 +17,13 @@ MARGIN_GB = 4.0
 SAME_NETWORKS = {"streaming_t2v_refined": "streaming_t2v"}
 """Methods that run the networks of a measured method at the same size."""
 
+UNFUSED_GB = {
+    "i2vgen_xl": 127.0,  # One attention matrix in float32: 160 x 14,080 x 14,080.
+    "opensora_plan": 159.0,  # Likewise: 48 x 28,800 x 28,800.
+    "opensora": 25.0,  # Its matrix takes only 8 GB. This is the simulation without `FusedAttention`, plus the margin.
+}
+"""Lower bounds for the models in bfloat16 on a GPU that cannot fuse their attention, even with offloading."""
+
 
 class GpuMemory(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The peak size of a method's weights and activations in GB, with the settings of the `paper` profile.

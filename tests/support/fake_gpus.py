@@ -16,12 +16,13 @@ def report_gpus(
     capability: tuple[int, int] = (8, 9),
     *,
     has_driver: bool = True,
+    total_gb: float = 80.0,
 ) -> None:
     """Report one GPU for each amount of free memory, also on a machine that has real ones."""
 
     def get_properties(index: object = 0) -> SimpleNamespace:
         major, minor = capability
-        return SimpleNamespace(name="Fake", total_memory=80e9, major=major, minor=minor, uuid=f"fake-{index}")
+        return SimpleNamespace(name="Fake", total_memory=total_gb * 1e9, major=major, minor=minor, uuid=f"fake-{index}")
 
     monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
     monkeypatch.setattr("torch.backends.cuda.is_built", lambda: True)
@@ -29,4 +30,4 @@ def report_gpus(
     monkeypatch.setattr("torch.cuda.device_count", lambda: len(free_gb))
     monkeypatch.setattr("torch.cuda.get_arch_list", lambda: list(CUDA_13_ARCHITECTURES))
     monkeypatch.setattr("torch.cuda.get_device_properties", get_properties)
-    monkeypatch.setattr("torch.cuda.mem_get_info", lambda index: (int(free_gb[index] * 1e9), int(80e9)))
+    monkeypatch.setattr("torch.cuda.mem_get_info", lambda index: (int(free_gb[index] * 1e9), int(total_gb * 1e9)))
