@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 from bench.analysis.metric_names import DURATION_METRICS
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
 from bench.config.importing.file_versions import list_hashes
+from bench.config.profile import Settings
 from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
 from bench.identity.comparison import list_mixed_files
 from bench.planning.common_format import nearly_equal
@@ -121,21 +122,26 @@ def _find_minority(groups: Sequence[Mapping[str, Any]], is_equal: Callable[[Any,
 # -- Differences between scores of one metric --------------------------------------------------------------------------
 
 
-def uses_optical_flow(records: Sequence[Record], metric: str) -> bool:
+def list_score_settings(records: Sequence[Record], metric: str) -> list[Settings]:
+    """Return the settings of each score of a metric, whether or not it has a value."""
+    return [record.scores[metric].settings for record in records if metric in record.scores]
+
+
+def uses_optical_flow(settings: Sequence[Settings]) -> bool:
     """Return whether a metric's stored settings name an optical flow estimator.
 
     Such scores depend on the video format. Flow is measured in pixels per frame, so it scales with resolution and frame
     rate. Compression also changes how well one frame predicts the next.
     """
-    return any(record.scores[metric].settings.get(FLOW) for record in records if metric in record.scores)
+    return any(entry.get(FLOW) for entry in settings)
 
 
-def depends_on_rate(records: Sequence[Record], metric: str) -> bool:
+def depends_on_rate(metric: str, settings: Sequence[Settings]) -> bool:
     """Return whether a metric scores the same motion differently at another frame rate."""
     if metric in ADJACENT_FRAME_METRICS:
         return True
     # A metric with the setting `flow` compares adjacent frames even if its optical flow is turned off.
-    return any(FLOW in record.scores[metric].settings for record in records if metric in record.scores)
+    return any(FLOW in entry for entry in settings)
 
 
 def depends_on_duration(column: str) -> bool:
@@ -220,9 +226,10 @@ def find_incomparable_metrics(records: Sequence[Record], metrics: Sequence[str])
     other_rate = find_mismatched_models(records, "rate")
     for metric in metrics:
         excluded = find_other_settings(records, metric)
-        if uses_optical_flow(records, metric):
+        settings = list_score_settings(records, metric)
+        if uses_optical_flow(settings):
             excluded |= other_format
-        if depends_on_rate(records, metric):
+        if depends_on_rate(metric, settings):
             excluded |= other_rate
         for method in excluded:
             incomparable[method].add(metric)

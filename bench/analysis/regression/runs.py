@@ -320,8 +320,9 @@ def why_incomparable(records: Sequence[Record], metric: str) -> str:
             "it depends on time, and the videos have equally many frames but different frame rates; correct a wrong "
             "frame rate with --fps, or else score both versions with the same --rate and --frames"
         )
-    uses_flow = mismatches.uses_optical_flow(records, metric)
-    if "rate" in differences and mismatches.depends_on_rate(records, metric):
+    settings = mismatches.list_score_settings(records, metric)
+    uses_flow = mismatches.uses_optical_flow(settings)
+    if "rate" in differences and mismatches.depends_on_rate(metric, settings):
         rates = join_words([f"{rate:.4g}" for rate in list_rates(records)])
         # Their lengths agree, so the videos have either the same number of frames or the same duration.
         frame_counts = {(record.prompt_key, record.seed, record.num_frames) for record in records}

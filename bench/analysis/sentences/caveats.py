@@ -1,8 +1,8 @@
 """The warnings above the results table, without which its numbers would be misread."""
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
@@ -23,6 +23,7 @@ from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list,
 from bench.analysis.sentences.scope import describe_toys
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
+from bench.config.profile import Settings
 from bench.identity.mixtures import describe_mixed_videos
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.planning.conversions.sentences import describe_converted_videos, describe_stretched_videos
@@ -52,6 +53,22 @@ FORMAT_FLAGS = {
 """Flags that exclude a model from metrics of adjacent frames, with the property in which its videos differ."""
 
 
+class Scoring(NamedTuple):
+    """How the models' videos were scored, or will be. The mappings have an entry for each column.
+
+    Attributes:
+        attempted: The settings of all scores.
+        computed: The settings of the scores that have a value.
+        methods: The models that have a mean.
+        detects_static: Whether every video has a score that would show that it is frozen.
+    """
+
+    attempted: Mapping[str, Sequence[Settings]]
+    computed: Mapping[str, Sequence[Settings]]
+    methods: Mapping[str, Collection[str]]
+    detects_static: bool
+
+
 class _Obstacle(NamedTuple):
     """Why some models cannot be compared, and what the user can do about it. Both are clauses without a period."""
 
@@ -75,9 +92,41 @@ def warn_about_scores(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool = True
 ) -> Iterator[str]:
     """Yield the warnings of `write_caveats`, except the one on toy models."""
+    yield from write_warnings(rows, columns, records, _read_scoring(rows, columns, records), advise=advise)
+
+
+def _select_finished(rows: Sequence[TableRow], records: Sequence[Record]) -> tuple[list[TableRow], list[Record]]:
+    """Return the models that have finished videos, and these videos."""
     models = [row for row in rows if row.block == "systems" and row.ok]
     methods = {row.method for row in models}
-    finished = [record for record in records if record.status == "ok" and record.method in methods]
+    return models, [record for record in records if record.status == "ok" and record.method in methods]
+
+
+def _read_scoring(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> Scoring:
+    models, finished = _select_finished(rows, records)
+    attempted, computed, methods = {}, {}, {}
+    for column in columns:
+        metric = column_metric(column.name)
+        scores = [record.scores[metric] for record in finished if metric in record.scores]
+        attempted[column.name] = [score.settings for score in scores]
+        computed[column.name] = [score.settings for score in scores if score.value is not None]
+        methods[column.name] = {
+            row.method for row in models if column.name in row.scores and has_any_mean([row], column)
+        }
+    detects_static = bool(finished) and all(detect_static(record) is not None for record in finished)
+    return Scoring(attempted, computed, methods, detects_static)
+
+
+def write_warnings(
+    rows: Sequence[TableRow],
+    columns: Sequence[MetricInfo],
+    records: Sequence[Record],
+    scoring: Scoring,
+    *,
+    advise: bool,
+) -> Iterator[str]:
+    """Yield the warnings of `warn_about_scores`. Given `scoring`, the rows and records need no scores."""
+    models, finished = _select_finished(rows, records)
     yield from map(without_backticks, describe_mixed_videos(records, advise=advise))
     yield from map(without_backticks, describe_converted_videos(records))
     yield from map(without_backticks, describe_stretched_videos(records, advise=advise))
@@ -91,16 +140,16 @@ def warn_about_scores(
     if len(models) > 1:
         obstacles = [
             *_describe_incomparable_models(models, finished),
-            *_describe_other_durations(models, columns, finished),
-            *_describe_incomparable_metrics(models, columns, finished),
+            *_describe_other_durations(models, columns, finished, scoring),
+            *_describe_incomparable_metrics(models, columns, finished, scoring),
             *_describe_other_settings(models, columns, records),
         ]
         yield from _format_obstacles(obstacles, advise=advise)
-        yield from _warn_of_unchecked_motion(models, columns, finished, advise=advise)
+        yield from _warn_of_unchecked_motion(columns, scoring, advise=advise)
 
     if not any(row.is_toy for row in models):
         for column in columns:
-            yield from _describe_substitute_models(column, finished)
+            yield from _describe_substitute_models(column, scoring.computed[column.name])
 
 
 def _format_obstacles(obstacles: Sequence[_Obstacle], *, advise: bool) -> Iterator[str]:
@@ -115,18 +164,12 @@ def _format_obstacles(obstacles: Sequence[_Obstacle], *, advise: bool) -> Iterat
             yield f"{obstacle.finding}."
 
 
-def _warn_of_unchecked_motion(
-    models: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record], *, advise: bool
-) -> Iterator[str]:
+def _warn_of_unchecked_motion(columns: Sequence[MetricInfo], scoring: Scoring, *, advise: bool) -> Iterator[str]:
     """Yield a warning if a frozen video could win a column without any score that would expose it."""
     affected = [column for column in columns if column.name in WON_BY_FROZEN_VIDEOS]
-    if not affected:
+    shows_motion = any(scoring.methods.get(name) for name in MOTION_METRICS)
+    if not affected or scoring.detects_static or shows_motion:
         return
-    if finished and all(detect_static(record) is not None for record in finished):
-        return
-    for column in columns:
-        if column.name in MOTION_METRICS and any(row.scores[column.name].n for row in models):
-            return
     metrics = format_metric_list(affected)
     warning = f"The videos were not checked for frozen frames, and a frozen video scores well on {metrics}."
     if advise:
@@ -134,15 +177,9 @@ def _warn_of_unchecked_motion(
     yield warning
 
 
-def _describe_substitute_models(column: MetricInfo, finished: Sequence[Record]) -> Iterator[str]:
+def _describe_substitute_models(column: MetricInfo, settings: Sequence[Settings]) -> Iterator[str]:
     """Yield a warning if a metric was computed with a different model than in papers, which changes its values."""
     metric = column_metric(column.name)
-    settings = []
-    for record in finished:
-        score = record.scores.get(metric)
-        if score is not None and score.value is not None:
-            settings.append(score.settings)
-
     other_flows = [flow for flow in _list_values(settings, FLOW) if flow != RAFT]
     if metric in RAFT_METRICS and other_flows:
         used = join_words([_name_flow(flow) for flow in other_flows])
@@ -163,7 +200,7 @@ def _describe_substitute_models(column: MetricInfo, finished: Sequence[Record]) 
             yield f"{column.title} uses {join_words(hub_models)}; papers use OpenAI's CLIP."
 
 
-def _list_values(settings: Sequence[Mapping[str, Any]], name: str, prefix: str = "") -> list[str]:
+def _list_values(settings: Sequence[Settings], name: str, prefix: str = "") -> list[str]:
     """Return the distinct values of one setting that start with `prefix`, in alphabetical order."""
     values = {str(entry[name]) for entry in settings if name in entry}
     return sorted(value for value in values if value.startswith(prefix))
@@ -206,11 +243,12 @@ def _describe_incomparable_models(models: Sequence[TableRow], finished: Sequence
 
 
 def _describe_other_durations(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record], scoring: Scoring
 ) -> Iterator[_Obstacle]:
     """Yield which models are not compared on metrics that depend on time, with advice."""
     excluded = [row for row in rows if row.has_other_duration and not row.is_incomparable]
-    affected = [column for column in _select_ranked_columns(columns, excluded) if depends_on_duration(column.name)]
+    candidates = _select_ranked_columns(columns, excluded, scoring)
+    affected = [column for column in candidates if depends_on_duration(column.name)]
     if not affected:
         return
     models = format_model_list([row.title for row in excluded])
@@ -220,13 +258,16 @@ def _describe_other_durations(
     yield _Obstacle(f"{models} cannot be compared on {format_metric_list(affected)}: {reason}", advice)
 
 
-def _select_ranked_columns(columns: Sequence[MetricInfo], rows: Sequence[TableRow]) -> list[MetricInfo]:
+def _select_ranked_columns(
+    columns: Sequence[MetricInfo], rows: Sequence[TableRow], scoring: Scoring
+) -> list[MetricInfo]:
     """Return the columns that rank models, and in which one of these rows has a mean."""
-    return [column for column in columns if has_any_mean(rows, column) and column.better != "neither"]
+    ranked = [column for column in columns if column.better != "neither"]
+    return [column for column in ranked if any(row.method in scoring.methods[column.name] for row in rows)]
 
 
 def _describe_incomparable_metrics(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record], scoring: Scoring
 ) -> Iterator[_Obstacle]:
     """Yield which models are not compared on metrics that depend on the video format, with advice."""
     excluded = []
@@ -237,10 +278,12 @@ def _describe_incomparable_metrics(
             excluded.append(row)
             kinds |= row_kinds
 
-    # A metric that uses optical flow also depends on the frame rate.
-    is_affected = depends_on_rate if FlagKind.OTHER_FRAME_RATE in kinds else uses_optical_flow
-    candidates = _select_ranked_columns(columns, excluded)
-    affected = [column for column in candidates if is_affected(finished, column_metric(column.name))]
+    has_other_rate = FlagKind.OTHER_FRAME_RATE in kinds
+    affected = []
+    for column in _select_ranked_columns(columns, excluded, scoring):
+        settings = scoring.attempted[column.name]
+        if uses_optical_flow(settings) or (has_other_rate and depends_on_rate(column_metric(column.name), settings)):
+            affected.append(column)
     if not affected:
         return
     models = join_words([row.title for row in excluded])

@@ -1,19 +1,20 @@
-"""Predict a report's warnings before any video exists, by passing placeholder records to the report's own code."""
+"""Predict a report's warnings before any video exists, from the planned formats and the settings of the metrics."""
 
 from collections.abc import Iterator
 from dataclasses import replace
 
-from bench.analysis.ranking.flags import APPEARANCE_SERIES, FlagKind
+from bench.analysis.metric_names import EXPOSURE, STILLNESS
+from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import table_rows
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
-from bench.analysis.sentences.caveats import write_caveats
+from bench.analysis.sentences.caveats import Scoring, write_warnings
 from bench.analysis.sentences.footnotes import explain_flags
-from bench.analysis.stats.intervals import NO_SUMMARY
+from bench.analysis.sentences.scope import describe_toy_weights
 from bench.config.settings import resolve_key_settings
 from bench.planning.grid import empty_record, run_info
 from bench.planning.prepare import PreparedWork
-from bench.store.records import Record, StoredScore
+from bench.store.records import Record
 from bench.store.run_info import merge_run_info
 
 METHOD_FLAGS = (FlagKind.FIRST_PROMPT_ONLY, FlagKind.REMARK)
@@ -24,23 +25,31 @@ def predict_warnings(work: PreparedWork) -> Iterator[str]:
     """Yield the report's warnings if all videos succeed, except the conversions, which planning has named."""
     planned = run_info(work.grid, work.catalog, name="")
     info = merge_run_info(work.store.info_or_none(), planned)
-    records = tuple(_list_placeholders(work))
+    records = tuple(_list_unscored_videos(work))
     results = Results(Sources(info, records, {record.key: (work.store, record) for record in records}))
+    rows = table_rows(results, [])
+    scoring = _plan_scoring(work, [row.method for row in rows])
 
-    # The warnings depend on which metrics have a value, and on their settings.
-    not_frozen = dict.fromkeys(APPEARANCE_SERIES, (0.0, 1.0))
-    scores = {
-        name: StoredScore(0.0, series=not_frozen, settings=resolve_key_settings(work.catalog.metrics[name], settings))
-        for name, settings in work.grid.metrics.items()
-    }
-    means = dict.fromkeys(scores, replace(NO_SUMMARY, mean=0.0, n=1))
-    rows = [replace(row, scores=means) for row in table_rows(results, [])]
-    yield from write_caveats(rows, planned.metrics, [replace(record, scores=scores) for record in results.records])
+    if any(row.is_toy and row.ok for row in rows):
+        yield describe_toy_weights(rows, planned.metrics, scoring.attempted)
+    yield from write_warnings(rows, planned.metrics, results.records, scoring, advise=True)
     rows = [replace(row, flags=tuple(flag for flag in row.flags if flag.kind in METHOD_FLAGS)) for row in rows]
     yield from (note.text for note in explain_flags([row for row in rows if row.method in work.grid.methods]))
 
 
-def _list_placeholders(work: PreparedWork) -> Iterator[Record]:
+def _plan_scoring(work: PreparedWork, methods: list[str]) -> Scoring:
+    """Return how the videos will be scored if every metric succeeds for every model."""
+    metrics = work.grid.metrics
+    settings = {name: [resolve_key_settings(work.catalog.metrics[name], metrics[name])] for name in metrics}
+    return Scoring(
+        attempted=settings,
+        computed=settings,
+        methods=dict.fromkeys(metrics, methods),
+        detects_static=STILLNESS in metrics or EXPOSURE in metrics,
+    )
+
+
+def _list_unscored_videos(work: PreparedWork) -> Iterator[Record]:
     """Yield a record with the format of each planned video, and of each video of the folder's other models."""
     grid, video = work.grid, work.grid.profile.video
     stored = [record for record in work.store.records_without_series() if record.status == "ok"]

@@ -1,12 +1,14 @@
 """Say what the scores of a run rest on: how many of its prompts, and whether its models and metrics are toys."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from bench._system.console import count_noun, join_words
+from bench.analysis.ranking.mismatches import list_score_settings
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
 from bench.analysis.results import Results
 from bench.analysis.sentences.names import format_model_list
 from bench.analysis.temporal.windows import column_metric
+from bench.config.profile import Settings
 from bench.inputs.prompt_lists import list_packaged_sets, read_prompts
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, settings_of_runs
@@ -35,10 +37,18 @@ def _count_listed_prompts(info: RunInfo) -> int:
 
 
 def describe_toys(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
+    """Return `describe_toy_weights` for the settings of stored scores."""
+    settings = {column.name: list_score_settings(records, column_metric(column.name)) for column in columns}
+    return describe_toy_weights(rows, columns, settings)
+
+
+def describe_toy_weights(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], settings: Mapping[str, Sequence[Settings]]
+) -> str:
     """Return a sentence on the models and the metrics that use toy weights, or "" if none does."""
     models = [row for row in rows if row.block == "systems" and row.ok]
     toy_models = [row.title for row in models if row.is_toy]
-    toy_metrics = [column.title for column in columns if _uses_toy_network(column, records)]
+    toy_metrics = [column.title for column in columns if _uses_toy_network(settings[column.name])]
     toys = []
     if toy_models:
         which = "" if len(toy_models) == len(models) else f" ({format_model_list(toy_models)})"
@@ -48,7 +58,5 @@ def describe_toys(rows: Sequence[TableRow], columns: Sequence[MetricInfo], recor
     return f"Toy {', and toy '.join(toys)}: not comparable with papers." if toys else ""
 
 
-def _uses_toy_network(column: MetricInfo, records: Sequence[Record]) -> bool:
-    scores = (record.scores.get(column_metric(column.name)) for record in records)
-    settings = (value for score in scores if score is not None for value in score.settings.values())
-    return any(str(value).startswith(TOY_WEIGHTS_PREFIX) for value in settings)
+def _uses_toy_network(settings: Sequence[Settings]) -> bool:
+    return any(str(value).startswith(TOY_WEIGHTS_PREFIX) for entry in settings for value in entry.values())
