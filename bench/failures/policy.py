@@ -8,13 +8,19 @@ With several GPUs, a failed video is also tried on another one, and a worker tha
 no more videos. Commands that share a folder lock the videos that they work on. A corrupt file never enters a mean, and
 `run` regenerates it. An edit to a plugin applies to the next command.
 
-`tests/chaos/` checks these rules with random faults. `docs/guides/scaling.md` has the limits that most users meet.
-There are more:
+`tests/chaos/` checks these rules with random faults. `docs/guides/scaling.md` says what the storage must provide.
+The other limits are:
 
 - A method that uses the calling script's modules is retried in the script's process.
 - A crash in a metric can end a `serial` run, and what a metric has started in the calling process is not ended. A
   metric's monkey patches last until its worker exits.
 - Causes that are known only from a message depend on its wording. An unknown message counts as an error.
+- If a program prints a traceback, recovers, and later fails without one, the old traceback is taken for the cause.
+- `run.timeout` does not bound plugin imports during planning. In a Python call with the `serial` executor, it cannot
+  interrupt C code.
+- Only `verify` finds a corrupt file with its old size and timestamps.
+- Daemons that hide their environment or set a process title, such as ssh masters, outlive the model that started them.
+- On Ray and Windows, `logs/` lacks the output of metrics and built-in models.
 
 Example:
     >>> decide("scoring", "killed").blame, decide("scoring", "killed").retry_later

@@ -79,7 +79,7 @@ def build_parser() -> argparse.ArgumentParser:
     add("--fps", type=float, help=fps_help)
     add("--held-out", type=int, help="number of the folder's videos to hold out (default: a fifth, at most 8)")
     add("--out", type=Path, required=True, help="folder for checkpoints and logs; an existing run is resumed")
-    add("--export", type=Path, help="also save the trained network here, in float16 without the base model's tensors")
+    add("--export", type=Path, help="also save the network here, in float16 without the base's unchanged tensors")
     add("--short-term", choices=get_args(ShortTerm), help="override the short-term memory of --config (ablation)")
     add("--no-long-term", action="store_true", help="omit the long-term memory, APM (ablation)")
     add("--cam-positions", action="store_true", help="add positional encodings to CAM's attention (ablation)")
