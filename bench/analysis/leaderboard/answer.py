@@ -43,7 +43,7 @@ def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[ScoredColumn], 
     groups: dict[str, list[TableRow]] = defaultdict(list)
     for row in sorted(rows, key=lambda row: (row.model.title, row.model.method)):
         is_unranked_variant = row.model.is_variant_below_rule and not row.model.ranked
-        if row.model.block == "systems" and row.model.ok and not is_unranked_variant:
+        if row.model.is_model and row.model.ok and not is_unranked_variant:
             groups[_name_excluded_group(row)].append(row.model)
     candidates = groups.pop("", [])
     if not candidates:

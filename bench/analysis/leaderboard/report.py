@@ -167,7 +167,7 @@ class Report:
     @cached_property
     def leads_with_stability(self) -> bool:
         """True if the report opens with how long the models last, rather than with a paper's table."""
-        has_model = any(model.row.block == "systems" for model in self.stability)
+        has_model = any(model.row.is_model for model in self.stability)
         return has_model and not has_own_main_table(self.results, self.columns)
 
     @cached_property
@@ -277,7 +277,7 @@ class Report:
     @property
     def model_events(self) -> list[ModelEvent]:
         """The events that a model shows at the same time, or with the same period, under different prompts."""
-        methods = frozenset(row.method for row in self.rows if row.block == "systems")
+        methods = frozenset(row.method for row in self.rows if row.is_model)
         key = (self.results, methods)
         if key not in self.event_cache:
             self.event_cache[key] = pool_events(collect_videos(self.results, methods))

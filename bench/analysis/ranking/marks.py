@@ -103,7 +103,7 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
     others = [method for method, _ in order[len(best) :]]
     if len(order) < 2 or not _leads_on_shared_prompts(best, others, column, tests):
         best = []
-    left_out = [row.method for row in rows if row.block == "systems" and row.ok and row.method not in dict(order)]
+    left_out = [row.method for row in rows if row.is_model and row.ok and row.method not in dict(order)]
     return Ranking(order, best, _list_wins(column, tests), left_out, untested)
 
 

@@ -96,26 +96,31 @@ class TableRow:
     is_variant_below_rule: bool = False
 
     @property
+    def is_model(self) -> bool:
+        """False for a trivial baseline and for the ground truth."""
+        return self.block == "systems"
+
+    @property
     def ranked(self) -> bool:
         """True if the model takes part in rankings and tests."""
-        return self.block == "systems" and not self.unranked
+        return self.is_model and not self.unranked
 
     @property
     def unranked(self) -> str:
         """A clause that explains why the model is not ranked. Empty for ranked models and for baselines."""
-        if self.block != "systems":
+        if not self.is_model:
             return ""
         return next((flag.unranked for flag in self.flags if flag.unranked), "")
 
     @property
     def is_below_rule(self) -> bool:
         """True if Table 1 shows the row only for reference: a variant, a trivial baseline or the ground truth."""
-        return self.block != "systems" or self.is_variant_below_rule
+        return not self.is_model or self.is_variant_below_rule
 
     @property
     def reference_note(self) -> str:
         """The note that a trivial baseline or the ground truth declares to explain its scores. Empty for a model."""
-        if self.block == "systems":
+        if self.is_model:
             return ""
         return next((flag.word for flag in self.flags if flag.kind is FlagKind.REMARK), "")
 

@@ -69,7 +69,7 @@ def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[Mod
         statistics = read_model_stability(results.finished(row.method))
         if statistics is not None:
             models.append(ModelStability(statistics.videos, row))
-    rivals = [model for model in models if model.row.block == "systems" and not model.is_static]
+    rivals = [model for model in models if model.row.is_model and not model.is_static]
     for index, model in enumerate(models):
         titles = tuple(rival.row.title for rival in rivals if model.stagnates_more_than(rival))
         models[index] = replace(model, moving_rivals=titles)

@@ -89,7 +89,7 @@ def build_scorecard(
         *describe_model_events(main_events, titles),
         *remarks,
     ]
-    num_models = sum(row.block == "systems" and row.ok > 0 for row in table)
+    num_models = sum(row.is_model and row.ok > 0 for row in table)
     scorecard = Scorecard(
         verdict="" if has_table_1 and num_models > 1 else write_verdict(rows, main_columns, comparisons, results),
         columns=tuple(main_columns),

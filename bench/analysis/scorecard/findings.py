@@ -113,7 +113,7 @@ def select_for_table_1(row: TableRow, model: ModelStability | None, findings: Se
     A trivial baseline or the ground truth gets its label instead of a fault.
     """
     lacks = [finding for finding in findings if finding.is_lack]
-    if row.block != "systems":
+    if not row.is_model:
         return [Finding(REFERENCE_TITLES[row.block], REFERENCE_TITLES[row.block]), *lacks]
     faults = list(findings)
     if model is not None:  # Most videos may fail although no single cause is that frequent.

@@ -110,7 +110,7 @@ def find_baseline_wins(
     for column in columns:
         if column.name in GUARD_METRICS or not rank_models(table, column, comparisons).order:
             continue
-        means = [row.scores[column.name].mean for row in table if row.block == "systems"]
+        means = [row.scores[column.name].mean for row in table if row.is_model]
         model_means = [mean for mean in means if mean is not None]
         for row in table:
             mean = row.scores[column.name].mean

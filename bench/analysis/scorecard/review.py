@@ -199,7 +199,7 @@ def _build_ranked_rows(models: Sequence[ModelStability], comparisons: pd.DataFra
 
 def _build_unreviewed_rows(table: Sequence[TableRow], reviewed_methods: Collection[str]) -> list[ScorecardRow]:
     """Return a row without a time to failure for each compared model that has videos, but no reviewed one."""
-    unreviewed = [row for row in table if row.block == "systems" and row.ok and row.method not in reviewed_methods]
+    unreviewed = [row for row in table if row.is_model and row.ok and row.method not in reviewed_methods]
     return [_build_scorecard_row(replace(row, scores={TIME_TO_FAILURE.name: NO_SUMMARY}), None) for row in unreviewed]
 
 

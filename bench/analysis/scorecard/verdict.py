@@ -31,7 +31,7 @@ def write_verdict(
     rows: Sequence[ScorecardRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame, results: Results
 ) -> str:
     """Return the verdict on some columns or, if there are none, on the time to failure."""
-    models = [row for row in rows if row.model.block == "systems" and row.model.ok]
+    models = [row for row in rows if row.model.is_model and row.model.ok]
     if not any(row.model.ok for row in rows):
         return "No model has a score yet."
     if not models:

@@ -46,7 +46,7 @@ def describe_toy_weights(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], settings: Mapping[str, Sequence[Settings]]
 ) -> str:
     """Return a sentence on the models and the metrics that use toy weights, or "" if none does."""
-    models = [row for row in rows if row.block == "systems" and row.ok]
+    models = [row for row in rows if row.is_model and row.ok]
     toy_models = [row.title for row in models if row.is_toy]
     toy_metrics = [column.title for column in columns if _uses_toy_network(settings[column.name])]
     toys = []

@@ -165,7 +165,7 @@ def render_study_page(study: Literal["review", "judge"], form: Mapping[str, obje
 def _describe_header(report: Report) -> dict[str, object]:
     """Return the variables of `index.html.j2`."""
     rows = report.rows
-    num_models = sum(row.block == "systems" for row in rows)
+    num_models = sum(row.is_model for row in rows)
     counts = {
         "models": num_models,
         "references": len(rows) - num_models,

@@ -119,7 +119,7 @@ def build_review_form(prompts: Sequence[Sequence[Mapping[str, Any]]]) -> dict[st
 
 def describe_comparison_form(report: Report, previews: Previews) -> dict[str, object]:
     """Return the variables of `judge_form.html.j2` for the report's page, which offers every video with a preview."""
-    models = {row.method for row in report.rows if row.block == "systems"}
+    models = {row.method for row in report.rows if row.is_model}
     shown = [record for record in report.results.records if record.method in models and record.key in previews.by_key]
     groups = group_by(shown, lambda record: (record.prompt_key, record.seed))
     entries = []

@@ -44,9 +44,7 @@ def describe_table_1(report: Report) -> dict[str, object]:
         "drift_header": DRIFT_HEADER,
         "drifts": {method: format_drift(curve).replace("-", "−") for method, curve in table.curves.drifts.items()},
         "drift_points": {method: _list_points(curve) for method, curve in heights.items()},
-        "undrawn_models": [
-            row.title for row in report.rows if row.ok and row.block == "systems" and row.method not in drawn
-        ],
+        "undrawn_models": [row.title for row in report.rows if row.ok and row.is_model and row.method not in drawn],
     }
 
 
@@ -56,7 +54,7 @@ def _select_flags(rows: Sequence[TableRow]) -> dict[str, list[Flag]]:
     flags = {}
     for row in rows:
         stated = {FlagKind.STATIC, FlagKind.FEWER_VIDEOS} if row.lacks_videos else {FlagKind.STATIC}
-        if row.block == "systems":
+        if row.is_model:
             flags[row.method] = [flag for flag in row.flags if flag not in shared and flag.kind not in stated]
     return flags
 

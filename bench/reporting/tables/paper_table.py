@@ -82,7 +82,7 @@ def format_table_1_latex(table: Table1, report: Report) -> str:
     cells = [_format_cell(row, column) for row in rows for column in columns]
     groups: dict[str, list[TexRow]] = {}
     for row in rows:
-        if row.block != "systems":
+        if not row.is_model:
             title = BLOCK_TITLES[row.block]
         elif row.is_variant_below_rule:
             title = VARIANTS
@@ -183,7 +183,7 @@ def _group_rows(rows: Sequence[TableRow], columns: Sequence[_Column]) -> list[tu
     has_ranking = any(row.ranked for row in rows)
     groups: dict[str, list[TexRow]] = {"": [], UNRANKED: []}
     for row in rows:
-        if row.block != "systems":
+        if not row.is_model:
             title = BLOCK_TITLES[row.block]
         elif has_ranking and row.unranked:
             title = UNRANKED

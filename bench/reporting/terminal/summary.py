@@ -62,7 +62,7 @@ class InterimSummary:
     def format_if_new(self) -> str:
         """Return the summary if a model tops the table or leads significantly for the first time, otherwise ""."""
         report = build_run_report(gather([self._store]))
-        models = [row.model for row in report.scorecard.rows if row.model.ok and row.model.block == "systems"]
+        models = [row.model for row in report.scorecard.rows if row.model.ok and row.model.is_model]
         first = {model.method for model in models[:1]}
         leaders = {model.method for model in models if model.leads}
         if first <= self._shown_first and leaders <= self._shown_leaders:
