@@ -311,7 +311,7 @@ def report(
     Raises:
         BenchError: A run cannot be read, a model is unknown, or the report cannot be written.
     """
-    from bench.analysis.leaderboard.report import ReportOptions
+    from bench.analysis.leaderboard.options import ReportOptions
     from bench.reporting import write_report
     from bench.store.bundles import open_runs
 

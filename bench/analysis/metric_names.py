@@ -5,6 +5,13 @@ from metrics.cards import metrics_with_trait
 from metrics.failures.time_to_failure import TIME_TO_FAILURE as TIME_TO_FAILURE
 from metrics.stability import ONSET_METRICS, STABLE_TIME
 
+MAWE, MAWE_APPENDIX, MAWE_SCRIPT = "mawe", "mawe_appendix", "mawe_script"
+
+PAPER_MODE = "paper"
+
+FORMULA_MODES = {MAWE_APPENDIX: PAPER_MODE, MAWE_SCRIPT: "official"}
+"""The scores that are derived from `MAWE`, each with the `mode` in which that metric has the same formula."""
+
 STILLNESS = "stillness"
 """The metric whose detail `flag` is "frozen", "loop" or empty."""
 
@@ -37,6 +44,12 @@ The survival times are not among them, because their paired test covers only the
 def is_time_to_failure(column: MetricInfo) -> bool:
     """Return whether a column is the derived time to failure, rather than a plugin of that name."""
     return column.name == TIME_TO_FAILURE.name and column.is_built_in
+
+
+def is_derived_formula(column: MetricInfo) -> bool:
+    """Return whether a column is one of `FORMULA_MODES` or its drift, rather than a plugin of that name."""
+    metric, _, _ = column.name.partition("@")
+    return metric in FORMULA_MODES and column.is_built_in
 
 
 def is_survival_time(column: MetricInfo) -> bool:

@@ -17,6 +17,8 @@ from bench.analysis.dataframes.breaks import build_breaks_table
 from bench.analysis.dataframes.scores import build_scores_table
 from bench.analysis.dataframes.summary import build_summary_table
 from bench.analysis.dataframes.videos import build_videos_table
+from bench.analysis.metric_names import MAWE, is_derived_formula
+from bench.analysis.records.formula_scores import FORMULA_CLASSES, with_formula_scores
 from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
@@ -35,7 +37,7 @@ class Results:
         method_infos: The installed methods. They supply the descriptions and notes that run.json lacks.
 
     Attributes:
-        sources: The given sources, with the column `time_to_failure`.
+        sources: The given sources, with the derived columns `time_to_failure` and `mawe_appendix`.
         records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with
             broken videos failed at 0 s (see `bench.analysis.broken`). The `videos` DataFrame has the stored seeds.
     """
@@ -46,10 +48,13 @@ class Results:
         classes: Mapping[str, type[Any]] = MappingProxyType({}),
         method_infos: Mapping[str, MethodInfo] = MappingProxyType({}),
     ) -> None:
-        sources = with_time_to_failure(sources)
+        sources = with_formula_scores(with_time_to_failure(sources))
         self.sources = sources
         self.info = sources.info
-        self.classes = classes
+        self.classes = dict(classes)
+        if MAWE in classes:
+            for formula in filter(is_derived_formula, self.info.metrics):
+                self.classes[formula.name] = FORMULA_CLASSES[formula.name]
         self.method_infos = _complete_method_infos(self.info.method_infos, method_infos)
         records = [fail_if_broken(record) for record in sources.records]
         # With a reference model, videos that have no prompt are paired by name.

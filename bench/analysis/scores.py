@@ -28,6 +28,7 @@ from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
 from bench.analysis.dataframes.videos import EXTRA_PREFIX, build_videos_table, seed_type
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.records.common_duration import find_common_lengths, keep_common_duration
+from bench.analysis.records.formula_scores import add_formula_score, with_formula_scores
 from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.reviews import (
     REVIEWED_METRIC,
@@ -200,14 +201,15 @@ def _summarize_rows(rows: pd.DataFrame, sources: Sources) -> pd.DataFrame:
     reviewed_means = _summarize_reviewed_videos(set(videos["key"][is_reviewed]), sources)
     sources = with_time_to_failure(sources)
     is_selected = videos["record"].isin(rows["record"])
-    metric_names = set(rows["metric"])
-    metrics = tuple(metric for metric in sources.info.metrics if metric.name in metric_names)
     records = tuple(compress(sources.records, is_selected))
     selected = replace(sources, records=records)
     if find_common_lengths(records):
         catalog, _ = load_report_catalog(sources.info, ())
         classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
         selected = keep_common_duration(selected, classes).sources
+    selected = with_formula_scores(selected)
+    metric_names = set(rows["metric"])
+    metrics = tuple(metric for metric in selected.info.metrics if metric.name in metric_names)
     results = Results(replace(selected, info=replace(selected.info, metrics=metrics)))
     summaries = index_summaries(results.summary, [VIDEO])
     lines = []
@@ -281,7 +283,7 @@ def load_scores(
 @gc_disabled()
 def build_tidy_scores(sources: Sources) -> Scores:
     """Build the tidy table of the videos in `sources`."""
-    sources = with_time_to_failure(sources)
+    sources = with_formula_scores(with_time_to_failure(sources))
     reads = {metric.name: metric.inputs for metric in sources.info.metrics}
     reviewed = _find_reviewed_videos(sources)
     rows = []
@@ -340,5 +342,5 @@ def _settings_hash(version: str, settings: bytes) -> str:
 
 
 def _read_stored_series(path: Path, metric: str) -> list[tuple[str, Sequence[float | None]]]:
-    record = read_record(path)
+    record = add_formula_score(read_record(path), metric)
     return list(record.scores[metric].series.items()) if metric in record.scores else []

@@ -19,6 +19,7 @@ DISPLAY_UNITS = {
     "× mean motion": "ratio; 1 = steady",
     "× usual change": "ratio; 1 = no jump",
     "grey levels² per pixel of motion": "warp error / motion",
+    "grey levels² per squared pixel of motion": "warp error / motion²",
     "1 - difference / 255": "0 to 1",
     "100 × cosine": "similarity × 100",
     "cosine": "cosine similarity",

@@ -15,7 +15,7 @@ from bench.cli.help import Command
 from bench.errors import ConfigError
 
 if TYPE_CHECKING:
-    from bench.analysis.leaderboard.report import ReportOptions
+    from bench.analysis.leaderboard.options import ReportOptions
     from bench.analysis.records.sources import Sources
     from bench.store.reviews import Review
 
@@ -56,7 +56,7 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], report_folder: Path | 
     """
     from bench.analysis.human_eval.judgements import read_judgements
     from bench.analysis.human_eval.review_import import check_review
-    from bench.analysis.leaderboard.report import ReportOptions
+    from bench.analysis.leaderboard.options import ReportOptions
     from bench.analysis.records.sources import gather
     from bench.reporting.folder import FILE_LIST
     from bench.reporting.saved_options import read_saved_options
@@ -118,7 +118,7 @@ def _update_report(
     sources: Sources, folder: Path, saved: ReportOptions, print_results: Callable[[Sources, ReportOptions], None]
 ) -> Path:
     """Print the results and write the report in `folder` again, both with its saved options. Return its page."""
-    from bench.analysis.leaderboard.report import ReportOptions
+    from bench.analysis.leaderboard.options import ReportOptions
     from bench.analysis.records.sources import gather
     from bench.cli.progress import show_spinner
     from bench.reporting import write_report
@@ -142,7 +142,8 @@ def _update_report(
 def _print_results(sources: Sources, options: ReportOptions | None, *, has_judgements: bool, has_reviews: bool) -> None:
     """Print the strengths and the scorecard of the report with these options, or of all models if they are unknown."""
     from bench.analysis.human_eval.agreement import format_human_evaluation, summarize_judgements
-    from bench.analysis.leaderboard.report import build_full_report, build_run_report, select_frames
+    from bench.analysis.leaderboard.options import select_frames
+    from bench.analysis.leaderboard.report import build_full_report, build_run_report
     from bench.analysis.titles import display_title
     from bench.reporting.terminal.scorecard import format_scorecard
     from bench.reporting.terminal.screen import detect_screen

@@ -123,7 +123,7 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, details: bool, *
     RUNS are results folders, s3:// addresses or bundles. Several RUNS are combined in one table. The default is the
     latest folder under results/. A single folder gets its report in the subdirectory report/.
     """
-    from bench.analysis.leaderboard.report import ReportOptions
+    from bench.analysis.leaderboard.options import ReportOptions
     from bench.reporting import write_report
     from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
     from bench.reporting.folder import list_report_files

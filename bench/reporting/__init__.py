@@ -13,7 +13,7 @@ from bench.errors import ConfigError, StoreError
 from bench.reporting.progress import SILENT, ReportProgress
 
 if TYPE_CHECKING:
-    from bench.analysis.leaderboard.report import ReportOptions
+    from bench.analysis.leaderboard.options import ReportOptions
     from bench.analysis.records.sources import Sources
     from bench.store.store import Store
 
@@ -39,7 +39,7 @@ def write_report(
         ConfigError: An option names an unknown model, metric or drift definition, or the bundle path is invalid.
         StoreError: A results folder cannot be read, or the report cannot be written.
     """
-    from bench.analysis.leaderboard.report import ReportOptions
+    from bench.analysis.leaderboard.options import ReportOptions
     from bench.analysis.records.sources import gather
     from bench.reporting.export.workbook import require_openpyxl
     from bench.reporting.write import write_report_files

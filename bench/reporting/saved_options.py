@@ -11,7 +11,7 @@ import msgspec
 import numpy as np
 
 from bench._system.console import log_message
-from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.reporting.folder import FILE_LIST, read_file_list
 
 FILE_OPTIONS = ("bundle", "compact", "imports", "plugins")

@@ -20,6 +20,8 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.findings import REFERENCE_TITLES
+from bench.analysis.sentences.footnotes import ENCODING_SIGN
+from bench.analysis.sentences.mawe_formulas import explain_formulas, with_formula
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
@@ -52,6 +54,8 @@ def create_environment(*, autoescape: bool, **options: Any) -> Environment:
     )
     environment.globals |= {
         "explain_best_means": formatting.explain_best_means,
+        "explain_formulas": explain_formulas,
+        "with_formula": with_formula,
         "format_cost": formatting.format_cost,
         "format_cost_label": formatting.format_cost_label,
         "format_header": formatting.format_header,
@@ -119,7 +123,7 @@ def _format_score(row: TableRow, column: MetricInfo) -> Markdown:
     number = score.number
     if score.mark == "best":
         number = f"**{number}**"
-    parts = (score.bound, number, score.sign, score.annotation)
+    parts = (score.bound, number, score.sign.removesuffix(ENCODING_SIGN), score.annotation)  # A note replaces it.
     return Markdown(" ".join(part for part in parts if part))
 
 

@@ -11,8 +11,9 @@ import pandas as pd
 from bench._system.console import log_message
 from bench._system.portability import make_relative
 from bench.analysis.leaderboard.fidelity import fidelity_table
+from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
-from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report, select_frames
+from bench.analysis.leaderboard.report import Report, build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure

@@ -36,10 +36,10 @@ from rich.text import Text
 
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.leaderboard.table_1 import Table1
+from bench.analysis.metric_names import MAWE, MAWE_APPENDIX
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
-from bench.analysis.temporal.windows import column_metric
 from bench.errors import ConfigError
 from bench.reporting.figures.table_1_curves import WINDOWS_FIGURE, draw_table_1_curves
 from bench.reporting.folder import ReportFolder
@@ -90,6 +90,9 @@ RATINGS = {
 }
 """Each model's overall rating in table 4 of Reward Forcing's supplement."""
 
+README_BASELINES = ("pan", "still")
+"""The trivial baselines in the README's table. They show that its metrics can be gamed."""
+
 MARKS = {"best": "**{}**", "second": "<ins>{}</ins>"}
 
 
@@ -108,17 +111,26 @@ def format_readme_scorecard(store: Store) -> str:
 
 
 def format_readme_table_1(table: Table1) -> str:
-    """Return the paper's models as Markdown. Each published value follows the toy's, and MAWE the appendix's."""
-    rows = [row for row in table.models if row.published]
-    printed = [["Model", "---", *map(format_counted_name, rows)]]
+    """Return the paper's models and two baselines as Markdown. The published MAWE follows the appendix's column."""
+    rows = [row for row in table.models if row.published or row.method in README_BASELINES]
+    printed = [["Model", "---", *map(_format_name, rows)]]
     for column in table.columns:
         printed.append([f"Toy {format_header(column)}", "---:", *(_format_mean(row, column) for row in rows)])
         if column != table.formulas["official"]:
             printed.append(["Paper", "---:", *(_format_published_mean(row, column, rows) for row in rows)])
     lines = "".join(f"| {' | '.join(cells)} |\n" for cells in zip(*printed, strict=True))
-    marks = explain_marks(rows, table.columns, best=MARKS["best"], second=MARKS["second"])
-    legend = " ".join([marks, *explain_signs(rows, table.columns)])
+    marks = explain_marks(
+        [row for row in rows if row.is_model], table.columns, best=MARKS["best"], second=MARKS["second"]
+    )
+    legend = " ".join(
+        [marks, "*Italic*: trivial baselines, which do not compete.", *explain_signs(rows, table.columns)]
+    )
     return f"{lines}\n{legend}\n"
+
+
+def _format_name(row: TableRow) -> str:
+    name = format_counted_name(row)
+    return name if row.is_model else f"*{name}*"
 
 
 def _format_mean(row: TableRow, column: MetricInfo) -> str:
@@ -130,8 +142,10 @@ def _format_mean(row: TableRow, column: MetricInfo) -> str:
 
 def _format_published_mean(row: TableRow, column: MetricInfo, rows: list[TableRow]) -> str:
     """Return a model's mean in the paper, marked if it is the best or the second best of `rows`."""
-    metric = column_metric(column.name)
-    means = sorted((other.published[metric] for other in rows), reverse=column.better == "higher")
+    if not row.published:
+        return "–"
+    metric = MAWE if column.name == MAWE_APPENDIX else column.name
+    means = sorted((other.published[metric] for other in rows if other.published), reverse=column.better == "higher")
     marks = dict(zip(means, MARKS.values(), strict=False))
     mean = row.published[metric]
     decimals = max(len(f"{other:g}".partition(".")[2]) for other in means)

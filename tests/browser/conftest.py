@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pytest
 
-from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.store.ffv1 import VideoWriter

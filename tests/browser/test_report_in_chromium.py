@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.reporting import write_report
 from bench.store.store import Store
 from tests.browser.conftest import AXE, FPS, FRAMES, METHODS, PROMPTS, open_page, serve, skip_or_fail

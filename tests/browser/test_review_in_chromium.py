@@ -8,7 +8,7 @@ import shutil
 import pytest
 
 from bench.analysis.human_eval.judgements import read_judgements
-from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.records.sources import gather
 from bench.reporting import write_report
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE

@@ -5,7 +5,8 @@ import zipfile
 import pytest
 
 from bench.analysis.dataframes.comparisons import significant_pairs
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.sources import gather
 from bench.config.catalog import find_plugins
 from bench.reporting.tables.display import arrange_for_display

@@ -10,6 +10,7 @@ import pytest
 from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import build_text_files
 from tests.report.stable_runs import stability_scores
+from tests.support.reports import make_report
 from tests.support.table_1 import build_checked_report
 
 MEANS = ["model", "MAWE ↓", "SCuts ↓", "CLIP ↑"]
@@ -48,3 +49,16 @@ def test_the_counts_of_videos_keep_their_place_after_the_means(report):
     rows = (sound, replace(weak, ok=1, failed=1, planned=3))
     header, *_ = split_cells(format_summary(replace(report, rows=rows)))
     assert header == [*MEANS, "n", "excluded", "pending", "failed", "main finding"]
+
+
+def test_the_second_formula_of_mawe_moves_no_cell_and_follows_the_earlier_remarks(report):
+    videos = []
+    for video in report.results.records:
+        mawe = replace(video.scores["mawe"], parts={"paper": 23.67})
+        videos.append(replace(video, scores={**video.scores, "mawe": mawe}))
+    header, *rows = format_summary(make_report(report.info, videos)).splitlines()[:3]
+    old_header, *old_rows = format_summary(report).splitlines()[:3]
+    assert header == old_header
+    for row, old_row in zip(rows, old_rows, strict=True):
+        assert row.startswith(f"{old_row}; ")
+        assert row.endswith("; MAWE (appendix) 23.67")

@@ -14,7 +14,7 @@ import numpy as np
 import pytest
 
 from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT
-from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.reporting.folder import FILE_LIST, ReportFolder

@@ -23,7 +23,7 @@ from bench.analysis.human_eval.judgements import (
     read_judgements,
     save_judgements,
 )
-from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.records.sources import gather
 from bench.cli import main
 from bench.config.prompt import Prompt

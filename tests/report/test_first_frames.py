@@ -7,7 +7,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report, select_frames
+from bench.analysis.leaderboard.options import ReportOptions, select_frames
+from bench.analysis.leaderboard.report import build_full_report
 from bench.config.catalog import find_plugins
 from bench.errors import ConfigError
 from bench.store.external_videos import ASSUMED_RATE_FLAG

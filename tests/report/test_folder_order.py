@@ -19,7 +19,8 @@ from bench.analysis.human_eval.judgements import (
     save_judgements,
 )
 from bench.analysis.human_eval.review_import import import_review
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.reviews import REVIEWED_METRIC
 from bench.analysis.records.sources import gather
 from bench.analysis.records.time_to_failure import with_time_to_failure

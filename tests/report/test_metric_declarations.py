@@ -10,7 +10,8 @@ import pytest
 from PIL import Image
 
 import bench
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report, select_frames
+from bench.analysis.leaderboard.options import ReportOptions, select_frames
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
 from bench.reporting.tables.display import arrange_for_display

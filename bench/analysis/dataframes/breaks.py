@@ -121,6 +121,18 @@ def describe_detector_agreement(records: Sequence[Record]) -> tuple[str, ...]:
 
 def describe_encoding_cuts(records: Sequence[Record]) -> tuple[str, ...]:
     """Return a note if SCuts counts keyframes or repeated frames of compressed videos as cuts."""
+    num_encoding_cuts, num_cuts = _count_cuts(records)
+    return (explain_encoding_cuts(num_encoding_cuts, num_cuts),) if num_encoding_cuts else ()
+
+
+def are_most_cuts_from_encoding(records: Sequence[Record]) -> bool:
+    """Return whether more than half of the cuts of SCuts are keyframes or repeated frames of compressed videos."""
+    num_encoding_cuts, num_cuts = _count_cuts(records)
+    return 2 * num_encoding_cuts > num_cuts
+
+
+def _count_cuts(records: Sequence[Record]) -> tuple[int, int]:
+    """Return the number of cuts that come from the encoding, and the number of all cuts."""
     num_cuts = num_encoding_cuts = 0
     for record in records:
         cuts = _read_cuts(record, "scuts")
@@ -128,7 +140,7 @@ def describe_encoding_cuts(records: Sequence[Record]) -> tuple[str, ...]:
         if cuts and record.lossy:
             series = {name: score.series for name, score in record.scores.items()}
             num_encoding_cuts += count_encoding_cuts(series, stated_rate(record) or ASSUMED_FPS)
-    return (explain_encoding_cuts(num_encoding_cuts, num_cuts),) if num_encoding_cuts else ()
+    return num_encoding_cuts, num_cuts
 
 
 def explain_encoding_cuts(num_encoding_cuts: int, num_cuts: int) -> str:

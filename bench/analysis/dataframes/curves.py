@@ -11,6 +11,8 @@ import pandas as pd
 
 from bench._system.containers import group_by
 from bench.analysis.broken import fail_if_broken
+from bench.analysis.metric_names import is_derived_formula
+from bench.analysis.records.formula_scores import FORMULA_CLASSES, add_formula_score
 from bench.analysis.records.reviews import REVIEWED_METRIC
 from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.windows import can_read_series, restore_metric
@@ -43,6 +45,8 @@ def plot_model_curves(rows: pd.DataFrame, stores: Sequence[Store], ax: Axes | No
     metric_class = _find_metric_class(rows, stores)
     curves = _compute_curves(rows, metric_class)
     by_title = group_by(_penalize_broken_curves(curves, metric_class.info), lambda curve: curve["title"].iloc[0])
+    if is_derived_formula(metric_class.info):  # Its title already names the formula.
+        return plot_curves(by_title, metric_class.info, ax)
     modes = {curve["mode"].iloc[0] for curve in curves}
     return plot_curves(by_title, metric_class.info, ax, modes.pop() if len(modes) == 1 else "")
 
@@ -69,6 +73,8 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
     for store in stores:
         files.extend(filter(is_trusted_plugin, store.info().plugins))
     plugin = find_plugins(list(dict.fromkeys(files))).metrics.get(name)
+    if plugin is None and name in FORMULA_CLASSES:
+        return FORMULA_CLASSES[name]
     if plugin is None and name == TIME_TO_FAILURE.name:
         raise ConfigError(f"{name} describes a whole video, and has no values over time. `report` plots its curves.")
     if plugin is None and name == REVIEWED_METRIC:
@@ -95,7 +101,7 @@ def _read_curves(rows: pd.DataFrame, metric_class: type[Any]) -> Iterator[pd.Dat
     info: MetricInfo = metric_class.info
     _, records, _ = with_common_variant([], [read_record(Path(path)) for path in rows["record"]])
     for record, video in zip(records, rows[[*VIDEO_COLUMNS]].to_dict("records"), strict=True):
-        score = fail_if_broken(record).scores.get(info.name)
+        score = fail_if_broken(add_formula_score(record, info.name)).scores.get(info.name)
         if score is None or not score.series:
             continue
         if not can_read_series(info, score):

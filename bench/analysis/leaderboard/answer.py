@@ -1,31 +1,26 @@
 """The sentence under Table 1. It names the model with the best mean rank, which a reader can check from the table."""
 
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
 
 import numpy as np
 
 from bench._system.console import join_words, pluralize
+from bench._system.containers import group_by
 from bench.analysis.dataframes.comparisons import paired_values, prompt_codes
-from bench.analysis.leaderboard.mawe_formulas import ScoredColumn
+from bench.analysis.leaderboard.places import Places, get_sign
 from bench.analysis.ranking.flags import detect_static
-from bench.analysis.ranking.marks import rank_models, select_tests
-from bench.analysis.ranking.precision import format_value
+from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import STATIC_CAUSES
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import ScorecardRow
 from bench.analysis.scorecard.motion import compare_flow, compare_with_others
-from bench.analysis.sentences.names import format_ordinal
 from bench.analysis.stats.mean_rank import average_ranks, survives_resampling
-from bench.analysis.temporal.windows import column_metric
-from metrics.api import MetricInfo
+from metrics.stability import STAGNATION
 
 FAR_LESS_MOTION = 0.5
 """The sentence warns of a leader that has at most this fraction of the motion of the other competing models."""
-
-MAX_PLACED_LEADERS = 2
-"""If more models tie, the sentence gives their mean rank instead of their places."""
 
 CERTAINTY = {
     True: "the lead survives resampling the prompts",
@@ -34,138 +29,136 @@ CERTAINTY = {
 }
 
 
-def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[ScoredColumn], results: Results) -> str:
+def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Places], results: Results) -> str:
     """Say which model has the best mean rank in these columns and how far to trust that, or why none can be named.
 
-    Only ranked models whose videos move compete, because a frozen or looping video scores well on the metrics of the
-    paper. The variants below the rule do not compete either. The sentence names each such group that would change it.
+    A model that lacks a score keeps its places in the other columns, but gets no mean rank.
     """
-    groups: dict[str, list[TableRow]] = defaultdict(list)
-    for row in sorted(rows, key=lambda row: (row.model.title, row.model.method)):
-        is_unranked_variant = row.model.is_variant_below_rule and not row.model.ranked
-        if row.model.is_model and row.model.ok and not is_unranked_variant:
-            groups[_name_excluded_group(row)].append(row.model)
-    candidates = groups.pop("", [])
-    if not candidates:
-        return f"No best model: there are no models to compare{_list_uncounted(groups)}."
-    if len(candidates) == 1:
-        return f"No best model: there is nothing to compare {candidates[0].title} with{_list_uncounted(groups)}."
+    models = [row.model for row in rows if row.model.is_model and row.model.ok]
+    models.sort(key=lambda model: (model.title, model.method))
+    competitors = [model for model in models if not _name_excluded_group(model)]
+    if len(competitors) < 2:
+        fact = f"is nothing to compare {competitors[0].title} with" if competitors else "are no models to compare"
+        return f"No best model: there {fact}{_format_uncounted(map(_name_excluded_group, models))}."
 
-    scored = [column for column in columns if any(model.scores[column.info.name].n for model in candidates)]
-    complete = [model for model in candidates if all(model.scores[column.info.name].n for column in scored)]
-    columns = [column for column in scored if select_tests(column.tests, complete)["prompts"].any()]
-    rankings = [rank_models(complete, column.info, column.tests) for column in columns]
-    models = [model for model in complete if all(model.method in ranking.methods for ranking in rankings)]
-    unscored = [model for model in candidates if model not in models]
-    uncounted = {"{names} (too few comparable scores)": unscored} if unscored else {}
-    if not columns or len(models) < 2:
+    scored = [places for places in columns if any(model.scores[places.column.name].n for model in competitors)]
+    counted = [places for places in scored if places.losses]
+    contenders = [model for model in competitors if not _list_gaps(model, scored)]
+    if not counted or len(contenders) < 2:
         return "No best model: the models have too few comparable scores."
 
-    metrics = [column.info for column in columns]
-    leaders, claim = _name_leaders(models, metrics)
-    for name, excluded in groups.items():
-        _, claim_with_group = _name_leaders([*models, *excluded], metrics)
-        if claim_with_group != claim:
-            uncounted[name] = excluded
-    sentence = f"Best mean rank: {claim}{_list_uncounted(uncounted)}"
+    losses = [[places.losses.get(model.method, np.nan) for places in counted] for model in competitors]
+    ranks = dict(zip([model.method for model in competitors], average_ranks(np.array(losses)), strict=True))
+    best_rank = min(ranks[model.method] for model in contenders)
+    leaders = [model for model in contenders if ranks[model.method] == best_rank]
+
+    stronger = [model for model in models if any(_outscores(model, leader, counted) for leader in leaders)]
+    uncounted = [_name_excluded_group(model) for model in stronger]
+    uncounted += [f"{places.column.title} (no comparable best mean)" for places in scored if not places.losses]
+    sentence = f"Best mean rank: {_name_leaders(leaders, counted, best_rank)}{_format_uncounted(uncounted)}"
     if len(leaders) == 1:
-        sentence += f"; {CERTAINTY[_test_lead(leaders[0], models, columns)]}"
-    return " ".join([f"{sentence}.", *_qualify_leaders(leaders, models, rows, results)])
+        sentence += f"; {CERTAINTY[_test_lead(leaders[0], competitors, counted, results)]}"
+    caveats = [*_qualify_leaders(leaders, contenders, rows, results), *_describe_gaps(competitors, scored)]
+    return " ".join([f"{sentence}.", *caveats])
 
 
-def _name_excluded_group(row: ScorecardRow) -> str:
-    """Return the group of models that do not compete to which a model belongs, or "" if it competes.
-
-    If no sign in the table shows the members of a group, it has a placeholder for their names.
-    """
-    if row.model.is_variant_below_rule:
+def _name_excluded_group(model: TableRow) -> str:
+    """Return the group of models that do not compete to which a model belongs, or "" if it competes."""
+    if model.is_variant_below_rule:
         return "variants"
-    if not row.model.ranked:
-        return "unranked models"
-    if row.stability is not None and row.stability.mostly_stands_still:
-        return "{names} (mostly static or looping)"
-    return ""
+    return "" if model.ranked else "unranked models"
 
 
-def _list_uncounted(groups: Mapping[str, Sequence[TableRow]]) -> str:
-    phrases = [group.format(names=join_words([model.title for model in groups[group]])) for group in sorted(groups)]
-    return f", not counting {' or '.join(phrases)}" if groups else ""
+def _format_uncounted(phrases: Iterable[str]) -> str:
+    distinct = sorted(set(filter(None, phrases)))
+    return f", not counting {' or '.join(distinct)}" if distinct else ""
 
 
-def _name_leaders(models: Sequence[TableRow], columns: Sequence[MetricInfo]) -> tuple[list[TableRow], str]:
-    """Return the models with the best mean rank, and their names with their places."""
-    losses = np.array([[_read_printed_loss(model, column) for column in columns] for model in models])
-    ranks = average_ranks(losses)
-    best = np.flatnonzero(ranks == np.nanmin(ranks)).tolist()
-    leaders = [models[index] for index in best]
-    names = leaders[0].title if len(leaders) == 1 else f"{join_words([model.title for model in leaders])} tie"
-    if len(leaders) > MAX_PLACED_LEADERS:
-        return leaders, f"{names} (at {np.nanmin(ranks):.3g})"
-
-    clauses = []
-    for column, column_losses in zip(columns, losses.T.tolist(), strict=True):
-        places = [_format_place(column_losses[index], column_losses) for index in best]
-        clauses.append(f"{join_words([*dict.fromkeys(places)])} in {column.title}")
-    return leaders, f"{names} ({', '.join(clauses)})"
+def _outscores(model: TableRow, leader: TableRow, columns: Sequence[Places]) -> bool:
+    """Return whether a model is better than a leader in more columns than it is worse."""
+    balance = 0
+    for column in (places.column for places in columns):
+        mean, leading_mean = model.scores[column.name].mean, leader.scores[column.name].mean
+        if mean is not None and leading_mean is not None:
+            balance += is_better_mean(column, mean, leading_mean) - is_better_mean(column, leading_mean, mean)
+    return balance > 0
 
 
-def _get_sign(column: MetricInfo) -> float:
-    """Return the factor that turns a score into a loss, for which lower is better."""
-    return -1.0 if column.better == "higher" else 1.0
+def _list_gaps(model: TableRow, columns: Sequence[Places]) -> list[str]:
+    """Return the titles of the columns in which a model has no score, or in which only other models have places."""
+    gaps = []
+    for places in columns:
+        is_left_out = bool(places.losses) and model.method not in places.losses
+        if is_left_out or not model.scores[places.column.name].n:
+            gaps.append(places.column.title)
+    return gaps
 
 
-def _read_printed_loss(model: TableRow, column: MetricInfo) -> float:
-    """Return a mean as a loss, with the digits that the table prints. Means that look equal must tie."""
-    mean = model.scores[column.name].mean
-    if mean is None:
-        return np.nan
-    stable_mean = float(f"{mean:.12g}")  # The last digits depend on the order of the videos.
-    return _get_sign(column) * float(format_value(stable_mean, column.unit))
+def _describe_gaps(models: Sequence[TableRow], columns: Sequence[Places]) -> Iterator[str]:
+    """Yield a sentence on the models without a mean rank, for each set of columns in which they have no place."""
+    for gaps, group in group_by(models, lambda model: tuple(_list_gaps(model, columns))).items():
+        if gaps:
+            subject = f"{join_words([model.title for model in group])} {pluralize(len(group), 'has', 'have')}"
+            yield f"{subject} no mean rank: too few comparable scores for a place in {join_words(gaps, 'or')}."
 
 
-def _format_place(loss: float, losses: Sequence[float]) -> str:
-    place = format_ordinal(1 + sum(other < loss for other in losses))
-    return f"joint {place}" if losses.count(loss) > 1 else place
+def _name_leaders(leaders: Sequence[TableRow], columns: Sequence[Places], mean_rank: float) -> str:
+    """Return the leader with its places, or tied leaders with their mean rank."""
+    if len(leaders) > 1:
+        return f"{join_words([leader.title for leader in leaders])} tie (at {mean_rank:.3g})"
+    (leader,) = leaders
+    return f"{leader.title} ({', '.join(places.format_place(leader.method) for places in columns)})"
 
 
-def _test_lead(leader: TableRow, models: Sequence[TableRow], columns: Sequence[ScoredColumn]) -> bool | None:
-    """Apply `survives_resampling` to the scores of the models' videos."""
+def _test_lead(
+    leader: TableRow, models: Sequence[TableRow], columns: Sequence[Places], results: Results
+) -> bool | None:
+    """Apply `survives_resampling` to the scores of the models' videos, in the columns in which they have places."""
     methods = [model.method for model in models]
+    scores = results.scores_with(())
     losses = []
-    for column in columns:
-        values = paired_values(column.results.scores_with(()), column_metric(column.info.name), methods)
-        losses.append(_get_sign(column.info) * values)
-    prompts = prompt_codes(columns[0].results.scores_with(()))
-    return survives_resampling(np.stack(losses, axis=1), prompts, methods.index(leader.method))
+    for places in columns:
+        values = get_sign(places.column) * paired_values(scores, places.column.name, methods)
+        values[[method not in places.losses for method in methods]] = np.nan
+        losses.append(values)
+    return survives_resampling(np.stack(losses, axis=1), prompt_codes(scores), methods.index(leader.method))
 
 
 def _qualify_leaders(
     leaders: Sequence[TableRow], models: Sequence[TableRow], rows: Sequence[ScorecardRow], results: Results
 ) -> list[str]:
-    """Return a sentence on each leader that may owe its place to missing videos or to standing still."""
+    """Return a sentence on the leaders that may owe their place to missing videos or to standing still, if any."""
     by_method = {row.model.method: row for row in rows}
     methods = {model.method for model in models}
     motions = {method: row.motion for method, row in by_method.items() if row.motion is not None}
     if not motions.keys() >= methods:
         motions = compare_flow(results.records, methods) or motions
-    sentences = []
+    clauses = []
     for leader in leaders:
         caveats = []
         if leader.lacks_videos:
             caveats.append(f"only {leader.ok}/{leader.expected} videos")
-        if count := _count_static_videos(by_method[leader.method], results):
-            caveats.append(f"{count} static or looping {pluralize(count, 'video')}")
+        for kind, count in sorted(_count_useless_videos(by_method[leader.method], results).items()):
+            caveats.append(f"{count} {kind} {pluralize(count, 'video')}")
         motion = compare_with_others(motions, leader.method, methods)
         if motion is not None and motion <= FAR_LESS_MOTION:
             caveats.append(f"{1 - motion:.0%} less motion than the others")
         if caveats:
-            sentences.append(f"But {leader.title} has {join_words(caveats)}.")
-    return sentences
+            clauses.append(f"{leader.title} has {join_words(caveats)}")
+    return [f"But {'; '.join(clauses)}."] if clauses else []
 
 
-def _count_static_videos(row: ScorecardRow, results: Results) -> int:
-    """Count the intact videos that are mostly static or repeat, or that first fail by freezing or repeating."""
+def _count_useless_videos(row: ScorecardRow, results: Results) -> Counter[str]:
+    """Count a model's broken, static and stagnant videos by kind. A video counts once."""
     checked = row.stability.videos if row.stability is not None else {}
-    failed_keys = {key for key, video in checked.items() if video.cause in STATIC_CAUSES}
-    intact = [record for record in results.finished(row.model.method) if not record.broken]
-    return sum(bool(detect_static(record)) or record.key in failed_keys for record in intact)
+    static_keys = {key for key, video in checked.items() if video.cause in STATIC_CAUSES}
+    counts: Counter[str] = Counter()
+    for record in results.finished(row.model.method):
+        stagnation = record.scores.get(STAGNATION)
+        if record.broken:
+            counts["broken"] += 1
+        elif detect_static(record) or record.key in static_keys:
+            counts["static or looping"] += 1
+        elif stagnation is not None and stagnation.parts.get("onset_frame") is not None:
+            counts["stagnant"] += 1
+    return counts

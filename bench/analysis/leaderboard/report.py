@@ -8,11 +8,9 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from pathlib import Path
-from typing import Any
 
 import pandas as pd
 
@@ -28,18 +26,27 @@ from bench.analysis.leaderboard.main_columns import (
     has_own_main_table,
     omit_diagnostics,
 )
+from bench.analysis.leaderboard.options import ReportOptions, find_sort_column
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
 from bench.analysis.leaderboard.table_1 import Table1, build_table_1
-from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS, TIME_TO_FAILURE, is_time_to_failure
+from bench.analysis.metric_names import (
+    HEADLINE_METRICS,
+    MAWE_APPENDIX,
+    STABILITY_METRICS,
+    TIME_TO_FAILURE,
+    is_derived_formula,
+    is_time_to_failure,
+)
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
 from bench.analysis.model_events.videos import collect_videos
+from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.ranking.marks import mark_best, sort_rows
 from bench.analysis.ranking.model_tests import compare_models
 from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods, table_rows
 from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
 from bench.analysis.records.common_duration import describe_uncut, keep_common_duration
-from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
+from bench.analysis.records.formula_scores import with_formula_scores
 from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
@@ -60,16 +67,17 @@ from bench.analysis.sentences.footnotes import (
     NoteKind,
     describe_outdated_scores,
     explain_excused_degradation,
+    name_encoding_cuts,
     select_notes,
     write_footnotes,
 )
+from bench.analysis.sentences.mawe_formulas import explain_formulas
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
 from bench.config.catalog import Catalog
 from bench.config.training_steps import parse_step_name
-from bench.errors import ConfigError
 from bench.planning.scoring_settings import DEFAULT_PROFILE
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_methods
@@ -82,31 +90,6 @@ from metrics.stability.accuracy import DetectorAccuracy
 
 MAX_SCORECARD_COLUMNS = 3
 """A scorecard shows this many metrics, unless the user chooses them."""
-
-
-@dataclass(frozen=True, kw_only=True)
-class ReportOptions:
-    """The options of `bench.report`, which documents them. Lists of names are comma-separated strings."""
-
-    methods: str = ""
-    metrics: str = ""
-    drift: str = ""
-    scale: str = ""
-    sort: str = ""
-    bundle: Path | None = None
-    imports: Sequence[str] = ()
-    export: str = ""
-    xlsx: bool = False
-    all_videos: bool = False
-    plugins: Sequence[str] = ()
-    title: str = ""
-    highlight: str = ""
-    filmstrip: str = ""
-    frames: int | None = None
-    seconds: float | None = None
-    review_prompts: int = 0
-    all_runs: bool = False
-    compact: bool = False
 
 
 @dataclass(frozen=True, eq=False)
@@ -131,6 +114,7 @@ class Report:
         uncut_results: The results before that cut, or None if there was no cut.
         review: The result of the blind review, or None if there are no answers.
         variants: The built-in variants of the paper's models. See `set_variants_apart`.
+        hidden_formulas: The derived formulas of MAWE that the user did not name. Table 1 and the data files have them.
         original: The report that this one only reorders or retitles. Both share its scorecard and its Table 1.
         event_cache: `model_events` by results and models. Copies of a report share it, because pooling is slow.
     """
@@ -152,8 +136,18 @@ class Report:
     uncut_results: Results | None = None
     review: ReviewSummary | None = None
     variants: frozenset[str] = frozenset()
+    hidden_formulas: tuple[MetricInfo, ...] = ()
     original: Report | None = field(default=None, repr=False)
     event_cache: dict[tuple[Results, frozenset[str]], list[ModelEvent]] = field(default_factory=dict, repr=False)
+
+    @property
+    def data_columns(self) -> tuple[MetricInfo, ...]:
+        """The columns of the data files."""
+        return (*self.columns, *self.hidden_formulas)
+
+    def hides(self, metric: str) -> bool:
+        """Return whether a metric is one of `hidden_formulas`, which get no figures of their own."""
+        return any(column_metric(column.name) == metric for column in self.hidden_formulas)
 
     @property
     def with_whole_videos(self) -> Report:
@@ -247,8 +241,10 @@ class Report:
             *self._list_column_remarks(further_columns),
             *self.describe_unscored(self.columns),
             *explain_excused_degradation(self.rows, columns),
+            explain_formulas(columns, self.results.records),
+            *name_encoding_cuts(self.rows, columns),
         ]
-        return [note for note in dict.fromkeys(notes) if note not in self.scorecard.all_notes]
+        return [note for note in dict.fromkeys(notes) if note and note not in self.scorecard.all_notes]
 
     def _list_column_remarks(self, columns: Sequence[MetricInfo]) -> list[str]:
         metrics = [column_metric(column.name) for column in columns]
@@ -394,7 +390,12 @@ def _find_common_reason(records: Sequence[Record], metric: str) -> str:
 
 @gc_disabled()
 def build_short_report(
-    results: Results, reading: str = VIDEO, sort: str = "", *, all_results: Results | None = None
+    results: Results,
+    reading: str = VIDEO,
+    sort: str = "",
+    *,
+    all_results: Results | None = None,
+    named: Collection[str] = (),
 ) -> Report:
     """Build the table with its marks and tests. `build_full_report` adds the content that only the page and files need.
 
@@ -403,6 +404,7 @@ def build_short_report(
         reading: "video" for plain scores, "vbench" for VBench's final scale, or a key of `DRIFTS`.
         sort: The metric by which to sort the rows within each block. Empty keeps the order of the published table.
         all_results: The results with every metric, if `results` has only those chosen for display.
+        named: The metrics that the user chose for display.
 
     Raises:
         ConfigError: `sort` is not a column of the table, or the run has no values for `reading`.
@@ -410,12 +412,15 @@ def build_short_report(
     columns = table_columns(results, reading)
     rows = table_rows(results, columns)
     if sort:
-        rows = sort_rows(rows, _find_sort_column(columns, sort))
+        rows = sort_rows(rows, find_sort_column(columns, sort))
     if all_results is None or all_results is results:
         comparisons = compare_models(results, rows, columns)
     else:
         comparisons = _compare_on_all_columns(all_results, reading, shown=columns)
     rows = mark_best(rows, columns, comparisons)
+    formulas = filter(is_derived_formula, columns)
+    hidden_formulas = tuple(column for column in formulas if column_metric(column.name) not in (*named, sort))
+    columns = tuple(column for column in columns if column not in hidden_formulas)
     models = summarize_stability(results, rows)
     rows = withhold_unearned_leads(rows, models)
     stability = models if reading == VIDEO and _shows_stability(results) else ()
@@ -439,6 +444,7 @@ def build_short_report(
         footnotes=footnotes,
         stability=stability,
         has_row_order=bool(sort) or num_checkpoints > 1,
+        hidden_formulas=hidden_formulas,
     )
     return replace(report, rows=tuple(replace(row, is_in_table_1=report.has_table_1) for row in rows))
 
@@ -454,7 +460,7 @@ def set_variants_apart(report: Report, variants: frozenset[str]) -> Report:
     num_contenders = sum(row.ranked and row.ok > 0 for row in others)
     if not report.has_table_1 or report.has_row_order or num_contenders < 2 or len(others) == len(report.rows):
         return report
-    marked = mark_best(others, report.columns, report.comparisons)
+    marked = mark_best(others, report.data_columns, report.comparisons)
     marked = withhold_unearned_leads(marked, summarize_stability(report.results, marked))
     marks = {row.method: row.marks for row in marked}
     rows = []
@@ -496,37 +502,8 @@ def _never_fails(model: ModelStability, column: str) -> bool:
     return not model.onsets
 
 
-def _find_sort_column(columns: Sequence[MetricInfo], sort: str) -> MetricInfo:
-    by_metric = {column_metric(column.name): column for column in columns}
-    if column_metric(sort) not in by_metric:
-        raise ConfigError(f"--sort {sort}: not a column of the table. Available: {', '.join(by_metric) or 'none'}")
-    return by_metric[column_metric(sort)]
-
-
 def _as_notes(sentences: Sequence[str], metrics: tuple[str, ...] = ()) -> tuple[Note, ...]:
     return tuple(Note(NoteKind.OTHER, sentence, metrics=metrics) for sentence in sentences if sentence)
-
-
-def select_frames(sources: Sources, options: ReportOptions) -> Sources:
-    """Apply `--frames` or `--seconds`. All files of a report are then written from the returned sources."""
-    if options.frames is not None and options.seconds is not None:
-        raise ConfigError("--frames and --seconds both set the length of the videos. Use only one of them.")
-    if options.frames is not None:
-        return keep_first_frames(sources, options.frames, _prepare_shortening(sources, options, "--frames"))
-    if options.seconds is not None:
-        return keep_first_seconds(sources, options.seconds, _prepare_shortening(sources, options, "--seconds"))
-    return sources
-
-
-def _prepare_shortening(sources: Sources, options: ReportOptions, option: str) -> dict[str, type[Any]]:
-    """Check that `option` suits the other options, and return the metric classes that can read the stored series."""
-    if options.bundle is not None:
-        raise ConfigError(
-            f"{option} cannot be combined with --bundle, which stores the scores of whole videos. "
-            f"Write the bundle without {option}; `report BUNDLE {option} N` then gives this report."
-        )
-    catalog, _ = load_report_catalog(sources.info, options.plugins)
-    return {name: plugin.cls for name, plugin in catalog.metrics.items()}
 
 
 def build_run_report(sources: Sources) -> Report:
@@ -549,16 +526,25 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
     sources = with_time_to_failure(sources)
     common = keep_common_duration(sources, classes)
-    all_results = Results(common.sources, classes, method_infos)
-    whole_results = Results(sources, classes, method_infos) if common.note else all_results
+    is_requested = MAWE_APPENDIX in options.metrics or options.sort == MAWE_APPENDIX
+    all_results = Results(with_formula_scores(common.sources, is_requested=is_requested), classes, method_infos)
+    whole_results = all_results
+    if common.note:
+        whole_results = Results(with_formula_scores(sources, is_requested=is_requested), classes, method_infos)
     protocol = find_protocol(sources)
     results = all_results
     column_titles: dict[str, str] = {}
+    named: set[str] = set()
     if options.metrics:
         info, column_titles = select_metrics(all_results.info, protocol, options.metrics)
+        named = {metric.name for metric in info.metrics}
+        if named.issuperset(TABLE_1):
+            formulas = filter(is_derived_formula, all_results.info.metrics)
+            info = replace(info, metrics=(*info.metrics, *(metric for metric in formulas if metric.name not in named)))
         results = Results(replace(all_results.sources, info=info), classes, method_infos)
     reading = options.drift or options.scale or VIDEO
-    report = _apply_user_order(build_short_report(results, reading, options.sort, all_results=all_results), options)
+    report = build_short_report(results, reading, options.sort, all_results=all_results, named=named)
+    report = _apply_user_order(report, options)
     report = set_variants_apart(report, find_variants(catalog))
     if common.note:
         uncut_results = Results(replace(whole_results.sources, info=results.info), classes, method_infos)

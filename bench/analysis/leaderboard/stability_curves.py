@@ -34,7 +34,7 @@ DRIFT_METRIC = "clip"
 WINDOWS_BY_VIDEOS = {1: 3, 10: 4, 30: 6}
 """The number of windows after the first chunk, by the least number of videos per model. Few videos make them noisy."""
 
-WINDOW_FACTORS = {"mawe": 1, "scuts": 1, "clip": 2}
+WINDOW_FACTORS = {"clip": 2}
 """CLIP gets twice as many windows, because it varies far less within a video."""
 
 MIN_WINDOW_FRAMES = 8
@@ -48,14 +48,21 @@ def select_curve_rows(rows: Sequence[TableRow]) -> list[TableRow]:
 
 @dataclass(frozen=True, eq=False)
 class StabilityCurves:
-    """The curves of the rows of Table 1. They are computed on first use, because `run` prints only the drift."""
+    """The curves of the rows of Table 1. They are computed on first use, because `run` prints only the drift.
+
+    Attributes:
+        results: The records and their DataFrames.
+        rows: The rows of the table.
+        ranked_metrics: The metrics that the table ranks, and that its figures draw.
+    """
 
     results: Results
     rows: Sequence[TableRow]
+    ranked_metrics: Sequence[str] = TABLE_1
 
     @cached_property
     def points(self) -> pd.DataFrame:
-        """`curves-over-time.csv`: one row per point of the figure, with the columns `COLUMNS`."""
+        """`curves-over-time.csv`: the points of the figure and of the metric `mawe`, with the columns `COLUMNS`."""
         points = self.summarize()
         positions = {row.method: position for position, row in enumerate(select_curve_rows(self.rows))}
         drawn = points[points["method"].isin(positions)]
@@ -64,7 +71,7 @@ class StabilityCurves:
     def summarize(self) -> pd.DataFrame:
         """Return the curves of all rows, with the columns `COLUMNS`. Empty if the videos are too short."""
         tables = []
-        for name in TABLE_1:
+        for name in dict.fromkeys((*TABLE_1, *self.ranked_metrics)):
             windows = self._drift_windows if name == DRIFT_METRIC else self._score(name)
             if windows is not None:
                 tables.append(summarize_windows(self.results, windows))
@@ -98,7 +105,7 @@ class StabilityCurves:
         """Return the scores of a metric in its windows, or None if it has no value in any."""
         num_videos = median_low([row.ok for row in select_curve_rows(self.rows)] or [1])
         num_windows = max(count for fewest, count in WINDOWS_BY_VIDEOS.items() if num_videos >= fewest)
-        edges = choose_window_edges(self.results, num_windows * WINDOW_FACTORS[name])
+        edges = choose_window_edges(self.results, num_windows * WINDOW_FACTORS.get(name, 1))
         if not edges or name not in self.results.classes:
             return None
         metric = next(metric for metric in self.results.info.metrics if metric.name == name)

@@ -6,22 +6,25 @@ from dataclasses import dataclass, replace
 import pandas as pd
 
 from bench.analysis.leaderboard.answer import write_answer
-from bench.analysis.leaderboard.mawe_formulas import MAWE, PAPER_MODE, ScoredColumn, add_formula, list_formulas
+from bench.analysis.leaderboard.places import mark_places, round_as_printed, select_competitors
 from bench.analysis.leaderboard.stability_curves import StabilityCurves, find_shared_seconds
+from bench.analysis.metric_names import FORMULA_MODES, MAWE, PAPER_MODE, is_derived_formula
 from bench.analysis.ranking.rows import TableRow
+from bench.analysis.records.formula_scores import find_mode
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.scorecard.notes import describe_baseline_wins, find_baseline_wins
 from bench.analysis.scorecard.verdict import describe_scope
+from bench.analysis.sentences.mawe_formulas import explain_formulas
 from bench.analysis.sentences.scope import describe_toys
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
-from metrics.motion.mawe import name_formula
+from metrics.motion.mawe import FORMULAS, name_formula
 
 
 @dataclass(frozen=True)
 class Table1:
-    """StreamingT2V's Table 1 for the models of a report. The marks are those of `TableRow.marks`.
+    """StreamingT2V's Table 1 for the models of a report. Its rows have the marks of `mark_places`.
 
     Attributes:
         scope: The kind of models, the number of prompts and the duration, such as
@@ -33,9 +36,8 @@ class Table1:
         main_rows: The paper's models in its order, followed by the user's.
         reference_rows: The rows under the rule: variants, trivial baselines and the ground truth.
         answer: The sentence on the best mean rank, with its caveats.
-        baseline_note: The sentence on the trivial baselines that beat every model, or "".
+        baseline_wins: The columns in which a trivial baseline beats every model, by its title.
         curves: The means over time.
-        paper_results: The results whose metric `mawe` follows the appendix, if the records have that formula.
     """
 
     scope: str
@@ -46,9 +48,8 @@ class Table1:
     main_rows: tuple[ScorecardRow, ...]
     reference_rows: tuple[ScorecardRow, ...]
     answer: str
-    baseline_note: str
+    baseline_wins: Mapping[str, Sequence[MetricInfo]]
     curves: StabilityCurves
-    paper_results: Results
 
     @property
     def rows(self) -> tuple[ScorecardRow, ...]:
@@ -67,9 +68,16 @@ class Table1:
         return tuple(row.model for row in self.rows)
 
     @property
+    def baseline_note(self) -> str:
+        """The sentence on `baseline_wins`, or ""."""
+        return describe_baseline_wins(self.baseline_wins)
+
+    @property
     def formula_legend(self) -> str:
-        """The sentence on the formula that the answer ranks. Empty if there is only one."""
-        return f"Ranks use {self.formulas[PAPER_MODE].title}." if self.formulas else ""
+        """The sentences on the formula of any column whose header lacks it, and on the formula that is ranked."""
+        others = [column for column in self.columns if column not in self.formulas.values()]
+        ranked = f"Ranks use {self.formulas[PAPER_MODE].title}." if self.formulas else ""
+        return f"{explain_formulas(others, self.curves.results.records)} {ranked}".strip()
 
     @property
     def drift_legend(self) -> str:
@@ -99,26 +107,26 @@ def build_table_1(
     results: Results, scorecard: Scorecard, paper_metrics: Sequence[MetricInfo], comparisons: pd.DataFrame
 ) -> Table1:
     """Return Table 1, given the scorecard with its rows, the columns MAWE, SCuts and CLIP, and the paired tests."""
-    models = [row.model for row in scorecard.rows]
-    ranked_columns = {}
-    for metric in map(with_display_title, paper_metrics):
-        ranked_columns[metric.name] = ScoredColumn(metric, results, comparisons[comparisons["metric"] == metric.name])
-    formulas = {}
-    for mode, column in list_formulas(ranked_columns[MAWE], models).items():
-        formulas[mode] = replace(column.info, title=name_formula(column.info.title, mode))
-        if column.info.name != MAWE:
-            models = add_formula(models, column)
-        if mode == PAPER_MODE:
-            ranked_columns[MAWE] = column
+    mawe, *other_metrics = map(with_display_title, paper_metrics)
+    formulas = _list_formulas(mawe, results)
+    columns = _insert_formulas(scorecard.columns, formulas)
+    paper_columns = _insert_formulas(paper_metrics, formulas)
+    ranked_mawe = replace(formulas.get(PAPER_MODE, mawe), title=mawe.title)
+    ranked_columns = [ranked_mawe, *other_metrics]
 
+    models = [row.model for row in scorecard.rows]
+    places = {column.name: select_competitors(models, column, comparisons) for column in paper_columns}
+    ranked_places = [replace(places[column.name], column=column) for column in ranked_columns]
+    models = [mark_places(model, list(places.values())) for model in models]
     rows = tuple(replace(row, model=model) for row, model in zip(scorecard.rows, models, strict=True))
     main_rows = tuple(row for row in rows if not row.model.is_below_rule) or rows
-    columns = _insert_formulas(scorecard.columns, formulas)
-    baseline_wins = find_baseline_wins(rows, columns, comparisons)
+
+    printed_rows = [replace(row, model=round_as_printed(row.model, paper_columns)) for row in rows]
+    baseline_wins = find_baseline_wins(printed_rows, columns, comparisons)
     for title, won in baseline_wins.items():
-        if formulas and all(formula in won for formula in formulas.values()):  # Plain "MAWE" then stands for both.
+        if formulas and all(formula in won for formula in formulas.values()):
             others = [column for column in won if column not in formulas.values()]
-            baseline_wins[title] = [ranked_columns[MAWE].info, *others]
+            baseline_wins[title] = [replace(mawe, title=f"both formulas of {mawe.title}"), *others]
 
     is_toy = bool(describe_toys(models, scorecard.columns, results.records))
     scope = describe_scope(results)
@@ -131,20 +139,32 @@ def build_table_1(
         scope=scope,
         is_toy=is_toy,
         columns=columns,
-        paper_columns=_insert_formulas(paper_metrics, formulas),
+        paper_columns=paper_columns,
         formulas=formulas,
         main_rows=main_rows,
         reference_rows=rows[len(main_rows) :],
-        answer=write_answer(rows, [*ranked_columns.values()], results),
-        baseline_note=describe_baseline_wins(baseline_wins),
-        curves=StabilityCurves(results, models),
-        paper_results=ranked_columns[MAWE].results,
+        answer=write_answer(rows, ranked_places, results),
+        baseline_wins=baseline_wins,
+        curves=StabilityCurves(results, models, [column.name for column in ranked_columns]),
     )
+
+
+def _list_formulas(mawe: MetricInfo, results: Results) -> dict[str, MetricInfo]:
+    """Return the column of each formula by mode, given the metric's own. Empty unless the run has both."""
+    names = {FORMULA_MODES[metric.name]: metric.name for metric in results.info.metrics if is_derived_formula(metric)}
+    names[find_mode(results.records, MAWE)] = MAWE
+    if names.keys() != FORMULAS.keys():
+        return {}
+    return {mode: replace(mawe, name=names[mode], title=name_formula(mawe.title, mode)) for mode in FORMULAS}
 
 
 def _insert_formulas(metrics: Sequence[MetricInfo], formulas: Mapping[str, MetricInfo]) -> tuple[MetricInfo, ...]:
     """Return the columns with the formulas in place of MAWE, or first if only the other formula has values."""
-    names = [metric.name for metric in metrics]
-    position = names.index(MAWE) if MAWE in names else 0
-    others = [with_display_title(metric) for metric in metrics if metric.name != MAWE or not formulas]
-    return (*others[:position], *formulas.values(), *others[position:])
+    columns: list[MetricInfo] = []
+    for metric in metrics:
+        if formulas and (metric.name == MAWE or is_derived_formula(metric)):
+            columns += formulas.values()
+        else:
+            columns.append(with_display_title(metric))
+    missing = [formula for formula in formulas.values() if formula not in columns]
+    return tuple(dict.fromkeys((*missing, *columns)))

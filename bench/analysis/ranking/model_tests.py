@@ -7,6 +7,7 @@ from functools import partial
 import pandas as pd
 
 from bench.analysis.dataframes.comparisons import compare_pairs, pair_scores
+from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
 from bench.analysis.ranking.rows import TableRow, ranked_methods
 from bench.analysis.records.comparison_scores import add_derived_metrics
@@ -17,15 +18,24 @@ from metrics.api import MetricInfo
 
 
 def compare_models(results: Results, rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> pd.DataFrame:
-    """Return the `comparisons` DataFrame. Pass all columns, even those that are not displayed."""
+    """Return the `comparisons` DataFrame. Pass all columns, even those that are not displayed.
+
+    A derived formula of MAWE is tested on its own, so that it changes no p-value of another metric.
+    """
     has_plain_scores = all(column_reading(column.name) == VIDEO for column in columns)
-    return compare_pairs(
-        ranked_methods(rows, columns),
-        columns,
-        results.scores_with({column_reading(column.name) for column in columns}),
+    methods = ranked_methods(rows, columns)
+    scores = results.scores_with({column_reading(column.name) for column in columns})
+    formulas = [column for column in columns if is_derived_formula(column)]
+    tests = compare_pairs(
+        methods,
+        [column for column in columns if column not in formulas],
+        scores,
         durations=results.durations,
         derive_scores=partial(_derive_scores, results) if has_plain_scores else None,
     )
+    if tests.empty or not formulas:
+        return tests
+    return pd.concat([tests, compare_pairs(methods, formulas, scores, over_metrics=False)], ignore_index=True)
 
 
 def _derive_scores(results: Results, methods: Sequence[str]) -> list[PairedScores]:

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from statistics import median_high
 from typing import Literal
 
+from bench.analysis.dataframes.breaks import are_most_cuts_from_encoding
 from bench.analysis.dataframes.costs import summarize_costs
 from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
 from bench.analysis.protocols.table_1 import find_published_row
@@ -64,6 +65,7 @@ class TableRow:
         decimals: The fewest decimals that tell the models apart, by column. Only a user's metrics have an entry.
         is_in_table_1: True if the report opens with StreamingT2V's Table 1.
         is_variant_below_rule: True for a variant that Table 1 shows below its horizontal rule. It has no `marks`.
+        has_encoding_cuts: True if most of the cuts that SCuts counts are keyframes or repeated frames.
     """
 
     method: str
@@ -94,6 +96,7 @@ class TableRow:
     decimals: Mapping[str, int] = field(default_factory=dict)
     is_in_table_1: bool = False
     is_variant_below_rule: bool = False
+    has_encoding_cuts: bool = False
 
     @property
     def is_model(self) -> bool:
@@ -134,6 +137,10 @@ class TableRow:
         if self.has_other_duration and depends_on_duration(column):
             return False
         return column_metric(column) not in self.incomparable
+
+    def is_inflated_by_encoding(self, column: str) -> bool:
+        """Return whether the model's mean in a column mostly counts cuts that come from the encoding."""
+        return self.has_encoding_cuts and column == "scuts"
 
     def has_flag(self, kind: FlagKind) -> bool:
         """Return whether the model has a flag of this kind."""
@@ -202,6 +209,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
                 is_toy=block == "systems" and _uses_toy_weights(info, name),
                 broken=tuple(record.broken for record in finished_records if record.broken),
                 has_other_duration=name in other_duration,
+                has_encoding_cuts=are_most_cuts_from_encoding(finished_records),
                 lower_bounds=frozenset(column.name for column in columns if is_lower_bound(column, finished_records)),
             )
         )

@@ -51,12 +51,6 @@ class ModelStability(StabilityStatistics):
         return any(flag.kind is FlagKind.STATIC and flag.unranked for flag in self.row.flags)
 
     @property
-    def mostly_stands_still(self) -> bool:
-        """True if most videos are broken, freeze or repeat, or if they stagnate where another model's videos move."""
-        num_static = sum(bool(video.broken) or video.cause in STATIC_CAUSES for video in self.videos.values())
-        return 2 * num_static > len(self.videos) or bool(self.moving_rivals)
-
-    @property
     def has_other_detector(self) -> bool:
         """True if the model was scored with another version or other settings than the models beside it."""
         return not self.row.incomparable.isdisjoint(HEADLINE_METRICS)

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import normalize_nfc
+from bench.analysis.metric_names import FORMULA_MODES, MAWE, is_derived_formula
 from bench.analysis.records.results_folder import RunRecords
 from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt
@@ -136,6 +137,12 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
     known |= {display_title(metric): metric.name for metric in info.metrics}
     known |= {metric.title: metric.name for metric in info.metrics}
     known |= {name: name for name in (*columns, *metrics)}
+    # A protocol's own name or title for a formula of MAWE selects the protocol's column and the stored metric.
+    formulas = [metric for metric in info.metrics if is_derived_formula(metric)]
+    for formula in formulas:
+        known |= {column.title: name for name, column in columns.items() if column.title == formula.title}
+        if formula.name in columns:
+            del metrics[formula.name]
 
     selected: dict[str, MetricInfo] = {}
     column_titles = {}
@@ -148,7 +155,8 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
             column_titles[name] = title or columns[name].title
             continue
         for column_name, column in columns.items():
-            if column.metric == name:
+            is_its_formula = column.metric == MAWE and column.part == FORMULA_MODES.get(name)
+            if column.metric == name or is_its_formula:
                 column_titles[column_name] = title or column.title
     if selected:
         info = replace(info, metrics=tuple(selected.values()))

@@ -18,10 +18,20 @@ import pandas as pd
 from bench._system.console import abbreviate, split_commas
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, name_video
 from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes
-from bench.analysis.metric_names import TIME_TO_FAILURE, is_survival_time, is_time_to_failure
+from bench.analysis.metric_names import (
+    MAWE,
+    MAWE_APPENDIX,
+    MAWE_SCRIPT,
+    TIME_TO_FAILURE,
+    is_derived_formula,
+    is_survival_time,
+    is_time_to_failure,
+)
 from bench.analysis.ranking.flags import find_static_flag
+from bench.analysis.ranking.precision import format_value
 from bench.analysis.records.common_duration import list_truncated_videos
 from bench.analysis.records.comparison_scores import add_derived_metrics
+from bench.analysis.records.formula_scores import with_formula_scores
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import list_limiting_scores, with_time_to_failure
 from bench.analysis.regression import runs
@@ -40,6 +50,7 @@ from bench.analysis.regression.overview import Overview, build_overview
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
+from bench.analysis.sentences.mawe_formulas import explain_formulas
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError
@@ -127,6 +138,7 @@ class VersionComparison:
         length_note: The note on videos that shortened their pairs, or "".
         rules_notes: The notes on scores of one version that change the checks of the other.
         scope_notes: The notes on broken or stored videos that the comparison does not cover.
+        formula_notes: The notes on which formula of MAWE is compared, and on whether the other one disagrees.
     """
 
     old: str
@@ -143,6 +155,7 @@ class VersionComparison:
     length_note: str = field(default="", repr=False)
     rules_notes: tuple[str, ...] = field(default=(), repr=False)
     scope_notes: tuple[str, ...] = field(default=(), repr=False)
+    formula_notes: tuple[str, ...] = field(default=(), repr=False)
 
     @property
     def rows(self) -> list[Any]:
@@ -173,7 +186,7 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     """
     whole_videos = with_time_to_failure(versions, paired=True)
     versions = runs.cut_to_common_duration(whole_videos)
-    results = Results(add_derived_metrics(versions))
+    results = Results(add_derived_metrics(with_formula_scores(versions, is_requested=True)))
     runs.pair_videos(results)  # raises if the versions have no video in common
     selected, notes = drop_unusable(results, choose_metrics(results, options), options.named)
     if not selected:
@@ -192,14 +205,38 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     if no_gain_note:
         notes.append(no_gain_note)
     rules_notes = tuple(list_limiting_scores(results.sources))
-    notes += rules_notes
+    formula_notes = _describe_formulas(results, selected)
+    notes += [*rules_notes, *formula_notes]
     return replace(
         assemble_comparison(results, comparisons, notes),
         checks_prompt_following=_checks_prompt_following(comparisons, options),
         overview=build_overview(results),
         length_note="" if versions is whole_videos else versions.notes[0],
         rules_notes=rules_notes,
+        formula_notes=formula_notes,
     )
+
+
+def _describe_formulas(results: Results, selected: Sequence[MetricInfo]) -> tuple[str, ...]:
+    """Name the compared formula of MAWE, and say if the means of the two formulas change in opposite directions."""
+    legend = explain_formulas(selected, results.records)
+    notes = (legend,) if legend else ()
+    formulas = {
+        metric.name: metric for metric in results.info.metrics if metric.name == MAWE or is_derived_formula(metric)
+    }
+    if MAWE_APPENDIX not in formulas or not any(metric.name in formulas for metric in selected):
+        return notes
+    pair = {"script": formulas.get(MAWE_SCRIPT, formulas[MAWE]), "appendix": formulas[MAWE_APPENDIX]}
+    comparisons = _compare_metrics(results, list(pair.values()), CompareOptions(), (), gains_count=True)
+    changes = {}
+    for name, compared in zip(pair, comparisons, strict=True):
+        old, new = format_value(compared.old), format_value(compared.new)
+        if old != new:
+            direction = "rises" if float(new) > float(old) else "falls"
+            changes[direction] = f"the {name}'s {direction} from {old} to {new}"
+    if len(changes) < 2:
+        return notes
+    return (*notes, f"The formulas of MAWE change in opposite directions: {', but '.join(changes.values())}.")
 
 
 def _describe_truncated_videos(whole_videos: Results) -> tuple[str, ...]:
@@ -317,14 +354,15 @@ def choose_metrics(results: Results, options: CompareOptions) -> list[MetricInfo
 
     The default is every ranking metric of the old run, so that a metric missing from the new run fails the gate. Left
     out are metrics that are undefined for all videos, such as `seams` without declared seams, metrics that would punish
-    a change that the prompts request, and reference metrics if the old version is the reference itself.
+    a change that the prompts request, and reference metrics if the old version is the reference itself. A derived
+    formula of MAWE is compared only on request.
     """
     known = {metric.name: metric for metric in results.info.metrics}
     scored = {name for record in results.finished(OLD) for name in record.scores}
     excused = find_excused_metrics(results.info.metrics, results.records)
     ranking = []
     for name, metric in known.items():
-        ranks_models = metric.better != "neither" and name not in excused
+        ranks_models = metric.better != "neither" and name not in excused and not is_derived_formula(metric)
         lacks_reference = metric.needs_reference and name not in scored
         if ranks_models and not lacks_reference and not runs.is_always_undefined(results, name):
             ranking.append(name)

@@ -8,9 +8,11 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.records.comparison_scores import add_derived_metrics
+from bench.analysis.records.formula_scores import with_formula_scores
 from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, Margin, choose_metrics
 from bench.analysis.results import Results
+from bench.analysis.sentences.mawe_formulas import explain_formulas
 from bench.analysis.stats.intervals import DECIBELS, DECIBELS_PER_RELATIVE_ERROR, db_to_mse
 from bench.analysis.stats.joint_test import count_equivalent_tests, is_degradation
 from bench.analysis.stats.significance import prompts_needed
@@ -31,12 +33,14 @@ class PowerAnalysis:
         mean: The mean of the existing version.
         prompts: The number of prompts by size of the loss. None for a relative loss if the mean is 0.
         several_seeds: True if the variance was estimated between seeds, and False if between prompts, which is larger.
+        formula_legend: The sentence on the formula, if the metric is MAWE.
     """
 
     metric: MetricInfo
     mean: float
     prompts: Mapping[Margin, int | None]
     several_seeds: bool
+    formula_legend: str = ""
 
 
 def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
@@ -52,7 +56,7 @@ def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
     Raises:
         ConfigError: A requested metric is unknown or diagnostic.
     """
-    results = Results(add_derived_metrics(old))
+    results = Results(add_derived_metrics(with_formula_scores(old, is_requested=True)))
     metrics = choose_metrics(results, options)
     video_scores = results.scores[results.scores["reading"] == VIDEO].dropna()
     has_primary = any(map(is_degradation, metrics))
@@ -67,7 +71,9 @@ def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
         num_tests = count_equivalent_tests(len(metrics), is_primary=is_degradation(metric), has_primary=has_primary)
         losses = [options.margins[metric.name]] if options.margins else DEFAULT_LOSSES
         prompts = {loss: prompts_needed(loss.of(mean), std, num_tests) for loss in losses}
-        analyses.append(PowerAnalysis(metric, mean, prompts, several_seeds))
+        analyses.append(
+            PowerAnalysis(metric, mean, prompts, several_seeds, explain_formulas([metric], results.records))
+        )
     return analyses
 
 

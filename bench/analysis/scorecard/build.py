@@ -22,6 +22,7 @@ from bench.analysis.sentences.detector import (
     describe_checks,
     describe_detector,
 )
+from bench.analysis.sentences.mawe_formulas import explain_formulas
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.scope import describe_toys
 from bench.analysis.titles import with_display_title
@@ -99,6 +100,7 @@ def build_scorecard(
         qualifications=_list_distinct([*qualifications, *remarks]),
         notes_on_checks=_list_distinct([*notes_on_checks, *notes_on_detector]),
         notes_on_events=_list_distinct(describe_model_events(unnamed_events, titles, also=True)),
+        formula_legend=explain_formulas(main_columns, records),
     )
     return review.add_to(scorecard) if review else scorecard
 

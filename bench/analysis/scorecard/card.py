@@ -9,7 +9,7 @@ from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.scorecard.findings import Finding, list_findings, select_for_table_1
 from bench.analysis.scorecard.motion import compare_motion, compare_with_others
-from bench.analysis.sentences.footnotes import LEGEND, LOWER_BOUND
+from bench.analysis.sentences.footnotes import ENCODING_SIGN, LEGEND, LOWER_BOUND
 from bench.analysis.temporal.paired_qualities import MIN_SECONDS
 from bench.store.records import Record
 from metrics.api import MetricInfo
@@ -97,6 +97,7 @@ class Scorecard:
         reviewed_rows: The failures and the time of each model in a blind review, by method. Empty without one.
         review_sentences: The result of that review, and its agreement with the automatic checks.
         brief_review: These sentences in one short line, for a full screen.
+        formula_legend: The sentence on the formula of MAWE, if that is one of the columns.
     """
 
     verdict: str
@@ -110,6 +111,7 @@ class Scorecard:
     reviewed_rows: Mapping[str, ScorecardRow] = field(default_factory=dict)
     review_sentences: tuple[str, ...] = ()
     brief_review: str = ""
+    formula_legend: str = ""
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -147,7 +149,11 @@ class Scorecard:
         """One line on the signs in the table. Empty if it has none."""
         timed_rows = [*self.reviewed_rows.values(), *(() if self.columns else self.rows)]
         has_bound = any(LOWER_BOUND in row.time_text for row in timed_rows)
-        return write_legend(has_bound=has_bound, motion_reference=self.motion_reference if self.shows_motion else "")
+        motion_reference = self.motion_reference if self.shows_motion else ""
+        sentences = [write_legend(has_bound=has_bound, motion_reference=motion_reference), self.formula_legend]
+        if any(row.model.is_inflated_by_encoding(column.name) for row in self.rows for column in self.columns):
+            sentences.append(LEGEND[ENCODING_SIGN])
+        return " ".join(filter(None, sentences))
 
 
 def write_legend(*, has_bound: bool, motion_reference: str) -> str:

@@ -126,7 +126,7 @@ def find_baseline_wins(
     return wins
 
 
-def describe_baseline_wins(wins: Mapping[str, Sequence[MetricInfo]]) -> str:
+def describe_baseline_wins(wins: Mapping[str, Sequence[MetricInfo]], *, brief: bool = False) -> str:
     """Return a sentence on the result of `find_baseline_wins`, starting with the most wins. Empty without any."""
     titles_by_metrics: dict[str, list[str]] = {}
     for title in sorted(wins, key=lambda title: (-len(wins[title]), title)):
@@ -134,8 +134,11 @@ def describe_baseline_wins(wins: Mapping[str, Sequence[MetricInfo]]) -> str:
     clauses: list[str] = []
     for metrics, titles in titles_by_metrics.items():
         names = join_words(titles)
-        claim = pluralize(len(titles), f"baseline {names} beats", f"baselines {names} beat")
-        clauses.append(f"{names} on {metrics}" if clauses else f"The trivial {claim} every model on {metrics}")
+        if clauses:
+            clauses.append(f"{names} on {metrics}")
+            continue
+        subject = names if brief else f"The trivial {pluralize(len(titles), 'baseline')} {names}"
+        clauses.append(f"{subject} {pluralize(len(titles), 'beats', 'beat')} every model on {metrics}")
     return "; ".join(clauses) + "." if clauses else ""
 
 

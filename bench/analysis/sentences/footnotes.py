@@ -36,11 +36,17 @@ NOT_COMPARED = "≠"
 LOWER_BOUND = "≥"
 """Marks a mean time that includes videos which end before they fail."""
 
+ENCODING_SIGN = "¶"
+"""Marks a mean of SCuts that mostly counts cuts from the encoding."""
+
+ENCODING_CUTS = "come from the encoding (keyframes or repeated frames)"
+
 LEGEND = {
     OWN_START: f"{OWN_START} Generates its own first frames.",
     UNRANKED_SIGN: f"{UNRANKED_SIGN} Not ranked.",
     NOT_COMPARED: f"{NOT_COMPARED} Not compared with the other models.",
     LOWER_BOUND: f"{LOWER_BOUND}: some videos end before failing.",
+    ENCODING_SIGN: f"{ENCODING_SIGN} Most cuts {ENCODING_CUTS}.",
 }
 """The explanation of each sign, for every table and figure."""
 
@@ -226,6 +232,12 @@ def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[Note]:
     motion = join_words(showing_motion) or "a measure of motion"
     text = f"A frozen video scores well on {join_words(affected)}: read {pronoun} beside {motion}."
     yield Note(NoteKind.FROZEN_WINNERS, text)
+
+
+def name_encoding_cuts(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:
+    """Return a sentence on the models that get `ENCODING_SIGN`, for a table whose cells have no signs."""
+    titles = [row.title for row in rows for column in columns if row.is_inflated_by_encoding(column.name)]
+    return [f"Most cuts of {without_backticks(join_words(titles))} {ENCODING_CUTS}."] if titles else []
 
 
 def explain_excused_degradation(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:

@@ -40,7 +40,8 @@ def survives_resampling(losses: Array, prompts: Sequence[int], leader: int) -> b
         leader: The index of the model.
     """
     is_scored = np.isfinite(losses)
-    rivals = [model for model in range(len(losses)) if model != leader]
+    with_mean_rank = [model for model, columns in enumerate(is_scored) if columns.any(axis=1).all()]
+    rivals = [model for model in with_mean_rank if model != leader]
     # The scores determine the order of the prompts, so that the order of a prompt list cannot change the result.
     sums = _sum_by_prompt(losses, prompts)
     order = np.lexsort(sums.reshape(-1, sums.shape[-1]))

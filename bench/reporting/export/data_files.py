@@ -5,7 +5,7 @@ versions of a model have the same stored keys, so each of their keys gets a suff
 """
 
 import dataclasses
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 import numpy as np
 import pandas as pd
@@ -15,14 +15,17 @@ from bench.analysis.dataframes.breaks import FIELDS, merge_cuts
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, PAPER_MODE
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
+from bench.analysis.records.formula_scores import find_mode
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.survival import SurvivalStep
 from bench.analysis.temporal.windows import column_metric, column_name
 from bench.config.prompt import Prompt
 from metrics.aggregation.drift import DRIFTS
+from metrics.motion.mawe import FORMULAS
 
 
 def tabulate_summaries(report: Report) -> dict[str, pd.DataFrame]:
@@ -92,27 +95,34 @@ def tabulate_results(report: Report) -> pd.DataFrame:
         line = {name: getattr(row, name) for name in (*MODEL_COLUMNS, *STATUS_COLUMNS)}
         line["flags"] = "; ".join(flag.word for flag in row.flags)
         for column in report.columns:
-            own_summary = own_summaries.get((column_name(column.name, "own"), row.method, 0), NO_SUMMARY)
-            for field, value in _describe_score(row, column.name, own_summary).items():
-                line[f"{column.name}_{field}"] = value
+            line |= _describe_score(row, column.name, own_summaries)
         for key in COSTS:
             line[key] = row.cost[key]
         line["hardware"] = row.hardware
+        for column in report.hidden_formulas:  # These come last, because programs read the others by position.
+            line |= _describe_score(row, column.name, own_summaries)
+        if MAWE in row.scores:
+            line["mawe_formula"] = FORMULAS.get(find_mode(report.results.finished(row.method), MAWE), "")
+            line["mawe_published_formula"] = FORMULAS[PAPER_MODE] if row.published else ""
         lines.append(line)
     return pd.DataFrame(lines, dtype=object)
 
 
-def _describe_score(row: TableRow, column: str, own_summary: Summary) -> dict[str, object]:
-    """Return the fields of `table1.csv` for one model and one column, without the column's name as a prefix."""
-    return {
+def _describe_score(
+    row: TableRow, column: str, own_summaries: Mapping[tuple[str, str, int], Summary]
+) -> dict[str, object]:
+    """Return the fields of `table1.csv` for one model and one column."""
+    own_summary = own_summaries.get((column_name(column, "own"), row.method, 0), NO_SUMMARY)
+    fields = {
         **dataclasses.asdict(row.scores[column]),
         "own_mean": own_summary.mean,
         "own_n": own_summary.n,
         "mark": row.marks.get(column, ""),
         "tied": column in row.tied,
         "compared": row.is_compared_on(column),
-        "published": row.published.get(column),
+        "published": row.published.get(MAWE if column == MAWE_APPENDIX else column),
     }
+    return {f"{column}_{name}": value for name, value in fields.items()}
 
 
 SCORE_ID_COLUMNS = (
@@ -136,7 +146,7 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
         records = report.results.finished(row.method)
         model_fields = {"run": info.name, "profile": row.profile or info.profile, "prompt_set": info.prompt_set}
         model_fields |= {name: getattr(row, name) for name in MODEL_COLUMNS}
-        for column in report.columns:
+        for column in report.data_columns:
             fields = {
                 **model_fields,
                 "metric": column.name,
@@ -156,7 +166,7 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
 def tabulate_training(report: Report) -> pd.DataFrame:
     """Return `training.csv`: the mean score of each metric at each training step."""
     lines = []
-    for column in report.columns:
+    for column in report.data_columns:
         for step, row in report.steps.items():
             lines.append({"metric": column.name, "step": step, **dataclasses.asdict(row.scores[column.name])})
     return pd.DataFrame(lines, dtype=object)

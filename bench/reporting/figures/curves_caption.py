@@ -5,11 +5,11 @@ from collections.abc import Sequence
 import pandas as pd
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.mawe_formulas import with_formula
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds, select_curve_rows
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.footnotes import LEGEND, OWN_START
+from bench.analysis.sentences.mawe_formulas import with_formula
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
 from bench.reporting.tables.tex_source import escape_latex
@@ -20,6 +20,7 @@ def write_windows_caption(report: Report, points: pd.DataFrame) -> str:
     """Return the caption of `curves.pdf` and `curves-column.pdf`, given the content of `curves-over-time.csv`."""
     rows = select_curve_rows(report.ordered_rows)
     metrics = [with_formula(metric, report.results) for metric in _list_drawn_metrics(report, points)]
+    points = points[points["metric"].isin([metric.name for metric in metrics])]
     sentences = [_describe_means(report, metrics, "in consecutive time windows")]
     if find_shared_seconds(report.results):
         sentences.append("Shaded: the shared first chunk.")
@@ -41,7 +42,8 @@ def write_cumulative_caption(report: Report, metrics: Sequence[MetricInfo], poin
 
 
 def _list_drawn_metrics(report: Report, points: pd.DataFrame) -> list[MetricInfo]:
-    return [report.by_name[name] for name in TABLE_1 if (points["metric"] == name).any()]
+    names = report.table_1.curves.ranked_metrics if report.table_1 else TABLE_1
+    return [report.by_name[name] for name in names if (points["metric"] == name).any()]
 
 
 def _describe_means(report: Report, metrics: Sequence[MetricInfo], windows: str) -> str:

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from bench.analysis.dataframes.costs import timed_records_by_hardware
-from bench.analysis.leaderboard.mawe_formulas import with_formula
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.rows import has_any_mean
+from bench.analysis.sentences.mawe_formulas import with_formula
 from bench.analysis.titles import display_unit, with_display_title
 from bench.reporting.figures.curves import (
     ModelCurves,
@@ -58,7 +58,7 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
 
         for name, curves in select_curves(report, "prefix").items():
             # The stability metrics already compare with the start of the video, so only their windows are drawn.
-            if name in STABILITY_METRICS or not has_line(curves):
+            if name in STABILITY_METRICS or report.hides(name) or not has_line(curves):
                 continue
             column = with_formula(with_display_title(report.by_name[name]), report.results)
             plot = _draw_cumulative_curves(report, column, curves)

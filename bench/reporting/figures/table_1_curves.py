@@ -10,14 +10,12 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pandas as pd
 
-from bench.analysis.leaderboard.mawe_formulas import with_formula
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.stability_curves import CUT_METRIC, find_shared_seconds, select_curve_rows
 from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.leaderboard.timelines import choose_axis_end, list_durations
-from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.precision import format_value
-from bench.analysis.results import Results
+from bench.analysis.sentences.mawe_formulas import with_formula
 from bench.analysis.titles import with_display_title
 from bench.reporting.figures.curves import (
     ModelCurves,
@@ -129,22 +127,21 @@ def draw_table_1_curves(report: Report, table: Table1, folder: ReportFolder) -> 
     points = table.curves.points
     figures = {}
     with paper_style():
-        if panels := _list_window_panels(report, points):
+        if panels := _list_window_panels(report, points, table.curves.ranked_metrics):
             text = "MAWE, SCuts and CLIP in each time window, with one line per model"
             saved, stacked = _save(report, panels, WINDOWS_FIGURE, text, DATA_FILE, folder)
             save_pdf(stacked, COLUMN_FILE, folder, embed_fonts=True)
             figures[WINDOWS_FIGURE] = replace(saved, caption=write_windows_caption(report, points))
-        if panels := _list_cumulative_panels(report, table.paper_results):
+        if panels := _list_cumulative_panels(report, table.curves.ranked_metrics):
             text = "MAWE, SCuts and CLIP on the first n frames, with one line per model"
-            data_file = "curves.csv" if table.paper_results is report.results else ""  # It has only one formula.
-            saved, _ = _save(report, panels, CUMULATIVE_FIGURE, text, data_file, folder)
+            saved, _ = _save(report, panels, CUMULATIVE_FIGURE, text, "curves.csv", folder)
             drawn = pd.concat([curve for panel in panels for curve in panel.curves.values()])
             caption = write_cumulative_caption(report, [panel.metric for panel in panels], drawn)
             figures[CUMULATIVE_FIGURE] = replace(saved, caption=caption)
     return figures
 
 
-def _list_window_panels(report: Report, points: pd.DataFrame) -> list[_Panel]:
+def _list_window_panels(report: Report, points: pd.DataFrame, names: Sequence[str]) -> list[_Panel]:
     """Return the panels of the time windows. A point is in the middle of its window, unless all models have bars."""
     if points.empty:
         return []
@@ -169,7 +166,7 @@ def _list_window_panels(report: Report, points: pd.DataFrame) -> list[_Panel]:
     shared_seconds = find_shared_seconds(report.results)
     panels = []
     curves_by_metric = group_curves(report, points)
-    for name in TABLE_1:
+    for name in names:
         if name in curves_by_metric:
             unit = "cuts per minute" if name == CUT_METRIC else ""
             metric = with_formula(with_display_title(report.by_name[name]), report.results)
@@ -177,15 +174,12 @@ def _list_window_panels(report: Report, points: pd.DataFrame) -> list[_Panel]:
     return panels
 
 
-def _list_cumulative_panels(report: Report, paper_results: Results) -> list[_Panel]:
-    """Return the panels of the first n frames. MAWE comes from `paper_results`, as in the paper's figure."""
+def _list_cumulative_panels(report: Report, names: Sequence[str]) -> list[_Panel]:
+    """Return the panels of the first n frames."""
     curves_by_metric = select_curves(report, "prefix")
-    if paper_results is not report.results:
-        summary = paper_results.summary_with(["prefix"])
-        curves_by_metric |= group_curves(report, summary[summary["reading"] == "prefix"])
     methods = [row.method for row in select_curve_rows(report.ordered_rows)]
     panels = []
-    for name in TABLE_1:
+    for name in names:
         prefixes = {}
         for method, points in curves_by_metric.get(name, {}).items():
             if method in methods and points["mean"].count():
@@ -198,7 +192,7 @@ def _list_cumulative_panels(report: Report, paper_results: Results) -> list[_Pan
         margin = 0.04 * (last - first)  # Room for the first and the last markers.
         limits = (first - margin, last + margin)
         unit = "cuts so far" if name == CUT_METRIC else ""
-        metric = with_formula(with_display_title(report.by_name[name]), paper_results)
+        metric = with_formula(with_display_title(report.by_name[name]), report.results)
         panels.append(_Panel(metric, unit, curves, "first n frames", limits))
     return panels
 

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 import numpy as np
 from numpy.typing import NDArray
 
-from bench.analysis.leaderboard.mawe_formulas import with_formula
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import find_common_switches
 from bench.analysis.leaderboard.timelines import list_durations
+from bench.analysis.sentences.mawe_formulas import with_formula
 from bench.analysis.titles import display_unit
 from bench.reporting.figures.curves import (
     ModelCurves,
@@ -67,7 +67,7 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
     with paper_style():
         for name, column in report.by_name.items():
             curves = curves_by_metric.get(name, {})
-            if not has_line(curves):
+            if report.hides(name) or not has_line(curves):
                 continue
             metric = with_formula(column, report.results)
             stem = f"window-{name}"

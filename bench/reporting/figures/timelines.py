@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from bench.analysis.leaderboard.mawe_formulas import with_formula
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.sentences.mawe_formulas import with_formula
 from bench.analysis.temporal.windows import SLIDING_FRAMES, SLIDING_STEP
 from bench.reporting.figures.curves import ModelCurves, cut_long_videos, list_frame_counts, list_means, needs_log_scale
 from bench.reporting.figures.labels import ROW_LABEL_FRACTION, count_lines, format_label, label_rows, wrap_label

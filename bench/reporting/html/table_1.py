@@ -73,4 +73,6 @@ def omit_repeated_figures(figures: Mapping[str, SavedFigure]) -> dict[str, Saved
 
 def keep_failures(scorecard: Scorecard) -> Scorecard:
     """Return the scorecard with the time to failure instead of Table 1's columns, and without Table 1's notes."""
-    return replace(scorecard, columns=(), all_notes=(*scorecard.notes_on_checks, *scorecard.notes_on_events))
+    return replace(
+        scorecard, columns=(), formula_legend="", all_notes=(*scorecard.notes_on_checks, *scorecard.notes_on_events)
+    )

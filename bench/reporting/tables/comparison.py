@@ -15,6 +15,7 @@ from bench.analysis.ranking.precision import count_decimals, format_value
 from bench.analysis.regression.gate import Margin, VersionComparison
 from bench.analysis.regression.power import PowerAnalysis
 from bench.analysis.sentences.footnotes import LOWER_BOUND
+from bench.analysis.sentences.mawe_formulas import METRICS_WITH_MODE
 from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS
 from bench.reporting.tables.comparison_text import (
     describe_new_failures,
@@ -40,7 +41,7 @@ COLUMN_HEADERS = (
 )
 """The table's headers. The minimum detectable difference is given at 80% power."""
 
-UNSTORED_FIELDS = ("table", "metrics", "overview", "length_note", "rules_notes", "scope_notes")
+UNSTORED_FIELDS = ("table", "metrics", "overview", "length_note", "rules_notes", "scope_notes", "formula_notes")
 """The fields of a comparison that its JSON leaves out."""
 
 MAX_LISTED_FAILURES = 50
@@ -87,7 +88,10 @@ def format_comparison_junit(comparison: VersionComparison) -> str:
             reason = "; ".join(filter(None, (*row.failures, row.cause)))
             ElementTree.SubElement(case, "failure", message=reason).text = reason  # GitLab shows the text only
         cells = zip(COLUMN_HEADERS[1:], format_comparison_row(row)[1:], strict=True)
-        ElementTree.SubElement(case, "system-out").text = "; ".join(f"{name}: {cell}" for name, cell in cells)
+        fields = [f"{name}: {cell}" for name, cell in cells]
+        if row.metric in METRICS_WITH_MODE and comparison.formula_notes:
+            fields.append(f"formula: {comparison.formula_notes[0]}")
+        ElementTree.SubElement(case, "system-out").text = "; ".join(fields)
     for element in suite.iter():  # XML cannot represent control characters.
         element.attrib.update({name: escape_text(text) for name, text in element.attrib.items()})
         if element.text:
@@ -143,7 +147,8 @@ def format_power_table(old: str, estimates: Sequence[PowerAnalysis], screen: Scr
         lines.append(
             "A percentage of a mean of 0 is 0. Give the margin in the metric's unit, as in --margin scuts=0.5."
         )
-    return format_card("Prompts needed to detect a regression with 80% power:", rows, lines, screen)
+    legend = " ".join(estimate.formula_legend for estimate in estimates if estimate.formula_legend)
+    return format_card("Prompts needed to detect a regression with 80% power:", rows, lines, screen, legend)
 
 
 def _format_mean(mean: float | None, unit: str, decimals: int, *, is_lower_bound: bool) -> str:

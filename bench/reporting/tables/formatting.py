@@ -11,7 +11,7 @@ from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import Block, TableRow
-from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
+from bench.analysis.sentences.footnotes import ENCODING_SIGN, LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
 from bench.analysis.stats.intervals import Summary
 from metrics.api import MetricInfo
 
@@ -54,7 +54,7 @@ class FormattedScore:
     Attributes:
         number: The mean, or a dash if it is undefined.
         mark: "best" if the number is bold (see `is_bold`), otherwise empty. Table 1 also has "second".
-        sign: `NOT_COMPARED` or empty.
+        sign: `NOT_COMPARED`, `ENCODING_SIGN`, both or neither.
         interval: The confidence interval as "[low, high]", or empty.
         median: The median if a few outliers dominate the mean, otherwise empty.
         count: The number of videos in the mean, such as "3 of 4". Empty if the mean includes all videos.
@@ -116,6 +116,8 @@ def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
     sign = ""
     if summary.mean is not None and not row.is_compared_on(column.name):
         sign = NOT_COMPARED
+    if row.is_inflated_by_encoding(column.name):
+        sign += ENCODING_SIGN
     mark = "best" if is_bold(row, column) else ""
     bound = LOWER_BOUND if summary.n and column.name in row.lower_bounds else ""
     score = format_mean(summary, row.ok, column.unit, row.decimals.get(column.name, 0))

@@ -23,7 +23,17 @@ from bench.analysis.ranking.marks import rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.results_folder import STORED_LABELS
 from bench.analysis.sentences.caveats import write_caveats
-from bench.analysis.sentences.footnotes import NOT_COMPARED, Note, NoteKind, explain_excused_degradation, select_notes
+from bench.analysis.sentences.footnotes import (
+    ENCODING_SIGN,
+    LEGEND,
+    NOT_COMPARED,
+    Note,
+    NoteKind,
+    explain_excused_degradation,
+    name_encoding_cuts,
+    select_notes,
+)
+from bench.analysis.sentences.mawe_formulas import explain_formulas
 from bench.analysis.temporal.windows import column_metric
 from bench.reporting.tables.display import arrange_for_display, find_shared_flags, select_scored_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
@@ -83,7 +93,11 @@ class _ScoreLayout:
 
 def format_results_latex(report: Report) -> str:
     """Return `table1.tex`: the scores with their stored titles and order, and any distances from a reference run."""
-    table = build_score_table(report, "table1")
+    # Programs parse the cells of this file, so a sentence replaces the sign for cuts from the encoding.
+    rows = tuple(replace(row, has_encoding_cuts=False) for row in report.rows)
+    table = build_score_table(replace(report, rows=rows), "table1")
+    for sentence in name_encoding_cuts(report.rows, report.columns):
+        table = replace(table, caption=f"{table.caption} {escape_latex(sentence)}")
     if report.has_table_1:
         pointer = f"This table has all metrics. For the three columns of the paper's Table 1, use {TABLE_1_FILE}."
         table = replace(table, notes=[pointer, *table.notes])
@@ -192,7 +206,7 @@ def _select_notes(report: Report, columns: Sequence[MetricInfo], cells: Sequence
         NoteKind.NO_INTERVALS: False,
         NoteKind.MEDIAN: any(cell.median for cell in cells),
         NoteKind.LOWER_BOUND: any(cell.bound for cell in cells),
-        NoteKind.NOT_COMPARED: any(cell.sign == NOT_COMPARED for cell in cells),
+        NoteKind.NOT_COMPARED: any(NOT_COMPARED in cell.sign for cell in cells),
     }
     notes = [note for note in select_notes(report.footnotes, columns) if occurs.get(note.kind, True)]
     return [*notes, *(Note(NoteKind.OTHER, error) for error in report.results.series_errors)]
@@ -351,6 +365,10 @@ def _explain_marks(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     has_marks = any(cell.mark for cell in cells)
     if bold := explain_bold(report, layout.columns):
         yield bold
+    if formulas := explain_formulas(layout.columns, report.results.records):
+        yield escape_latex(formulas)
+    if any(ENCODING_SIGN in cell.sign for cell in cells):
+        yield escape_latex(LEGEND[ENCODING_SIGN])
     for note in _select_notes(report, layout.columns, cells):
         explains_winner = has_marks and note.kind is NoteKind.TESTS
         if explains_winner or note.kind in CAPTION_NOTES:

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.footnotes import (
+    ENCODING_SIGN,
     LEGEND,
     LOWER_BOUND,
     MEDIAN_NOTE,
@@ -74,7 +75,8 @@ def explain_signs(
     occurs = {
         OWN_START: any(row.own_start for row in rows),
         UNRANKED_SIGN: is_table_1 and any(map(format_unranked_sign, rows)),
-        NOT_COMPARED: any(cell.sign for cell in cells),
+        NOT_COMPARED: any(NOT_COMPARED in cell.sign for cell in cells),
+        ENCODING_SIGN: any(ENCODING_SIGN in cell.sign for cell in cells),
         LOWER_BOUND: any(cell.bound for cell in cells),
     }
     sentences = [sentence for sign, sentence in LEGEND.items() if occurs[sign]]

@@ -13,12 +13,14 @@ from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import NO_VALUE, write_legend
 from bench.analysis.sentences.detector import find_detector_accuracies
 from bench.analysis.sentences.footnotes import (
+    ENCODING_SIGN,
     LEGEND,
     LOWER_BOUND,
     OWN_START,
     UNRANKED_SIGN,
     explain_excused_degradation,
 )
+from bench.analysis.sentences.mawe_formulas import explain_formulas
 from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.outcomes import count_first_failures
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
@@ -245,7 +247,7 @@ def _write_caption(
         details.append(f"degradation {pluralize(len(detectors), 'detector')}: {'; '.join(detectors)}")
     sample = f"Mean scores over {_count_videos(report.rows)} per model ({'; '.join(details)})."
 
-    signs = []
+    signs = [explain_formulas(columns, report.results.records)]
     if report.review and report.review.rows:
         signs.append(describe_review(report.review))
         if any(LOWER_BOUND in row.time_text for row in report.review.rows.values()):
@@ -262,8 +264,8 @@ def _join_caption(opening: Sequence[str], marks: str, signs: Sequence[str]) -> s
     """Return the source of a caption, without empty or repeated sentences. Only `marks` is already LaTeX source."""
     sentences = [*map(escape_latex, opening), marks, *map(escape_latex, signs)]
     caption = " ".join(dict.fromkeys(filter(None, sentences)))
-    for sign in map(escape_latex, (OWN_START, UNRANKED_SIGN, HAS_MEDIAN)):  # A sign stays with its explanation.
-        caption = caption.replace(f"{sign} ", f"{sign}~")
+    for sign in map(escape_latex, (OWN_START, UNRANKED_SIGN, HAS_MEDIAN, ENCODING_SIGN)):
+        caption = caption.replace(f"{sign} ", f"{sign}~")  # A sign stays with its explanation.
     return caption
 
 

@@ -1,11 +1,13 @@
 """The cells of a scorecard as plain text, for the page, the terminal and Markdown."""
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import NamedTuple
 
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import NO_VALUE, Scorecard, ScorecardRow
+from bench.analysis.sentences.footnotes import ENCODING_SIGN
 from bench.analysis.titles import with_display_title
 from bench.reporting.tables.formatting import format_header, format_score, is_bold
 from metrics.api import MetricInfo
@@ -27,7 +29,7 @@ def list_cells(scorecard: Scorecard, row: ScorecardRow, change_case: Callable[[s
     """Return the numbers of a row. `change_case` applies to the headers that are not the title of a metric."""
     cells = []
     for column in map(with_display_title, scorecard.columns):
-        cells.append(Cell(format_header(column), format_plain_score(row.model, column), is_bold(row.model, column)))
+        cells.append(Cell(format_header(column), format_signed_score(row.model, column), is_bold(row.model, column)))
     if scorecard.shows_failures:
         cells.append(Cell(change_case("failed"), row.failed_text))
     if not scorecard.columns:
@@ -64,3 +66,15 @@ def format_plain_score(row: TableRow, column: MetricInfo) -> str:
     cell = format_score(row, column)
     text = f"{cell.bound} {cell.number}".lstrip()
     return f"{text} ({cell.count})" if cell.count else text
+
+
+def format_signed_score(row: TableRow, column: MetricInfo) -> str:
+    """Return `format_plain_score`, with the sign for cuts from the encoding."""
+    sign = ENCODING_SIGN if row.is_inflated_by_encoding(column.name) else ""
+    return format_plain_score(row, column) + sign
+
+
+def without_signs(scorecard: Scorecard) -> Scorecard:
+    """Return the scorecard for a pipe, where programs read its cells as numbers."""
+    rows = tuple(replace(row, model=replace(row.model, has_encoding_cuts=False)) for row in scorecard.rows)
+    return replace(scorecard, rows=rows)

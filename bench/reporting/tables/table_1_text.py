@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from bench.analysis.leaderboard.mawe_formulas import MAWE
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.table_1 import Table1
+from bench.analysis.metric_names import MAWE
 from bench.analysis.ranking.marks import sort_rows
 from bench.analysis.scorecard.card import Scorecard
 from bench.reporting.tables.formatting import format_header, format_score
@@ -31,11 +31,11 @@ def list_means(table: Table1, column: MetricInfo) -> str:
 
 
 def describe_formulas(table: Table1) -> str:
-    """Say which formula the metric's column has, and list the means of the other one. Empty if there is only one."""
+    """Say which formula is ranked, and list the means of the one that has no column. Empty if there is only one."""
     if not table.formulas:
         return ""
-    shown, other = sorted(table.formulas.values(), key=lambda column: column.name != MAWE)
-    return f"The table shows {shown.title}. {table.formula_legend} {list_means(table, other)}"
+    (other,) = [column for column in table.formulas.values() if column.name != MAWE]
+    return f"{table.formula_legend} {list_means(table, other)}"
 
 
 def add_table_1_answer(report: Report) -> Scorecard:

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from itertools import zip_longest
 
 from bench._system.console import escape_text, to_one_line
-from bench.analysis.sentences.footnotes import LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
+from bench.analysis.sentences.footnotes import ENCODING_SIGN, LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
 from bench.reporting.tables.formatting import FEWER_VIDEOS, HAS_MEDIAN
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
@@ -62,6 +62,7 @@ _LATEX_ESCAPES = str.maketrans(
         LOWER_BOUND: r"$\geq$",
         NOT_COMPARED: r"$\neq$",
         FEWER_VIDEOS: r"\textsuperscript{\S}",
+        ENCODING_SIGN: r"\textsuperscript{\P}",
         HAS_MEDIAN: r"\textsuperscript{m}",
         "²": r"\textsuperscript{2}",
         "↓": r"$\downarrow$",

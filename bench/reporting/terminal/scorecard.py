@@ -6,7 +6,8 @@ from rich.cells import cell_len
 
 from bench._system.console import count_noun
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
-from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard
+from bench.analysis.sentences.footnotes import ENCODING_SIGN
+from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard, without_signs
 from bench.reporting.terminal.screen import Screen, Table, shorten
 
 MAX_SPACED_ROWS = 9
@@ -24,6 +25,8 @@ def format_scorecard(scorecard: Scorecard, screen: Screen, *, has_details_option
 
     Without details, notes are left out if they would push the verdict off the screen.
     """
+    if screen.width is None:
+        scorecard = without_signs(scorecard)
     table = tabulate_with_findings(scorecard, screen)
     review = scorecard.review_sentences
     if screen.details:
@@ -45,12 +48,20 @@ def format_scorecard(scorecard: Scorecard, screen: Screen, *, has_details_option
 
 def tabulate_with_findings(scorecard: Scorecard, screen: Screen) -> Table:
     """Return the header and the aligned rows of a scorecard, with the findings that fit the screen."""
-    table = align_right(tabulate_scorecard(scorecard))
+    columns = [_make_room_for_sign(cells) for cells in zip(*tabulate_scorecard(scorecard), strict=True)]
+    table = align_right(list(zip(*columns, strict=True)))
     if not any(row.findings for row in scorecard.rows):
         return table
     room = screen.count_spare_columns(table)
     findings = [FINDING_HEADER, *(_fit_findings(row, room) for row in scorecard.rows)]
     return [(*cells, finding) for cells, finding in zip(table, findings, strict=True)]
+
+
+def _make_room_for_sign(cells: Sequence[str]) -> Sequence[str]:
+    """If a cell of a column ends with a sign, pad the others, so that the digits still line up."""
+    if not any(cell.endswith(ENCODING_SIGN) for cell in cells):
+        return cells
+    return [cell if cell.endswith(ENCODING_SIGN) else f"{cell} " for cell in cells]
 
 
 def format_card(verdict: str, table: Table, notes: Sequence[str], screen: Screen, legend: str = "") -> str:

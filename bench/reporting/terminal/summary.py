@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from bench._system.console import count_noun, escape_lines, join_words
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
+from bench.analysis.leaderboard.places import MARKS_BY_PLACE
 from bench.analysis.leaderboard.report import Report, build_run_report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.leaderboard.table_1 import Table1
@@ -13,12 +14,20 @@ from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
 from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, NO_VALUE, ScorecardRow
 from bench.analysis.scorecard.findings import NOT_RANKED, explain_main_cause
+from bench.analysis.sentences.footnotes import ENCODING_SIGN, LEGEND
+from bench.analysis.sentences.names import format_ordinal
 from bench.analysis.titles import display_title, with_display_title
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns, split_columns
 from bench.reporting.tables.first_seconds import build_first_seconds_table
 from bench.reporting.tables.formatting import format_header, format_score
 from bench.reporting.tables.protocol import format_protocol_text
-from bench.reporting.tables.scorecard import FINDING_HEADER, format_plain_score, tabulate_scorecard
+from bench.reporting.tables.scorecard import (
+    FINDING_HEADER,
+    format_plain_score,
+    format_signed_score,
+    tabulate_scorecard,
+    without_signs,
+)
 from bench.reporting.tables.table_1_text import describe_formulas, list_means
 from bench.reporting.terminal.scorecard import format_scorecard, tabulate_with_findings
 from bench.reporting.terminal.screen import PIPE, Screen
@@ -162,7 +171,7 @@ def _format_failures(report: Report) -> str:
     """
     if not report.scorecard.shows_failures:
         return ""
-    return PIPE.format_table(tabulate_with_findings(report.scorecard, PIPE))
+    return PIPE.format_table(tabulate_with_findings(without_signs(report.scorecard), PIPE))
 
 
 def _find_extra_columns(report: Report, requested: Collection[str]) -> list[MetricInfo]:
@@ -195,14 +204,22 @@ def _format_scores(
     """
     rows = report.ordered_rows
     columns = [("model", *(row.title for row in rows))]
+    format_cell = format_plain_score if screen.width is None else format_signed_score
     for metric in metrics:
-        columns.append((format_header(metric), *(format_plain_score(row, metric) for row in rows)))
+        columns.append((format_header(metric), *(format_cell(row, metric) for row in rows)))
     columns += _count_videos(rows)
-    remarks = ["; ".join(_list_remarks(report, row, metrics, with_failures)) for row in report.scorecard.rows]
+    remarks = []
+    for row in report.table_1.rows if report.table_1 else report.scorecard.rows:
+        phrases = list(_list_remarks(report, row, metrics, with_failures))
+        if report.table_1 is not None and report.table_1.formulas and screen.width is None:
+            phrases += _list_further_remarks(report, report.table_1, row.model)
+        remarks.append("; ".join(phrases))
     if with_failures:
         columns += _tabulate_failures(report, remarks)
     columns.append(("", *remarks))
     table = screen.format_table(list(zip(*columns, strict=True)))
+    if any(cell.endswith(ENCODING_SIGN) for column in columns for cell in column):
+        table += "\n" + screen.wrap(LEGEND[ENCODING_SIGN])
     if num_hidden:
         hidden = count_noun(num_hidden, "more metric is", "more metrics are")
         table += "\n" + screen.wrap(f"{hidden} in the report. `report --metrics` chooses the columns.")
@@ -256,7 +273,7 @@ def _list_remarks(
     """Yield a model's marks in Table 1, its medians and findings, and why it is not ranked or not compared."""
     model = row.model
     if report.has_table_1:
-        marked_columns = [column for column in columns if report.scorecard.shows_all([column.name])]
+        marked_columns = [column for column in columns if _has_marks_in_words(report, column)]
         for mark, words in (("best", "best"), ("second", "second-best")):
             if titles := [column.title for column in marked_columns if model.marks.get(column.name) == mark]:
                 yield f"{words} {join_words(titles)}"
@@ -280,3 +297,19 @@ def _list_remarks(
         yield f"{NOT_RANKED}: {model.unranked}"
     elif not_compared:
         yield f"not compared on {', '.join(not_compared)}"
+
+
+def _has_marks_in_words(report: Report, column: MetricInfo) -> bool:
+    """Return whether a remark can call a mean "best". Programs expect that only in columns that table1.csv marks."""
+    return report.scorecard.shows_all([column.name]) and any(column.name in row.marks for row in report.rows)
+
+
+def _list_further_remarks(report: Report, table: Table1, model: TableRow) -> Iterator[str]:
+    """Yield the other marks of Table 1 as places, and the other MAWE. A column for it would move later columns."""
+    columns = [column for column in table.columns if not _has_marks_in_words(report, column)]
+    for place, mark in MARKS_BY_PLACE.items():
+        if titles := [column.title for column in columns if model.marks.get(column.name) == mark]:
+            yield f"{format_ordinal(place)} in {join_words(titles)}"
+    for column in table.formulas.values():
+        if not report.scorecard.shows_all([column.name]):
+            yield f"{column.title} {format_plain_score(model, column)}"

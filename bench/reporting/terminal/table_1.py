@@ -11,6 +11,7 @@ from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
+from bench.analysis.scorecard.notes import describe_baseline_wins
 from bench.analysis.sentences.footnotes import OWN_START
 from bench.reporting.tables.drift import DRIFT_HEADER, draw_blocks, format_drift, scale_curves
 from bench.reporting.tables.formatting import format_score, format_unranked_sign
@@ -41,18 +42,28 @@ RESERVED_LINES = 4
 def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
     """Return the title, the table, the answer, the legend and the notes.
 
-    A short screen drops the optional notes, and then the unranked rows below the rule, the faults, the medians and
-    the variants. The answer, a baseline that beats every model, the warnings, errors and missing videos always stay.
+    A short screen drops the optional notes, and then the variants, the other rows below the rule, the faults and the
+    medians. The answer, the warnings, the rows that they name, errors and missing videos always stay.
     """
     title = screen.wrap(f"Table 1 {table.subtitle}")
-    answer = screen.wrap(f"{table.answer} {table.baseline_note}".rstrip())
+    baseline_note = describe_baseline_wins(table.baseline_wins, brief=not screen.details)
+    answer = f"{table.answer} {baseline_note}".rstrip()
 
-    def lay_out(shown: Table1, optional_notes: Sequence[str], separator: str = "\n", *, medians: bool = True) -> str:
+    def lay_out(
+        shown: Table1,
+        optional_notes: Sequence[str],
+        separator: str = "\n",
+        *,
+        medians: bool = True,
+        as_one_paragraph: bool = False,
+    ) -> str:
         rows = _format_rows(shown, screen, num_hidden=len(table.rows) - len(shown.rows))
         legend = _write_legend(table, shown, medians=medians)
         notes = [legend, scorecard.brief_review, *scorecard.warnings, *optional_notes]
-        wrapped_notes = screen.wrap("\n".join(filter(None, notes)))
-        return separator.join(filter(None, (title, rows, answer, wrapped_notes)))
+        paragraphs = [answer, "\n".join(filter(None, notes))]
+        if as_one_paragraph:
+            paragraphs = [" ".join(filter(None, [answer, *notes]))]
+        return separator.join(filter(None, (title, rows, *map(screen.wrap, paragraphs))))
 
     header, *_ = _tabulate(table, screen)
     shows_drift = DRIFT_HEADER in header or SHORT_DRIFT_HEADER in header
@@ -60,20 +71,23 @@ def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
     layouts = [lay_out(table, notes, separator="\n\n")]
     layouts += [lay_out(table, notes[:count]) for count in reversed(range(len(notes) + 1))]
     if not screen.details:
+        optional = _list_optional_rows(table, " ".join([baseline_note, scorecard.brief_review, *scorecard.warnings]))
         for medians in (True, False):
-            layouts += [lay_out(shown, (), medians=medians) for shown in _shorten_stepwise(table)]
-        layouts += [lay_out(shown, (), medians=False) for shown in _shorten_stepwise(table, keeps_variants=False)]
-    return next((layout for layout in layouts if screen.has_room(layout, RESERVED_LINES)), layouts[0])
+            layouts += [lay_out(shown, (), medians=medians) for shown in _shorten_stepwise(table, optional)]
+        *_, shortest = _shorten_stepwise(table, optional)
+        layouts.append(lay_out(shortest, (), medians=False, as_one_paragraph=True))
+    # If only the first lines must scroll away, most rows are still visible beside the answer.
+    fallback = layouts[-1] if screen.has_room(layouts[-1], 0) and not screen.details else layouts[0]
+    return next((layout for layout in layouts if screen.has_room(layout, RESERVED_LINES)), fallback)
 
 
-def _shorten_stepwise(table: Table1, *, keeps_variants: bool = True) -> Iterator[Table1]:
-    """Yield the table with ever fewer rows below the rule, and then the same without the faults and their legend."""
+def _shorten_stepwise(table: Table1, optional: Sequence[str]) -> Iterator[Table1]:
+    """Yield the table with ever fewer of the optional rows, and then the same without the faults."""
     without_faults = replace(
         table,
         main_rows=tuple(map(_omit_faults, table.main_rows)),
         reference_rows=tuple(map(_omit_faults, table.reference_rows)),
     )
-    optional = [row.model.method for row in _list_optional_rows(table) if not (keeps_variants and row.model.ranked)]
     for version in (table, without_faults):
         for count in range(len(optional) + 1):
             kept = [row for row in version.reference_rows if row.model.method not in optional[:count]]
@@ -84,17 +98,22 @@ def _omit_faults(row: ScorecardRow) -> ScorecardRow:
     return replace(row, table_1_findings=tuple(finding for finding in row.table_1_findings if not finding.meaning))
 
 
-def _list_optional_rows(table: Table1) -> list[ScorecardRow]:
-    """Return the rows below the rule that a short screen may hide, the least informative first.
+def _keep_only_lacks(row: ScorecardRow) -> ScorecardRow:
+    return replace(row, table_1_findings=tuple(finding for finding in row.table_1_findings if finding.is_lack))
 
-    A row with missing or broken videos always stays. A row that beats the best means comes last, because it shows
-    that the metrics can be gamed.
+
+def _list_optional_rows(table: Table1, sentences: str) -> list[str]:
+    """Return the methods below the rule that a short screen may hide: the variants, and then the least informative.
+
+    A row stays if the sentences name it, or if it has missing or broken videos. A row that beats the best means comes
+    last, because it shows that the metrics can be gamed.
     """
     optional = []
     for row in table.reference_rows:
-        if not (row.model.lacks_videos or row.model.broken):
-            optional.append(row)
-    return sorted(optional, key=lambda row: sum(_beats_best(table, row.model, column) for column in table.columns))
+        if not (row.model.title in sentences or row.model.lacks_videos or row.model.broken):
+            optional.append(row.model)
+    optional.sort(key=lambda model: sum(_beats_best(table, model, column) for column in table.columns))
+    return [model.method for model in sorted(optional, key=lambda model: not model.is_variant_below_rule)]
 
 
 def _beats_best(table: Table1, model: TableRow, column: MetricInfo) -> bool:
@@ -132,6 +151,10 @@ def _tabulate(table: Table1, screen: Screen) -> Table:
 
 def _format_rows(table: Table1, screen: Screen, num_hidden: int) -> str:
     """Return the aligned header and rows. The rule says how many rows below it are hidden."""
+    label = ""
+    if num_hidden and {row.model.block for row in table.reference_rows} == {"floors"}:
+        label = f"{RULE * 2} trivial baselines {RULE}"  # This saves the column that would label each row.
+        table = replace(table, reference_rows=tuple(map(_keep_only_lacks, table.reference_rows)))
     cells = _tabulate(table, screen)
     name_width = screen.count_spare_columns([row[1:] for row in cells]) or 0
     if name_width < MIN_NAME_WIDTH:
@@ -142,7 +165,8 @@ def _format_rows(table: Table1, screen: Screen, num_hidden: int) -> str:
     lines = screen.format_table([*above_rule, *below_rule]).split("\n")
     if below_rule or num_hidden:
         hint = f" {count_noun(num_hidden, 'more row')}: --details" if num_hidden else ""
-        lines.insert(len(above_rule), hint.rjust(max(map(cell_len, lines)), RULE))
+        width = max(map(cell_len, lines))
+        lines.insert(len(above_rule), screen.wrap(label + hint.rjust(width - len(label), RULE)))
     return "\n".join(lines)
 
 

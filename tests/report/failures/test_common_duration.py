@@ -10,7 +10,8 @@ import pandas as pd
 import pytest
 
 import bench
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report, build_run_report
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report, build_run_report
 from bench.analysis.records.common_duration import keep_common_duration
 from bench.reporting.tables.latex import format_stability_latex
 from bench.reporting.tables.paper_table import format_paper_table

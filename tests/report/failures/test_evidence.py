@@ -13,7 +13,8 @@ from PIL import Image
 
 from bench.analysis.leaderboard import failed_videos, preview_selection
 from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence, list_failed_videos
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.sources import gather
 from bench.cli import cli, main
 from bench.reporting import write_report

@@ -7,7 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.config.prompt import Prompt

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 
 from bench import load
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.sources import gather
 from bench.analysis.records.time_to_failure import add_time_to_failure
 from bench.analysis.sentences.outcomes import describe_video

@@ -29,6 +29,7 @@ FRAGILE = "the lead does not survive resampling the prompts"
 TOO_FEW = "too few prompts to tell if the lead holds"
 SEINE_LEADS = "Best mean rank: Seine (1st in MAWE, 1st in SCuts, 1st in CLIP)"
 A_LEADS = "Best mean rank: A (1st in MAWE, joint 1st in SCuts, joint 1st in CLIP)"
+NO_MEAN_RANK = "has no mean rank: too few comparable scores for a place in"
 GOOD, POOR = (1.0, 1.0, 0.0, 31.0), (9.0, 9.0, 1.0, 30.0)
 WORSE = [value + 10 for value in STEADY]
 
@@ -51,7 +52,7 @@ def change_row(report, method, **changes):
         pytest.param(
             {"b": (20, 5.001, 31, 5), "a": (10, 5, 30, 5)},
             12,
-            "Best mean rank: A and B tie (1st and 2nd in MAWE, joint 1st in SCuts, 2nd and 1st in CLIP).",
+            "Best mean rank: A and B tie (at 1.5).",
             id="means that are printed alike share a place",
         ),
         pytest.param(dict.fromkeys("abc", (5, 5, 5, 5)), 6, "Best mean rank: A, B and C tie (at 2).", id="all equal"),
@@ -73,14 +74,28 @@ def test_every_format_has_the_same_answer_once_although_latex_renames_toy_models
 
 def test_a_model_is_not_best_because_it_has_too_few_videos_to_lose():
     report = build_from_values({"a": STEADY, "b": WORSE, "few": [1.0, 1.0, *[None] * 10]})
-    assert report.table_1.answer == f"{A_LEADS}, not counting Few (too few comparable scores); {SURVIVES}."
+    assert report.table_1.answer == f"{A_LEADS}; {SURVIVES}. Few {NO_MEAN_RANK} MAWE, SCuts or CLIP."
 
 
 def test_a_model_is_not_best_because_it_lacks_a_score():
     report = build_from_values({"a": STEADY, "b": WORSE, "c": WORSE})
     report = change_row(report, "a", scores={**report.rows[0].scores, "clip": NO_SUMMARY})
-    assert report.table_1.answer.startswith("Best mean rank: B and C tie")
-    assert report.table_1.answer.endswith(", not counting A (too few comparable scores).")
+    assert report.table_1.answer == f"Best mean rank: B and C tie (at 2). A {NO_MEAN_RANK} CLIP."
+
+
+def test_a_model_without_a_mean_rank_keeps_its_places_and_is_no_rival():
+    videos = make_scored_videos("a", GOOD) + make_scored_videos("b", POOR)
+    videos += make_scored_videos("c", (None, None, 5.0, 40.0))
+    assert build_from_videos(videos).table_1.answer == (
+        f"Best mean rank: A (1st in MAWE, 1st in SCuts, 2nd in CLIP); {SURVIVES}. C {NO_MEAN_RANK} MAWE."
+    )
+
+
+def test_a_column_whose_best_mean_comes_from_easier_prompts_has_no_mark_and_does_not_count():
+    videos = make_scored_videos("a", (2.0, 2.0, 1.0, 20.0), range(8)) + make_scored_videos("b", GOOD, range(8))
+    table = build_from_videos(videos + make_scored_videos("b", POOR, range(8, 12))).table_1
+    assert table.answer.startswith("Best mean rank: B (1st in SCuts, 1st in CLIP), not counting MAWE (no comparable")
+    assert not any("mawe_appendix" in model.marks for model in table.models)
 
 
 def test_a_best_model_with_errors_is_named_with_its_number_of_videos():
@@ -94,25 +109,16 @@ def test_an_unranked_model_neither_wins_nor_beats_another():
     assert report.table_1.answer == f"{A_LEADS}, not counting unranked models; {SURVIVES}."
 
 
-def test_a_model_that_hardly_moves_does_not_win():
+def test_a_model_that_hardly_moves_wins_with_a_caveat():
     moving, stagnant = [stability_scores()] * 12, [stability_scores(stagnation=1.0)] * 12
     report = build_checked_report({"slow": stagnant, "a": moving, "b": moving}, mawe={"slow": 1.0, "b": 3.0})
-    assert report.table_1.answer == (f"{A_LEADS}, not counting Slow (mostly static or looping); {SURVIVES}.")
+    assert report.table_1.answer == f"{A_LEADS.replace(' A ', ' Slow ')}; {SURVIVES}. But Slow has 12 stagnant videos."
 
 
-def test_models_that_do_not_compete_are_not_mentioned_if_they_would_change_nothing():
-    moving, stagnant = [stability_scores()] * 3, [stability_scores(stagnation=1.0)] * 3
-    report = build_checked_report({"slow": stagnant, "a": moving, "b": moving}, mawe={"slow": 4.0, "b": 3.0})
-    assert report.table_1.answer == f"{A_LEADS}; {TOO_FEW}."
-
-
-@pytest.mark.parametrize(
-    ("cause", "count", "is_static"), [("freeze", 3, True), ("loop", 3, True), ("loop", 2, False), ("cuts", 4, False)]
-)
-def test_a_model_stands_still_if_most_videos_fail_by_freezing_or_repeating(cause, count, is_static):
-    model = build_checked_report({"a": [stability_scores()] * 4}).scorecard.rows[0].stability
-    failed = {key: replace(model.videos[key], onset=2.0, cause=cause) for key in [*model.videos][:count]}
-    assert replace(model, videos={**model.videos, **failed}).mostly_stands_still is is_static
+def test_models_that_do_not_compete_are_not_mentioned_if_the_leader_is_better():
+    videos = make_scored_videos("a", GOOD) + make_scored_videos("b", POOR)
+    videos += make_scored_videos("frozen", POOR, flag="frozen")
+    assert build_from_videos(videos).table_1.answer.endswith(f"1st in CLIP); {SURVIVES}.")
 
 
 def test_a_lead_from_failing_on_the_hard_prompts_does_not_survive():
@@ -139,6 +145,7 @@ def test_further_seeds_do_not_count_as_prompts():
     ("options", "caveat"),
     [
         ({"flag": "frozen"}, " But A has 4 static or looping videos."),
+        ({"broken": "blank"}, " But A has 4 broken videos."),
         ({"flow": 0.008}, " But A has 80% less motion than the others."),
         ({"flow": 0.5}, ""),
     ],
@@ -178,11 +185,11 @@ def test_no_competitor_betters_a_leader_in_every_column_and_no_order_changes_the
     assert build_from_videos([*rng.permutation(videos)]).table_1.answer == table.answer
 
     leaders = re.findall(r"[A-D]", re.match(r"Best mean rank: (.*?) \(", table.answer)[1])
-    uncounted = table.answer.partition("not counting")[2].partition("(")[0]
+    uncounted = " ".join(re.findall(r"([^.]*) no mean rank", table.answer))
     losses = {}
     for model in table.models:
         if model.ranked and model.title not in uncounted:
-            mawe, cuts, clip = (model.scores[name].mean for name in ("mawe@paper", "scuts", "clip"))
+            mawe, cuts, clip = (model.scores[name].mean for name in ("mawe_appendix", "scuts", "clip"))
             losses[model.title] = np.array([mawe, cuts, -clip])
     assert leaders
     for leader in leaders:

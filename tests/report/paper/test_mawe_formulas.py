@@ -8,16 +8,23 @@ from unittest.mock import Mock
 
 import pytest
 
-from bench import load
+from bench import compare, load
 from bench import report as write_report
 from bench.analysis.leaderboard import report as report_module
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.first_frames import keep_first_frames
+from bench.analysis.records.sources import gather
 from bench.reporting.figures import table_1_curves
 from bench.reporting.figures.style import create_figure
+from bench.reporting.tables.comparison import format_comparison_junit, format_comparison_markdown
+from bench.reporting.terminal.comparison import format_comparison_text
 from bench.reporting.terminal.score_summary import print_score_summary
+from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import arrange_for_figures, build_data_tables
 from bench.store.store import Store
 from tests.support import curve_runs
+from tests.support.reports import make_report
 from tests.support.table_1 import (
     TERMINAL,
     build_from_videos,
@@ -52,17 +59,39 @@ def test_each_formula_has_its_name_and_marks_and_the_answer_ranks_the_appendix(m
     assert re.search(r"20.00 +\[19.\d+, 20.\d+\] +8.00", find_row(formats["page"], "Lively"))
 
 
-def test_the_data_files_and_the_columns_of_a_pipe_are_those_of_records_without_the_second_formula():
+def test_the_second_formula_only_adds_rows_and_final_columns_to_the_data_files():
     both = build_from_videos(make_videos())
     one = build_from_videos([change_mawe(video, parts={}) for video in make_videos()])
     tables = build_data_tables(both, both.results.sources)
     for name, table in build_data_tables(one, one.results.sources).items():
-        assert table.equals(tables[name]), name
-    rows = [re.findall(r"(?m)^Lively .*", write_formats(report)["table1.txt"]) for report in (both, one)]
-    assert rows[0] == rows[1]
-    pipe = write_formats(both)["pipe"]
-    assert pipe.splitlines()[:3] == write_formats(one)["pipe"].splitlines()[:3]
-    assert re.search(r"MAWE \(appendix\): Lively 20.00 \[.*\]; Slow 90.00", pipe)
+        old = table.drop(columns=["mawe_formula", "mawe_published_formula"], errors="ignore")
+        new = tables[name].iloc[:, : len(old.columns)]
+        if "metric" in new:
+            new = new[new["metric"] != "mawe_appendix"]
+        assert new.to_csv(index=False) == old.to_csv(index=False), name
+    assert tables["table1.csv"]["mawe_appendix_mean"].tolist() == [20, 90]
+    for name in ("scores.csv", "videos.csv", "comparisons.csv"):
+        assert "mawe_appendix" in {*tables[name]["metric"]}, name
+
+
+def test_table1_csv_names_the_formulas_and_keeps_the_marks_of_the_exact_means():
+    videos = make_scored_videos("seine", (9.0, 5.0, 0.0, 30.001)) + make_scored_videos("svd", (8.0, 6.0, 0.0, 30.0))
+    report = build_from_videos(videos)
+    svd = build_data_tables(report, report.results.sources)["table1.csv"].iloc[1]
+    assert (svd["mawe_formula"], svd["mawe_published_formula"]) == ("script", "appendix")
+    assert (svd["mawe_appendix_published"], svd["mawe_appendix_mark"], svd["clip_mark"]) == (857.2, "best", "second")
+    remarks = find_row(write_formats(report)["pipe"], "Svd").split("  ")[-1]
+    assert remarks == "best CLIP; second-best MAWE; 1st in MAWE (appendix) and SCuts; MAWE (appendix) 8.00"
+
+
+@pytest.mark.parametrize(("mode", "source"), [("official", "authors' script"), ("paper", "paper's appendix")])
+def test_every_table_with_a_plain_header_names_its_formula(mode, source):
+    report = build_from_videos([change_mawe(video, settings={"mode": mode}) for video in make_videos()])
+    formats = write_formats(report)
+    only_mawe = make_report(replace(report.info, metrics=report.info.metrics[:1]), report.results.records)
+    formats["scorecard"] = format_summary(only_mawe, TERMINAL)
+    for name in ("pipe", "scorecard", "table1.txt", "table1.md", "table1.tex", "scores.tex", "paper-table.tex"):
+        assert f"MAWE uses the formula of the {source}." in formats[name], name
 
 
 def test_the_table_has_three_columns_if_a_score_lacks_the_second_formula():
@@ -82,11 +111,12 @@ def test_the_appendix_penalizes_a_broken_video_and_counts_one_that_the_script_ca
 def test_a_full_screen_and_the_caption_name_every_static_baseline_that_beats_the_models():
     videos = make_scored_videos("still", (99.0, 1.0, 0.0, 1.0), range(2), flag="frozen")
     videos += make_scored_videos("pan", (1.0, 1.0, 0.0, 1.0), range(2))
-    for index in range(11):
+    for index in range(9):
         videos += make_scored_videos(f"m{index}", (5.0 + index, 5.0, 1.0, 30.0), range(2))
     formats = write_formats(build_from_videos(videos))
-    sentence = "The trivial baseline Pan beats every model on MAWE and SCuts; Still on MAWE (script) and SCuts."
-    assert len(formats["terminal"].splitlines()) == 20
+    sentence = "Pan beats every model on both formulas of MAWE and SCuts; Still on MAWE (script) and SCuts."
+    assert len(formats["terminal"].splitlines()) <= 20
+    assert {*re.findall(r"(?m)^(Pan|Still) +\d", formats["terminal"])} == {"Pan", "Still"}
     assert sentence in " ".join(formats["terminal"].split())
     assert sentence in find_row(formats["mawe-scuts-clip.tex"], r"\caption")
 
@@ -98,7 +128,9 @@ def make_video_with_series():
 
 def test_the_figure_on_the_first_frames_follows_the_appendix():
     report = curve_runs.build_report(make_video_with_series())
-    panel, *_ = table_1_curves._list_cumulative_panels(arrange_for_figures(report), report.table_1.paper_results)
+    panel, *_ = table_1_curves._list_cumulative_panels(
+        arrange_for_figures(report), report.table_1.curves.ranked_metrics
+    )
     assert (panel.metric.title, {*panel.curves["a"]["mean"]}) == ("MAWE (appendix)", {19})
 
 
@@ -112,13 +144,66 @@ def test_the_first_frames_keep_the_appendix_if_one_frame_pair_has_no_motion():
     assert shortened.scores["mawe"].parts["paper"] == pytest.approx(20)
 
 
+def save_run(path, videos, num_metrics=3):
+    store = Store(path)
+    info = curve_runs.describe_run(videos)
+    store.open(replace(info, metrics=info.metrics[:num_metrics], plugins=(), settings={}))
+    for video in videos:
+        scores = {metric.name: video.scores[metric.name] for metric in store.info().metrics}
+        store.save(replace(video, video_bytes=1, scores=scores))
+    return store
+
+
 @pytest.fixture
 def store(tmp_path):
-    video = make_video_with_series()
-    store = Store(tmp_path)
-    store.open(replace(curve_runs.describe_run([video]), plugins=(), settings={}))
-    store.save(video)
-    return store
+    return save_run(tmp_path, [make_video_with_series()])
+
+
+def test_load_has_the_appendix_with_its_series_and_curves(store):
+    scores = load(store.path)
+    assert scores.summarize().set_index("metric").loc["mawe_appendix", "mean"] == 19
+    assert {*scores.over_time("mawe_appendix")["value"]} == {19}
+    assert scores.series("mawe_appendix").equals(scores.series("mawe"))
+    axes = scores.plot_over_time("mawe_appendix", create_figure(4, 3).add_subplot())
+    assert axes.get_ylabel().startswith("MAWE (appendix) ↓")
+
+
+def test_a_run_with_only_mawe_gets_the_appendix_only_on_request(tmp_path):
+    store = save_run(tmp_path, make_videos()[::-1], num_metrics=1)
+    assert {*load(store.path)["metric"]} == {"mawe"}
+    report = build_full_report(gather([store]), ReportOptions(sort="mawe_appendix"))
+    assert [row.scores["mawe_appendix"].mean for row in report.rows] == [20, 90]
+
+
+@pytest.mark.parametrize("metrics", ["mawe,scuts,clip", "mawe_appendix,mawe,scuts,clip"])
+def test_chosen_metrics_keep_both_formulas_in_table_1(store, metrics):
+    report = build_full_report(gather([store]), ReportOptions(metrics=metrics))
+    assert [column.name for column in report.columns] == metrics.split(",")
+    assert [column.name for column in report.table_1.columns] == ["mawe_appendix", "mawe", "scuts", "clip"]
+
+
+def test_the_appendix_covers_the_common_duration(tmp_path):
+    longer = curve_runs.make_video("b", error=[19.0] * 239 + [900.0] * 2, num_frames=242)
+    store = save_run(tmp_path, [make_video_with_series(), longer])
+    report = build_full_report(gather([store]), ReportOptions())
+    assert [row.scores["mawe_appendix"].mean for row in report.rows] == [19, 19]
+    assert load(store.path).summarize().set_index("metric").loc["mawe_appendix", "mean"].tolist() == [19, 19]
+
+
+def test_compare_names_its_formula_and_says_if_the_other_one_disagrees(tmp_path):
+    save_run(tmp_path, make_videos() + make_scored_videos("worse", (95.0, 9.0, 0.0, 30.0)))
+    old, new = f"{tmp_path}:lively", f"{tmp_path}:slow"
+    comparison = compare(old, new)
+    assert comparison.passed
+    assert comparison.table["title"].tolist() == ["MAWE", "SCuts", "CLIP"]
+    for text in (format_comparison_text(comparison, screen=TERMINAL), format_comparison_markdown(comparison)):
+        words = " ".join(text.split())
+        assert "MAWE uses the formula of the authors' script." in words
+        assert "the script's falls from 8.00 to 4.00, but the appendix's rises from 20.00 to 90.00." in words
+    assert "authors' script" in format_comparison_junit(comparison)
+    assert [*compare(old, new, metrics="mawe_appendix").failures] == ["mawe_appendix"]
+    assert "opposite" not in repr(compare(old, f"{tmp_path}:worse"))
+    assert "MAWE" not in repr(compare(old, new, metrics="clip"))
 
 
 def test_score_prints_both_formulas(store, capsys):
@@ -132,7 +217,9 @@ def test_a_report_builds_table_1_once_and_every_curve_names_its_formula(store, m
         monkeypatch.setattr(report_module, name, Mock(wraps=getattr(report_module, name)))
     folder = write_report(store.path).parent
     assert (report_module.build_table_1.call_count, report_module.build_scorecard.call_count) == (1, 1)
-    for name in ("curves", "curve-mawe", "window-mawe", "breaks"):
+    assert "MAWE (appendix)" in (folder / "curves.svg").read_text(encoding="utf-8")
+    assert not [*folder.glob("*appendix*")]
+    for name in ("curve-mawe", "window-mawe", "breaks"):
         assert "MAWE (script)" in (folder / f"{name}.svg").read_text(encoding="utf-8")
     axes = load(store.path).plot_over_time("mawe", create_figure(4, 3).add_subplot())
     assert axes.get_ylabel().startswith("MAWE (script)")

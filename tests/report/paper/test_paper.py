@@ -12,7 +12,8 @@ import pytest
 from matplotlib.collections import PolyCollection
 from matplotlib.colors import to_hex
 
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.reporting import write_report

@@ -71,14 +71,14 @@ def test_the_windows_of_equally_long_videos_add_up_to_the_mean_of_the_table(seed
     report = make_random_run(seed, is_uniform=True)
     points = report.table_1.curves.points
     fps = report.results.records[0].fps
-    assert points.groupby(["method", "metric"]).ngroups == 9
+    assert points.groupby(["method", "metric"]).ngroups == 12
     for (method, metric), curve in points.groupby(["method", "metric"]):
         in_table = next(row for row in report.rows if row.method == method).scores[metric]
         seconds = curve["stop_seconds"] - curve["start_seconds"]
         frames = (seconds * fps).round()
         if metric == "scuts":
             total = (curve["mean"] * seconds / 60).sum()
-        elif metric == "mawe":
+        elif metric in ("mawe", "mawe_appendix"):  # The motion is constant, so both are means over frame pairs.
             total = np.average(curve["mean"], weights=frames - (curve["start_seconds"] == 0))  # Frame 0 ends no pair.
         else:
             total = np.average(curve["mean"], weights=frames)
@@ -110,9 +110,10 @@ def test_every_frame_pair_and_cut_of_any_video_counts_in_exactly_one_window(seed
     videos = [video for video in make_random_run(seed, is_uniform=False).results.records if video.scores]
     videos = [video for video in videos if video.scores["mawe"].value is not None]
     videos = {video.key: replace(video, method=video.key, broken="") for video in videos}  # A curve is one video.
-    report = build_report(*videos.values(), continuing=videos if seed % 2 else ())
+    stored = [replace(video, scores={name: video.scores[name] for name in METRICS}) for video in videos.values()]
+    report = build_report(*stored, continuing=videos if seed % 2 else ())
     points = report.table_1.curves.summarize()
-    assert points.groupby(["method", "metric"]).ngroups == 3 * len(videos)
+    assert points.groupby(["method", "metric"]).ngroups == 4 * len(videos)
     for (key, metric), curve in points.groupby(["method", "metric"]):
         video = videos[key]
         starts, stops = ((curve[name] * video.fps).round() for name in ("start_seconds", "stop_seconds"))
@@ -121,6 +122,7 @@ def test_every_frame_pair_and_cut_of_any_video_counts_in_exactly_one_window(seed
             "mawe": (stops - starts.clip(lower=1)) / (video.num_frames - 1),
             "scuts": (stops - starts) / video.fps / 60,
         }
+        weights["mawe_appendix"] = weights["mawe"]
         assert (curve["mean"] * weights[metric]).sum() == pytest.approx(video.scores[metric].value, rel=1e-12)
 
 

@@ -73,10 +73,10 @@ def test_the_terminal_orders_and_marks_the_rows_like_the_paper():
         "Still     1.00     1.00   50.00   trivial baseline",
         "",
         "Best mean rank: Mine (3rd in MAWE, 1st in SCuts, 1st in CLIP); the lead does not",
-        "survive resampling the prompts. The trivial baseline Still beats every model on",
-        "MAWE, SCuts and CLIP.",
+        "survive resampling the prompts. Still beats every model on MAWE, SCuts and CLIP.",
         "",
-        "* Best and + second-best mean above the divider.",
+        "MAWE uses the formula of the authors' script. * Best and + second-best mean",
+        "above the divider.",
     ]
 
 
@@ -112,14 +112,14 @@ def test_a_requested_metric_becomes_a_column_of_table_1(screen):
 @pytest.mark.parametrize(("num_models", "num_hidden"), [(9, 0), (10, 1), (12, 3)])
 def test_a_full_screen_keeps_its_warnings_and_leaves_room_for_the_paths(num_models, num_hidden):
     means = {f"model_{index}": (index, index, index, 1) for index in range(num_models)}
-    report = build_report(means | dict.fromkeys(TRIVIAL_BASELINES, (0, 0, 99, 1)))
+    report = build_report(means | dict.fromkeys(TRIVIAL_BASELINES, (50, 50, 0, 1)))
     text = format_summary(replace(report, warnings=("A warning.",)), TERMINAL)
     files = ["mawe-scuts-clip.tex", "curves.pdf"]
     lines = [*text.splitlines(), *format_paths("page/index.html", files, None, TERMINAL).splitlines()]
     assert len(lines) < 24
     assert "A warning." in lines
     assert re.findall(r"─ (\d) more rows?: --details", text) == ([str(num_hidden)] if num_hidden else [])
-    assert sum(line.endswith("trivial baseline") for line in lines) == len(TRIVIAL_BASELINES) - num_hidden
+    assert sum(line.lower().startswith(TRIVIAL_BASELINES) for line in lines) == len(TRIVIAL_BASELINES) - num_hidden
     assert [line.split()[-1] for line in lines[-3:]] == [f"page/{name}" for name in ("index.html", *files)]
 
 
@@ -128,10 +128,15 @@ def test_a_full_screen_keeps_the_baseline_that_beats_the_models_and_any_row_that
     report = build_report(means | {"still": (0, 0, 99, 1), "naive": (50, 50, 0, 1), "pan": (50, 50, 0, 1)})
     rows = tuple(replace(row, planned=13, failed=1) if row.method == "naive" else row for row in report.rows)
     text = format_summary(replace(report, rows=rows), TERMINAL)
-    assert re.findall(r"(?m)^(\w+) .*  (trivial baseline.*)", text) == [
-        ("Still", "trivial baseline"),
-        ("Naive", "trivial baseline, 1 error"),
-    ]
+    assert re.findall(r"(?m)^(Still|Naive|Pan) +\d.*?(1 error)?$", text) == [("Still", ""), ("Naive", "1 error")]
+    assert "── trivial baselines ─" in text
+
+
+def test_a_full_screen_drops_a_variant_before_a_baseline():
+    means = {f"model_{index}": (index + 5, index + 5, index, 1) for index in range(12)}
+    report = build_report(means | {"variant": (1, 50, 0, 1), "naive": (50, 50, 0, 1)})
+    text = format_summary(set_variants_apart(report, frozenset({"variant"})), TERMINAL)
+    assert re.findall(r"(?m)^(Variant|Naive) ", text) == ["Naive"]
 
 
 def test_the_latex_table_has_the_same_marks_and_the_wide_tables_point_to_it():

@@ -11,7 +11,7 @@ import pandas as pd
 import pytest
 from matplotlib.text import Text
 
-from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.export.csv_text import format_csv
@@ -117,7 +117,7 @@ def test_neither_a_trivial_baseline_nor_an_outlier_flattens_the_axis(draw):
     mawe, _, _ = draw(report).axes
     low, high = mawe.get_ylim()
     assert 1 < high / low < 2
-    assert [text.get_text() for text in mawe.texts] == ["Spiky off scale: up to 132.2"]
+    assert [text.get_text() for text in mawe.texts] == ["Spiky off scale: up to 1255.9"]
 
 
 def test_the_axis_grows_for_an_outlier_just_above_the_intervals(draw):
@@ -127,7 +127,7 @@ def test_the_axis_grows_for_an_outlier_just_above_the_intervals(draw):
         errors = zip((10.0, 20.0, 80.0, 90.0), prompts, strict=True)
         videos += [make_video(f"m{level}", error=error + level, prompt=prompt) for error, prompt in errors]
     mawe, _, _ = draw(build_report(*videos)).axes
-    assert mawe.get_ylim()[1] > 100 / 9.5
+    assert mawe.get_ylim()[1] > 100
 
 
 @pytest.mark.parametrize(("name", "width"), [("curves-column.pdf", 3.25), ("curves.pdf", 6.875)])
@@ -171,7 +171,7 @@ def test_the_caption_names_only_the_metrics_that_are_drawn():
     video = make_video("a")
     report = build_report(replace(video, scores={name: video.scores[name] for name in ("mawe", "scuts")}))
     assert write_windows_caption(report, report.table_1.curves.points).startswith(
-        "MAWE (script) and SCuts in consecutive"
+        "MAWE (appendix) and SCuts in consecutive"
     )
 
 
@@ -186,7 +186,7 @@ def test_the_caption_is_on_the_page_and_in_a_comment_of_the_latex_file(tmp_path,
     page = write_report(store, options=ReportOptions(all_runs=True))
     comment = page.with_name("mawe-scuts-clip.tex").read_text(encoding="utf-8").splitlines()[-1]
     assert comment == (
-        "% MAWE (script), SCuts and CLIP in consecutive time windows, as means over 2 prompts. "
+        "% MAWE (appendix), SCuts and CLIP in consecutive time windows, as means over 2 prompts. "
         "Shaded: the shared first chunk. Models are offset within each window. "
         "Hollow markers: some videos have no value."
     )

@@ -102,7 +102,9 @@ def test_bold_is_the_best_mean_in_every_file():
     assert {row.method for row in report.rows if "mawe" in row.leads} == {"a", "variant"}
     formats = write_formats(report)
     for name in ("mawe-scuts-clip.tex", "paper-table.tex", "scores.tex", "table1.tex", "table1.md"):
-        assert re.findall(r"(?:textbf\{|\*\*)([\d.]+)", formats[name]) == ["10.00", "5.10"], name
+        # Only Table 1 marks a mean that all models share, because its sentence calls them joint first.
+        expected = ["10.00", "5.00", "5.10", "5.00", "5.00"] if name == "mawe-scuts-clip.tex" else ["10.00", "5.10"]
+        assert re.findall(r"(?:textbf\{|\*\*)([\d.]+)", formats[name]) == expected, name
         assert re.search(r"Bold\W+best mean|textbf\{Best", formats[name]), name
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.preview_selection import limit_previews
-from bench.analysis.leaderboard.report import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import Previews, write_previews

@@ -12,7 +12,8 @@ import pytest
 
 from bench import load
 from bench.analysis.human_eval.review_import import import_review, withdraw_review
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report, select_frames
+from bench.analysis.leaderboard.options import ReportOptions, select_frames
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.reviews import REVIEWED_METRIC, list_review_prompts
 from bench.analysis.results import Results
 from bench.cli import main

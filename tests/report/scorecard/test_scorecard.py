@@ -7,7 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
 from bench.reporting.tables.paper_table import format_paper_table
 from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen

@@ -5,7 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.common_duration import keep_common_duration
 from bench.analysis.records.imported_scores import save_imports
 from bench.analysis.records.sources import gather

@@ -10,8 +10,9 @@ from typing import Any
 
 import pytest
 
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.protocol_table import ProtocolTable
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.protocols.deviations import _all_video_deviations, _setting_deviations, _video_deviations
 from bench.analysis.protocols.imports import save_results
 from bench.analysis.protocols.result_files import load_results

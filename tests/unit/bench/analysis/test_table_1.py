@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.protocols.table_1 import TABLE_1, upgrade_table_1
 from bench.analysis.records.first_frames import _shorten_score
 from bench.analysis.records.sources import gather

@@ -12,7 +12,7 @@ import pandas as pd
 import pytest
 
 from bench import load
-from bench.analysis.leaderboard.report import ReportOptions
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report

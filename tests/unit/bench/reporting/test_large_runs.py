@@ -12,8 +12,8 @@ from click.testing import CliRunner
 
 import bench.store.records
 from bench import load
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.preview_selection import MAX_PREVIEWS, pick_best_middle_worst
-from bench.analysis.leaderboard.report import ReportOptions
 from bench.cli import cli
 from bench.config.prompt import Prompt
 from bench.reporting import write_report

@@ -1,0 +1,68 @@
+"""The options of a report, and the column and the frames that they select."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
+from bench.analysis.records.plugins import load_report_catalog
+from bench.analysis.records.sources import Sources
+from bench.analysis.temporal.windows import column_metric
+from bench.errors import ConfigError
+from metrics.api import MetricInfo
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReportOptions:
+    """The options of `bench.report`, which documents them. Lists of names are comma-separated strings."""
+
+    methods: str = ""
+    metrics: str = ""
+    drift: str = ""
+    scale: str = ""
+    sort: str = ""
+    bundle: Path | None = None
+    imports: Sequence[str] = ()
+    export: str = ""
+    xlsx: bool = False
+    all_videos: bool = False
+    plugins: Sequence[str] = ()
+    title: str = ""
+    highlight: str = ""
+    filmstrip: str = ""
+    frames: int | None = None
+    seconds: float | None = None
+    review_prompts: int = 0
+    all_runs: bool = False
+    compact: bool = False
+
+
+def find_sort_column(columns: Sequence[MetricInfo], sort: str) -> MetricInfo:
+    """Return the column that `--sort` names."""
+    by_metric = {column_metric(column.name): column for column in columns}
+    if column_metric(sort) not in by_metric:
+        raise ConfigError(f"--sort {sort}: not a column of the table. Available: {', '.join(by_metric) or 'none'}")
+    return by_metric[column_metric(sort)]
+
+
+def select_frames(sources: Sources, options: ReportOptions) -> Sources:
+    """Apply `--frames` or `--seconds`. All files of a report are then written from the returned sources."""
+    if options.frames is not None and options.seconds is not None:
+        raise ConfigError("--frames and --seconds both set the length of the videos. Use only one of them.")
+    if options.frames is not None:
+        return keep_first_frames(sources, options.frames, _prepare_shortening(sources, options, "--frames"))
+    if options.seconds is not None:
+        return keep_first_seconds(sources, options.seconds, _prepare_shortening(sources, options, "--seconds"))
+    return sources
+
+
+def _prepare_shortening(sources: Sources, options: ReportOptions, option: str) -> dict[str, type[Any]]:
+    """Check that `option` suits the other options, and return the metric classes that can read the stored series."""
+    if options.bundle is not None:
+        raise ConfigError(
+            f"{option} cannot be combined with --bundle, which stores the scores of whole videos. "
+            f"Write the bundle without {option}; `report BUNDLE {option} N` then gives this report."
+        )
+    catalog, _ = load_report_catalog(sources.info, options.plugins)
+    return {name: plugin.cls for name, plugin in catalog.metrics.items()}
