@@ -7,7 +7,7 @@ from typing import NamedTuple
 from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import GUARD_METRICS
+from bench.analysis.metric_names import FORMULA_MODES, GUARD_METRICS
 from bench.analysis.ranking.flags import FlagKind, detect_static
 from bench.analysis.ranking.mismatches import (
     FLOW,
@@ -42,7 +42,7 @@ MOTION_METRICS = metrics_with_trait("shows_motion")
 RAFT = "raft_large"
 """The optical flow model behind published scores."""
 
-RAFT_METRICS = metrics_with_trait("published_with_raft")
+RAFT_METRICS = (*metrics_with_trait("published_with_raft"), *FORMULA_MODES)
 """The metrics that papers compute with `RAFT`."""
 
 FORMAT_FLAGS = {
@@ -97,7 +97,7 @@ def warn_about_scores(
 
 def _select_finished(rows: Sequence[TableRow], records: Sequence[Record]) -> tuple[list[TableRow], list[Record]]:
     """Return the models that have finished videos, and these videos."""
-    models = [row for row in rows if row.block == "systems" and row.ok]
+    models = [row for row in rows if row.is_model and row.ok]
     methods = {row.method for row in models}
     return models, [record for record in records if record.status == "ok" and record.method in methods]
 

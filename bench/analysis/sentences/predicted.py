@@ -34,7 +34,9 @@ def predict_warnings(work: PreparedWork) -> Iterator[str]:
         yield describe_toy_weights(rows, planned.metrics, scoring.attempted)
     yield from write_warnings(rows, planned.metrics, results.records, scoring, advise=True)
     rows = [replace(row, flags=tuple(flag for flag in row.flags if flag.kind in METHOD_FLAGS)) for row in rows]
-    yield from (note.text for note in explain_flags([row for row in rows if row.method in work.grid.methods]))
+    # The note of a baseline or of the ground truth only explains its row in the table.
+    flagged = [row for row in rows if row.method in work.grid.methods and not row.reference_note]
+    yield from (note.text for note in explain_flags(flagged))
 
 
 def _plan_scoring(work: PreparedWork, methods: list[str]) -> Scoring:
