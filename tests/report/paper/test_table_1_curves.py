@@ -22,7 +22,7 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.drift import format_drift
 from bench.store.store import Store
 from tests.report.sample import PROMPTS
-from tests.support.curve_runs import FPS, METRICS, NUM_FRAMES, build_report, describe_run, make_video
+from tests.support.curve_runs import FPS, NUM_FRAMES, build_report, describe_run, make_video
 
 
 @pytest.fixture
@@ -57,12 +57,14 @@ def score_by_hand(video, metric, start_seconds, stop_seconds):
     start, stop = round(start_seconds * video.fps), round(stop_seconds * video.fps)
     if video.status != "ok":
         return None
-    series = video.scores[metric].series
+    series = video.scores[metric.removesuffix("_appendix")].series
     if metric == "clip":
         return 100 * np.mean(series["cosine"][start:stop])
     if metric == "scuts":
         return sum(cut in range(start, stop) for cut in series["cuts"]) * 60 * video.fps / (stop - start)
     pairs = range(max(0, start - 1), stop - 1)
+    if metric == "mawe_appendix":
+        return sum(series["warp_error"][pair] for pair in pairs) / sum(series["motion_squared"][pair] for pair in pairs)
     return np.mean([series["warp_error"][pair] / series["motion"][pair] / 9.5 for pair in pairs])
 
 
@@ -89,7 +91,7 @@ def test_every_drawn_point_is_in_the_csv_file_and_follows_from_the_stored_series
         assert not min(scores) - 1e-9 > point.low
         assert not max(scores) + 1e-9 < point.high
 
-    for metric, axes in zip(METRICS, draw(report).axes, strict=True):
+    for metric, axes in zip(("mawe_appendix", "scuts", "clip"), draw(report).axes, strict=True):
         lines = [line for line in axes.lines if line.get_label() in {*table["method"]}]
         assert len(lines) == 3
         for line, bars in zip(lines, axes.collections, strict=True):
