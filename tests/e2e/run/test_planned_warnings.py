@@ -119,3 +119,9 @@ def test_the_plan_names_a_requested_crop_or_distortion(bench):
 def test_check_warns_about_bgr_frames(bench, frame, is_swapped):
     Path("hold.py").write_text(PLUGIN.format(frame=frame))
     assert ("red and blue swapped" in bench("check hold.py").err) == is_swapped
+
+
+def test_the_plan_leaves_the_note_on_the_ground_truth_to_the_table(bench):
+    plan = bench(f"{TINY} --methods truth --dry-run")
+    assert "truth" in plan.out
+    assert "loops by design" not in plan.err
