@@ -42,7 +42,7 @@ from metrics.content import ContentCheck
 from metrics.features.cache import FeatureCache
 
 UNFINISHED_SCORING = Failure("scoring", "killed", "the command ended while the video was scored again")
-"""Stored for the earlier scores of a regenerated video, until the new ones replace it."""
+"""Stored beside the earlier scores of a regenerated video, until the new ones replace it."""
 
 
 class Worker:
@@ -166,6 +166,10 @@ class Worker:
                 return self._add_scores(task, finished, task.stale)
             except CorruptFileError as error:
                 self._corruption_notes.append(str(error))
+        return self._generate_and_score(task)
+
+    def _generate_and_score(self, task: Task) -> Outcome:
+        cell = task.cell
         digest = ""
         try:
             start, digest = self._load_first_chunk(cell)
@@ -235,13 +239,21 @@ class Worker:
         )
 
     def _save_unscored(self, record: Record) -> None:
-        """Store a new video's record, so that the video is not lost if the scoring is."""
+        """Store a new video's record, so that the video is not lost if the scoring is.
+
+        `--redo all` may reproduce the earlier video exactly. Its scores must then survive an interruption, and still be
+        computed again. Storing an unfinished attempt does both: `Store.save` keeps the earlier score beside it, and the
+        next command retries it.
+        """
         earlier = self.store.find_valid(record)
         if earlier is not None and earlier.video_sha256 == record.video_sha256:
             scored = {name for name, score in earlier.scores.items() if score.status == "ok"}
-            names = [name for name in self.grid.metrics if name in scored]
-            record = record.with_scores({name: self._planner.failed_score(name, UNFINISHED_SCORING) for name in names})
+            pending = [name for name in self.grid.metrics if name in scored]
+            record = self._with_failed_attempts(record, pending, UNFINISHED_SCORING)
         self.store.save(record, keep_video=True)
+
+    def _with_failed_attempts(self, record: Record, names: Iterable[str], failure: Failure) -> Record:
+        return record.with_scores({name: self._planner.failed_score(name, failure) for name in names})
 
     def _request(self, cell: Cell) -> Request:
         video = self.grid.profile.video
@@ -259,13 +271,13 @@ class Worker:
         return self._save_scores(task, record, names)
 
     def _save_scores(self, task: Task, record: Record, names: Collection[str]) -> Outcome:
-        """Store a record after an attempt at these metrics, and say whether one of them has damaged this process."""
+        """Store a record after an attempt at these metrics, and say whether one of them has broken this process."""
         failures = _find_score_failures(record, names).values()
-        damage = [failure for failure in failures if decide(failure.stage, failure.cause).process == "replaced"]
-        if damage:
-            task = task.with_failure(damage[0])
+        fatal = [failure for failure in failures if decide(failure.stage, failure.cause).process == "replaced"]
+        if fatal:
+            task = task.with_failure(fatal[0])
         outcome = Outcome.of(task, self.store.save(replace(record, lost=task.all_losses)))
-        return replace(outcome, breaks_worker=bool(damage), needs_new_process=any(map(needs_new_process, damage)))
+        return replace(outcome, breaks_worker=bool(fatal), needs_new_process=any(map(needs_new_process, fatal)))
 
     def _score_with_retry(self, cell: Cell, record: Record, names: Collection[str], *, is_new: bool) -> Record:
         """Return the record with more scores. Metrics that lack memory run again once the models are unloaded."""

@@ -136,7 +136,7 @@ class Outcome:
         record: The stored record. It is None for a first chunk.
         damage: Messages about corrupt files that were regenerated.
         warnings: Messages about global state that plugins changed or left behind.
-        breaks_worker: Whether the task may have damaged the process of its worker.
+        breaks_worker: Whether the task may have broken the process of its worker.
         failure: Why the task gave no video or first chunk. The failures of metrics are in the record.
         needs_new_process: Whether the pool should try the task again. `task` includes the failure of this attempt.
         log_name: The file of the run that has the output of the task's lost worker, or "".

@@ -114,21 +114,27 @@ def _shorten_paths(paths: Iterable[str]) -> dict[str, str]:
     """Reduce absolute paths to their file names, because reports are shared. Equal names keep folders that differ."""
     parts = {path: PureWindowsPath(_HOME_FOLDER.sub("/~", path)).parts[1:] for path in paths}  # without user names
     short_paths = {}
-    for path, own in parts.items():
-        namesakes = [other for other in parts.values() if other[-1] == own[-1]]
-        below_shared_folder = own[count_shared_items(*(other[:-1] for other in namesakes)) :]
-        from_end = below_shared_folder[::-1]
-        kept = {0} | {count_shared_items(from_end, other[::-1]) for other in namesakes if other != own}
-        short_paths[path] = _join_parts(from_end, kept)
+    for path, (*folders, name) in parts.items():
+        namesakes = [other_folders for *other_folders, other_name in parts.values() if other_name == name]
+        short_paths[path] = "/".join([*_select_distinct_folders(folders, namesakes), name])
     return short_paths
 
 
-def _join_parts(from_end: Sequence[str], kept: set[int]) -> str:
-    """Join the kept parts of a path, which are given from its end, with "…" for the folders between them."""
+def _select_distinct_folders(folders: list[str], namesakes: Sequence[list[str]]) -> list[str]:
+    """Return the folders that tell a file from the others of its name, with "…" for the folders between them.
+
+    `namesakes` has the folders of all these files. Walk up from the file until no other one can be mistaken for it.
+    """
+    below_shared_root = folders[count_shared_items(*namesakes) :]
+    lookalikes = [other for other in namesakes if other != folders]
     shown: list[str] = []
-    for position, part in enumerate(from_end[: max(kept) + 1]):
-        if position in kept:
-            shown.append(part)
-        elif shown[-1] != ELLIPSIS:
-            shown.append(ELLIPSIS)
-    return "/".join(reversed(shown))
+    for folder in reversed(below_shared_root):
+        if not lookalikes:
+            break
+        remaining = [other[:-1] for other in lookalikes if other and other[-1] == folder]
+        if len(remaining) < len(lookalikes):
+            shown.insert(0, folder)
+        elif not shown or shown[0] != ELLIPSIS:
+            shown.insert(0, ELLIPSIS)
+        lookalikes = remaining
+    return shown

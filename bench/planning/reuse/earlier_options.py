@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, log_message
+from bench._system.containers import group_by
 from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
 from bench.store.cell import Cell
@@ -17,26 +18,40 @@ from metrics.decoding import FrameFormat
 from metrics.decoding.sources import absolute_path
 
 
+class _StatedRates:
+    """The frame rates that earlier commands stated for external videos."""
+
+    def __init__(self, store: Store) -> None:
+        run = store.info_or_none()
+        self.by_path = dict(run.stated_rates) if run is not None else {}
+        for record in store.records_without_series():
+            if fps := _get_stated_rate(record):
+                self.by_path.setdefault(record.source, (record.video_sha256, fps))
+        self._moved = {sha256: fps for path, (sha256, fps) in self.by_path.items() if not os.path.lexists(path)}
+
+    def find(self, path: Path, sha256: str) -> float:
+        """Return the rate of an unchanged or a moved file, or 0. A copy does not inherit the rate."""
+        earlier_sha256, fps = self.by_path.get(str(path), ("", 0.0))
+        return fps if sha256 == earlier_sha256 else self._moved.get(sha256, 0.0)
+
+
 def keep_stated_rates(videos: Sequence[VideoEntry], store: Store, hash_file: Callable[[Path], str]) -> list[VideoEntry]:
     """Give each video without a stated frame rate the one that was last stated for its file, even if that has moved."""
-    run = store.info_or_none()
-    stated = dict(run.stated_rates) if run is not None else {}
-    for record in filter(_get_stated_rate, store.records_without_series()):
-        stated.setdefault(record.source, (record.video_sha256, _get_stated_rate(record)))
-    moved = {sha256: fps for path, (sha256, fps) in stated.items() if not os.path.lexists(path)}
-    updated = list(videos)
-    paths_by_rate = defaultdict(list)
-    for index, video in enumerate(videos if stated else ()):
+    rates = _StatedRates(store)
+    if not rates.by_path:
+        return list(videos)
+    updated = []
+    for video in videos:
         path = absolute_path(video.path)
-        sha256 = hash_file(path)
-        earlier_sha256, earlier_fps = stated.get(str(path), ("", 0.0))
-        fps = earlier_fps if sha256 == earlier_sha256 else moved.get(sha256)
-        if fps and not video.fps:
-            updated[index] = replace(video, fps=fps)
-            paths_by_rate[fps].append(escape_text(video.path))
-    for fps, paths in paths_by_rate.items():
-        log_message(f"note: keeping the earlier --fps {fps:g} for {abbreviate(paths, 1)}. Pass --fps to change it")
+        updated.append(replace(video, fps=video.fps or rates.find(path, hash_file(path))))
+    _log_kept_rates([new for old, new in zip(videos, updated, strict=True) if new.fps != old.fps])
     return updated
+
+
+def _log_kept_rates(videos: Sequence[VideoEntry]) -> None:
+    for fps, group in group_by(videos, lambda video: video.fps).items():
+        paths = abbreviate([escape_text(video.path) for video in group], 1)
+        log_message(f"note: keeping the earlier --fps {fps:g} for {paths}. Pass --fps to change it")
 
 
 def _get_stated_rate(record: Record) -> float:

@@ -56,9 +56,10 @@ def _list_changes(record: Record, grid: Grid, run: RunInfo) -> Iterator[str]:
     stored = record.unkeyed_settings or _recover_settings(record, grid.methods[record.method], run)
     for name, current in grid.unkeyed_settings[record.method].items():
         earlier = str(stored.get(name, current))
-        was_set_by_retry = record.memory.startswith(f'{name} = "{current}"')
+        was_set_by_retry = name == OFFLOAD and record.automatic_offload == current
         has_moved = name == "weights_dir" and not Path(earlier).expanduser().exists()
-        if earlier != current and not (was_set_by_retry or has_moved or HIDDEN.search(earlier + current)):
+        is_secret = HIDDEN.search(earlier + current)
+        if earlier != current and not (was_set_by_retry or has_moved or is_secret):
             yield f"{name} = {earlier!r} (now {current!r})"
 
 
