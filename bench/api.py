@@ -153,13 +153,14 @@ def score(
     """Score external videos, and return all scores in the results folder.
 
     Args:
-        paths: Video files, folders of videos, folders of frame images, glob patterns, or a manifest.
+        paths: Video files, folders of videos, folders of frame images, glob patterns, or a manifest. Without
+            `paths` and `manifest`, `metrics` are added to the videos in `out`, including those of `run`.
         prompts: A prompt file, a list of prompts, or one prompt for all videos. Videos are matched to prompts by file
             name, otherwise by order.
         manifest: Instead of `paths`: a table with the columns path, prompt, method and seed.
         method: The model's name. Defaults to the name in the manifest, or the folder's name.
         title: The model's display name in tables.
-        metrics: Metric names or groups. Defaults to the profile's metrics.
+        metrics: Metric names or groups. Defaults to the metrics in `out`, or the profile's.
         out: The results folder, or s3://BUCKET/RUN. The videos are added to those that it already contains. Defaults
             to results/scores, or to results/PROFILE if the profile is a protocol.
         frames: Score only this many frames from the start, counted after resampling to `rate`.
@@ -438,27 +439,31 @@ def score_videos(
     from bench.inputs.reference_paths import add_reference_paths
     from bench.inputs.timing import match_timings
     from bench.planning.prepare import check_scoring_device, prepare_scoring
+    from bench.planning.reuse.stored_grid import selects_stored_videos
     from bench.planning.scoring_settings import read_prompt_requirements
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
     from bench.store.store import open_store
 
-    if progress is not None and not open_store(options.out).exists():  # Stored scores may need no device any more.
-        check_scoring_device(options, use_fetched=True)
-    paths = add_reference_paths(expand_folder_globs(options.paths), options.reference)
-    requirements = read_prompt_requirements(options.profile, options.out) if options.prompts else None
-    videos = collect(
-        paths,
-        options.prompts,
-        options.manifest,
-        options.score_prompt,
-        options.names,
-        options.switch_every,
-        requirements,
-    )
+    videos = []
+    if not selects_stored_videos(options):
+        if progress is not None and not open_store(options.out).exists():  # Stored scores may need no device any more.
+            check_scoring_device(options, use_fetched=True)
+        paths = add_reference_paths(expand_folder_globs(options.paths), options.reference)
+        requirements = read_prompt_requirements(options.profile, options.out) if options.prompts else None
+        videos = collect(
+            paths,
+            options.prompts,
+            options.manifest,
+            options.score_prompt,
+            options.names,
+            options.switch_every,
+            requirements,
+        )
     work = prepare_scoring(videos, options, use_fetched=True)
     timings = match_timings(Path(options.timing), work.grid.cells) if options.timing else {}
     compact = progress is not None and stderr_is_terminal() and len(videos) > SCREEN_VIDEOS
-    log_message(format_plan(work.grid, videos, compact))
+    if videos:
+        log_message(format_plan(work.grid, videos, compact))
     for line in summarize_reference_pairs(work.grid, work.pairs):
         log_message(line)
     if progress is None:

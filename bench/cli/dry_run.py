@@ -54,9 +54,9 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         return
     megabytes = _average_megabytes(store)
 
-    is_external = all(cell.external is not None for cell in grid.cells)
-    names = grid.titles if is_external else {method: method for method in grid.titles}
-    verb = "score" if is_external else "generate"
+    only_scores = not grid.sources
+    names = grid.titles if only_scores else {method: method for method in grid.titles}
+    verb = "score" if only_scores else "generate"
     rows = [("model", "videos", f"to {verb}", "to score again", "s/video", "MB/video")]
     for method, count in Counter(cell.method for cell in grid.cells).items():
         seconds = estimate.seconds.get(method)
@@ -69,12 +69,12 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     if explanation := pending.explain_rescoring():
         yield explanation
     without_torch = pending.skip_counts[NO_TORCH]
-    if not is_external and grid.profile.run.executor != "ray":  # A cluster's hardware is unknown here.
+    if not only_scores and grid.profile.run.executor != "ray":  # A cluster's hardware is unknown here.
         machine = Machine.detect(grid.profile.run.device, Path(store.location))
         for method in new:
             for reason in describe_missing_hardware(method, grid, machine):
                 yield f"{method}: {reason}"
-    if is_external:
+    if only_scores:
         devices = list_needed_devices(grid, work.catalog, store, pending.tasks)
         if problem := describe_unusable_device(devices, SCORE_ON_CPU):
             yield f"warning: {problem}. This plan assumes a working GPU with {ASSUMED_GPU_BYTES / 1e9:g} GB."
@@ -88,7 +88,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         if unmeasured := [*models, *sorted(estimate.unmeasured_metrics)]:
             line += f"; {store} has no timings yet for: {abbreviate(unmeasured, MAX_LISTED_MODELS)}"
         yield line
-        if is_external:
+        if only_scores:
             plan.announce()
     if num_tasks or without_torch:
         yield from predict_missing_models(

@@ -210,6 +210,7 @@ def score(
 
     PATHS are video files, folders of videos, folders of frame images, or glob patterns. Each folder of videos counts
     as one model. The scores are added to the results folder --out. Run the same command again to resume.
+    Without PATHS, --metrics are added to the videos that the results folder already has.
     """
     import_single_threaded_numpy()
     from bench.api import score_videos
@@ -250,8 +251,8 @@ def score(
 def _read_records(grid: Grid, store: Store) -> Iterator[Record]:
     """Yield the full records of a grid, with their extra columns in the order of the manifest."""
     for cell in grid.cells:
-        if (record := store.find(cell)) is not None and cell.external is not None:
-            yield replace(store.redactor.redact(record), extra=dict(cell.external.extra))
+        if (record := store.find(cell)) is not None:
+            yield replace(store.redactor.redact(record), extra=dict(cell.external.extra) if cell.external else {})
 
 
 def _finish(

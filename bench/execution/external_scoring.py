@@ -18,14 +18,17 @@ from bench.store.external_videos import (
     ASSUMED_RATE_FLAG,
     NONFINITE_MARK,
     hash_video,
+    is_resampled,
     size_on_disk,
     stat_fingerprint,
+    stated_rate,
     truncation_flag,
 )
 from bench.store.records import Failure, Record, StoredScore
 from bench.store.store import Store
 from metrics.content import ContentCheck, ContentFindings
 from metrics.decoding import ColorConversion, VideoReader
+from metrics.decoding.rates import same_rate
 from metrics.decoding.revisions import READER_REVISION
 from metrics.decoding.sources import stored_file
 from metrics.errors import VideoError
@@ -46,7 +49,8 @@ def score_external(
     are marked as failed.
     """
     earlier_record = record
-    record = replace(record, source=external.path, content=external.content, extra=dict(external.extra))
+    content = record.content or external.content  # The stored hash may include a frame limit beyond the video's end.
+    record = replace(record, source=external.path, content=content, extra=dict(external.extra))
     try:
         with wrap_errors(MethodFailure, "reading", passing=(VideoError,)):
             return _read_and_score(record, external, metrics, scorer, cache, color_conversion)
@@ -97,6 +101,13 @@ def save_chunk_times(timing: Mapping[str, Timing], cells: Iterable[Cell], store:
     return warnings
 
 
+def _had_stated_rate(record: Record, file_fps: float) -> bool:
+    """Return whether a record has another rate than its file's. Up to 0.12.0, nothing else may show `--fps`."""
+    if record.status != "ok" or is_resampled(record) or not stated_rate(record):
+        return False
+    return not same_rate(stated_rate(record), file_fps)
+
+
 def _read_and_score(
     record: Record,
     external: ExternalVideo,
@@ -108,6 +119,8 @@ def _read_and_score(
     path = Path(external.path)
     reader = VideoReader(path, external.max_damaged, color_conversion=color_conversion)
     properties = reader.probe()
+    if not external.fps and _had_stated_rate(record, properties.fps):
+        external = replace(external, fps=record.fps)
     target = external.wanted
     rate = (target.rate if target is not None else 0.0) or external.fps or properties.fps
     content = reader.cache_key(external.content, target)

@@ -134,7 +134,7 @@ class Phases:
             self._failed_starts[task.cell.start_key] = outcome.failure
         elif outcome.record is not None:
             log_tracebacks([outcome.record], self._store)
-        if outcome.record is not None and (note := self._conversions.describe_if_new(outcome.record)):
+        if outcome.record and not self._grid.is_stored and (note := self._conversions.describe_if_new(outcome.record)):
             self._progress.log(f"note: {note}")
         self._progress.done(outcome)
         self._outcomes.append(replace(outcome, record=None))

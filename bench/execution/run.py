@@ -109,9 +109,11 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
 
     # 4. Summarize what is stored.
     records = list(filter(None, map(store.find_without_series, shard.cells)))
+    if grid.is_stored:  # A failed attempt to replace a video concerns only the command that can repeat it.
+        records = [replace(record, failure=None) for record in records]
     warnings += describe_interim_saves(records, load_series=lambda record: store.find_valid(record) or record)
     summary = summarize_run(shard, records, outcomes, damage, warnings, required_metrics=grid.metrics)
-    if any(cell.external is None for cell in shard.cells):
+    if shard.sources and shard.cells:
         summary = replace(summary, reused=pending.reused, changed_files=describe_changed_files(shard, catalog, store))
         summary = add_folder_notes(summary, store)
     if any(record.fingerprints or any(score.fingerprints for score in record.scores.values()) for record in records):
@@ -125,8 +127,8 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
 
 
 def _open_pool(work: PreparedWork, grid: Grid, tasks: list[Task], progress: Progress) -> AbstractContextManager[Pool]:
-    """Open the profile's executor. If all videos are external, choose the workers by the amount of work instead."""
-    if not tasks or any(task.cell.external is None for task in tasks):
+    """Open the profile's executor. If nothing is generated, choose the workers by the amount of work instead."""
+    if not tasks or grid.sources:
         return open_executor(grid, work.store, len(tasks))
     plan = plan_work(work, tasks)
     plan.announce()

@@ -60,6 +60,7 @@ class RunSummary:
         machine_faults: The number of failed videos and scores for which the machine is to blame.
         exceeded_timeout: The value of `run.timeout` if a video or score has run out of time, or else 0.
         tracebacks: Where the tracebacks of the errors are, or "" if there are none.
+        unfinished: See `Grid.num_unfinished`.
         logs: The files with the output of the processes that have failed.
         without_secrets: The metrics in `not_computed` that lack a setting, because the results folder hides it.
     """
@@ -92,6 +93,7 @@ class RunSummary:
     tracebacks: str = ""
     logs: tuple[str, ...] = ()
     without_secrets: tuple[str, ...] = ()
+    unfinished: int = 0
 
     @property
     def exit_code(self) -> int:
@@ -99,7 +101,7 @@ class RunSummary:
 
         A metric without weights is an error only if the command requests it by name. An empty shard succeeds.
         """
-        missing = self.missing or self.asked_for or (self.planned and not self.ok)
+        missing = self.missing or self.unfinished or self.asked_for or (self.planned and not self.ok)
         return int(bool(self.failed or self.failed_scores or self.not_replaced or missing))
 
     @property
@@ -115,6 +117,7 @@ class RunSummary:
             (self.not_replaced, "not replaced"),
             (self.failed, "failed"),
             (self.skipped, "skipped"),
+            (self.unfinished, "unfinished"),
             (self.missing, "without a record"),
             (self.failed_scores, "scores failed"),
             (len(self.damage), f"corrupt {pluralize(len(self.damage), 'file')} regenerated"),
@@ -162,6 +165,9 @@ class RunSummary:
         all_explained = self.not_computed and {*self.explained, *self.without_secrets} == set(self.not_computed)
         if self.skipped > self.without_torch + self.unsupported or (self.skipped_scores and not all_explained):
             lines.append("Once the missing weights or packages are installed, run the same command again.")
+        if self.unfinished:
+            videos = count_noun(self.unfinished, "unfinished video")
+            lines.append(f"Left out {videos}. Repeat the original command with --redo failed, and then this one.")
         if self.invalid_input:
             lines.append("Once the files or settings are corrected, run the command again.")
         if self.failed + self.failed_scores + self.not_replaced + self.missing > self.invalid_input:
@@ -223,6 +229,7 @@ def summarize_run(
     has_timeouts = any(failure.cause == "timeout" for failure in failures)
     return RunSummary(
         planned=len(grid.cells),
+        unfinished=grid.num_unfinished,
         ok=video_counts["ok"],
         failed=video_counts["failed"],
         skipped=video_counts["skipped"],

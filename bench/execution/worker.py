@@ -52,6 +52,7 @@ class Worker:
         self.grid = grid
         self.store = store.absolute()  # A plugin may change the working directory.
         self.store.redactor.add(find_secrets() | grid.secrets)
+        self.store.checks_video_sizes = not grid.is_stored
         self._plugin_files = [file for file in grid.plugins if file not in grid.placement.hidden_plugins]
         self._catalog = find_plugins(self._plugin_files, user_methods=False)
         self._runners = Runners(grid, self._catalog)
@@ -158,6 +159,8 @@ class Worker:
     def _run_video_task(self, task: Task, finished: Record | None) -> Outcome:
         """Add the task's scores to a `finished` video, or else produce and score one."""
         cell = task.cell
+        if self.grid.is_stored:
+            return self._score_stored_video(task, finished)
         if cell.external is not None:
             record = replace(empty_record(self.grid, cell, "failed", ""), redo_id=self.grid.redo_id)
             return self._add_scores(task, finished or record, task.stale if finished else self.grid.metrics)
@@ -261,6 +264,19 @@ class Worker:
         return Request(prompt.text, cell.seed, video.num_frames, video.height, video.width, video.fps, prompt.changes)
 
     # -- scores --------------------------------------------------------------------------------------------------------
+
+    def _score_stored_video(self, task: Task, record: Record | None) -> Outcome:
+        """Add scores to a video that this command cannot replace. If its file is unusable, only these scores fail."""
+        if record is None:
+            return Outcome(task, "failed", "the video's record was deleted while the command ran")
+        reason = task.cell.unavailable
+        if not reason:
+            try:
+                return self._add_scores(task, record, task.stale)
+            except CorruptFileError as error:
+                reason = str(error)
+        record = self._with_failed_attempts(record, task.stale, Failure("scoring", "invalid input", reason))
+        return Outcome.of(task, self.store.save(record))
 
     def _add_scores(self, task: Task, record: Record, names: Collection[str]) -> Outcome:
         """Score a stored or an external video, and store its record. Raise CorruptFileError for a corrupt video."""

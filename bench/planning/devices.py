@@ -176,7 +176,7 @@ def require_devices(devices: Iterable[str], cpu_option: str) -> None:
 def require_needed_devices(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> None:
     """Raise ConfigError unless the devices of `list_needed_devices` work."""
     devices = list_needed_devices(grid, catalog, store, tasks)
-    if _only_scores(grid):
+    if not grid.sources:  # Nothing is generated.
         require_devices(devices, SCORE_ON_CPU)
         return
     require_devices(devices, RUN_ON_CPU)
@@ -184,7 +184,3 @@ def require_needed_devices(grid: Grid, catalog: Catalog, store: Store, tasks: Se
         import torch
 
         require_devices((f"cuda:{index}" for index in range(torch.cuda.device_count())), RUN_ON_CPU)
-
-
-def _only_scores(grid: Grid) -> bool:
-    return all(cell.external is not None for cell in grid.cells)

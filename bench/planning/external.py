@@ -21,7 +21,8 @@ from bench.planning.exact_flow import without_unrequested_flow
 from bench.planning.grid import Grid, external_key, metric_settings
 from bench.planning.model_names import find_moved_models, name_models
 from bench.planning.options import ScoreOptions
-from bench.planning.reuse.earlier_options import keep_stated_rates, note_lapsed_options
+from bench.planning.reuse.earlier_options import keep_stated_rates
+from bench.planning.reuse.replacements import note_replacements
 from bench.planning.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.external_videos import HashedFiles
@@ -94,7 +95,7 @@ def plan_external(
         raise ConfigError("--seams and --chunk cannot be combined with --rate, which drops frames. Remove one of them.")
     run = store.info_or_none()
     if not options.fps:
-        videos = keep_stated_rates(videos, store, lambda path: _hash_if_readable(path, options, store).sha256)
+        videos = keep_stated_rates(videos, store, lambda path: hash_if_readable(path, options.num_frames, store).sha256)
     videos = _resolve_prompt_times(videos, options)
     names = name_models(videos, options, store)
     named_videos = list(zip(videos, names.methods, strict=True))
@@ -132,7 +133,7 @@ def plan_external(
             f"the model {rename.old} is renamed to {escape_text(rename.title)}, {reason}" for rename in renames
         ]
     all_notes += [_note_pairing_by_name(cells), _note_format_differences(cells, store)]
-    all_notes += note_lapsed_options(grid, store, has_prompts=bool(options.prompts or options.manifest))
+    all_notes += note_replacements(grid, store, options.redo)
     return grid, [note for note in all_notes if note]
 
 
@@ -193,7 +194,7 @@ def _build_cells(
     }
     for assignment in sorted(assignments, key=lambda assignment: order[assignment.row]):
         path = str(absolute_path(assignment.video.path))
-        hashed = _hash_if_readable(Path(path), options, store)
+        hashed = hash_if_readable(Path(path), options.num_frames, store)
         external = ExternalVideo(
             path,
             hashed.content,
@@ -294,11 +295,11 @@ def _read_format(cell: Cell, store: Store) -> tuple[VideoSpec, bool] | None:
 
 
 @retry_transient
-def _hash_if_readable(path: Path, options: ScoreOptions, store: Store) -> HashedFiles:
+def hash_if_readable(path: Path, num_frames: int | None, store: Store) -> HashedFiles:
     """Return the hashes of a video, or empty hashes if it cannot be read. Scoring reports the error later."""
     if find_file(stored_file(path)) is not None:
         try:
-            return store.hash_video(path, options.num_frames)
+            return store.hash_video(path, num_frames)
         except (VideoError, OSError) as error:
             raise_if_transient(error)
     return HashedFiles("", "", "")

@@ -110,6 +110,8 @@ class Grid:
         unkeyed_settings: Each method's value of `Record.unkeyed_settings`.
         placement: The processes in which the methods and metrics run.
         redo_id: Identifies a `--redo all`, which does not process a video with this ID again.
+        is_stored: Whether the cells are the finished videos of the results folder, which only get more scores.
+        num_unfinished: The number of that folder's videos that are left out, because they failed or have no record.
         secrets: Those in the settings, and in the variables that plugins set when they are imported.
     """
 
@@ -142,6 +144,8 @@ class Grid:
     redo_id: str = ""
     native_formats: Mapping[str, NativeFormat] = field(default_factory=dict)
     start_format: NativeFormat | None = None
+    is_stored: bool = False
+    num_unfinished: int = 0
     secrets: Secrets = field(default_factory=dict, repr=False)
 
 
@@ -395,7 +399,9 @@ def run_name(grid: Grid, methods: Mapping[str, Settings] | None = None, start: S
 
 
 def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
-    """Return the content of run.json for a grid."""
+    """Return the content of run.json for a grid. The folder already lists the models and videos of a stored grid."""
+    if grid.is_stored:
+        grid = replace(grid, methods={}, cells=())
     external = {cell.method for cell in grid.cells if cell.external is not None}
     method_settings = {
         method: settings if method in external else {**settings, **catalog.methods[method].inherited_class}

@@ -66,3 +66,10 @@ class ScoreOptions:
     redo: str = ""
     shard: str = ""
     reference: str = ""
+
+    @property
+    def describes_videos(self) -> bool:
+        """True if an option would give stored videos another model, prompt or format, or replace their records."""
+        labels = (self.method, self.title, self.prompts, self.names, self.score_prompt, self.switch_every)
+        formats = (self.fps, self.width, self.rate, self.num_frames, self.seams)
+        return any(labels) or any(formats) or self.max_damaged is not None or self.redo == "all"

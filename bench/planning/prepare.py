@@ -54,8 +54,9 @@ from bench.planning.grid import (
 )
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.programs import describe_incomplete_programs
-from bench.planning.references import ReferencePairs, plan_pairs, shard_with_pairs
+from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
+from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored
 from bench.planning.reuse.stored_videos import adopt_stored_videos
 from bench.planning.reuse.unkeyed_settings import note_changed_settings, select_unkeyed_settings
 from bench.planning.scoring_settings import (
@@ -63,6 +64,7 @@ from bench.planning.scoring_settings import (
     keep_color_conversion,
     scoring_profile,
     with_flow,
+    with_folder_metrics,
     without_absent_metrics,
 )
 from bench.planning.variants import select_variant, with_dinov2_metrics, with_usable_detector_device
@@ -70,6 +72,7 @@ from bench.store.records import Record
 from bench.store.renaming import rename_in_run_info
 from bench.store.run_info import RunInfo, list_aliases
 from bench.store.store import Store, open_store
+from metrics.reference.fidelity import NO_REFERENCE
 from metrics.registry import GROUPS
 
 
@@ -180,24 +183,31 @@ def _plan_run(options: RunOptions, catalog: Catalog, inherited_presets: Collecti
 
 @gc_disabled()
 def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_fetched: bool = False) -> PreparedWork:
-    """Return the grid of external videos, which are added to the results folder.
+    """Return the grid of external videos, which are added to the results folder, or else that of its stored videos.
 
-    `use_fetched` lets `fetch degradation` change the default variant (see `bench.planning.variants`).
+    `use_fetched` lets `fetch degradation` change the default variant (see `bench.planning.variants`), and the folder
+    add to the default metrics. A `Monitor` sets it to False, so that other commands cannot slow down the training.
     """
     files = _absolute_paths(options.plugins)
     shard = parse_shard(options.shard)
-    store = open_store(options.out)
+    store = open_store(options.out) if videos else open_stored_videos(options)
     catalog = find_plugins(files, user_methods=False)
     settings, profile_notes = _choose_scoring_profile(options, catalog, store, use_fetched=use_fetched)
     settings = without_unusable_device(settings, catalog)
     chose_executor = is_set_by_user("run.executor", options.profile, options.overrides)
     chose_serial = chose_executor and settings.run.executor == "serial"
     scale_workers = not chose_serial or bool(find_worker_option(settings, options.overrides))
-    grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
+    if videos:
+        grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
+        notes += [*note_replaced_videos(store, grid), *describe_cropped_files(grid)]
+    else:
+        grid, notes = plan_stored(catalog, settings, replace(options, plugins=files), store)
     check_device_names(grid, catalog)
-    for note in (*profile_notes, *notes, *note_replaced_videos(store, grid), *describe_cropped_files(grid)):
+    for note in (*profile_notes, *notes):
         log_message(f"note: {note}")
     reference = find_external_reference(grid, store.info_or_none(), options.reference)
+    if grid.is_stored and not reference and needs_reference(catalog, grid.metrics) == grid.metrics:
+        raise ConfigError(f"{NO_REFERENCE}. Available: {', '.join(grid.titles.values())}")
     grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(options.metrics))
     _check_plugins(grid, catalog, store)
     return PreparedWork(grid, catalog, store, shard, scale_workers)
@@ -230,6 +240,9 @@ def _choose_scoring_profile(
     settings = apply_worker_options(settings, options.overrides, generates=False)
     settings = _without_stored_workers(settings, profile, options.overrides)
     absent: list[str] = []
+    chose_metrics = metrics or is_set_by_user("run.metrics", profile, options.overrides)
+    if run is not None and use_fetched and not chose_metrics:
+        settings = with_folder_metrics(settings, catalog, run, options)
     if not metrics and profile is None:
         settings, absent = without_absent_metrics(settings, catalog)
     settings, left_out = with_plugin_metrics(settings, catalog, named=bool(metrics))

@@ -32,6 +32,7 @@ from bench.config.sections import as_section
 from bench.config.settings import COLOR_CONVERSION, construct, with_local_weights
 from bench.errors import BenchError, ConfigError
 from bench.planning.grid import metric_settings
+from bench.planning.options import ScoreOptions
 from bench.planning.variants import select_variant
 from bench.store.run_info import RunInfo, external_methods, get_run_color_conversion
 from bench.store.store import open_store
@@ -136,6 +137,23 @@ def keep_color_conversion(
         f"--set {COLOR_CONVERSION}={requested}"
     )
     return msgspec.structs.replace(profile, run=settings), [note]
+
+
+def with_folder_metrics(profile: Profile, catalog: Catalog, run: RunInfo, options: ScoreOptions) -> Profile:
+    """Add the metrics of a folder's earlier commands to its stored profile, which has only those of one command.
+
+    If the command names the folder's profile, it gets the metrics that were added by name, with their stored settings.
+    """
+    if options.profile is None:
+        names = [metric.name for metric in run.metrics if f"metric {metric.name}" not in catalog.broken]
+        return profile.with_metrics(tuple(dict.fromkeys([*names, *profile.run.metrics])))
+    chosen = catalog.choose_metrics(profile.run.metrics)
+    added = [name for name in run.named_metrics if name in catalog.metrics and name not in chosen]
+    if not added or profile.name != run.profile:
+        return profile
+    stored = scoring_profile(run, None, options.overrides, profile.run.device).metrics
+    sections = {**profile.metrics, **{name: stored[name] for name in added if name in stored}}
+    return msgspec.structs.replace(profile, metrics=sections).with_metrics((*profile.run.metrics, *added))
 
 
 def without_absent_metrics(profile: Profile, catalog: Catalog) -> tuple[Profile, list[str]]:

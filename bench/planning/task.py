@@ -188,7 +188,10 @@ class TaskPlanner:
         weights_dir: str = "",
         color_conversion: str = "exact",
         redo_id: str = "",
+        *,
+        only_adds_scores: bool = False,
     ) -> None:
+        self._only_adds_scores = only_adds_scores
         self._redo = redo
         self._redo_id = redo_id
         self._color_conversion = color_conversion
@@ -211,13 +214,23 @@ class TaskPlanner:
     def for_grid(cls, grid: Grid, catalog: Catalog) -> TaskPlanner:
         """Return the planner for the metrics and settings of a grid."""
         run = grid.profile.run
-        return cls(catalog, grid.metrics, grid.redo, run.weights_dir, run.color_conversion, grid.redo_id)
+        return cls(
+            catalog,
+            grid.metrics,
+            grid.redo,
+            run.weights_dir,
+            run.color_conversion,
+            grid.redo_id,
+            only_adds_scores=grid.is_stored,
+        )
 
     def task(self, cell: Cell, record: Record | None, *, retries_losses: bool = False) -> Task | None:
         """Return the task that a cell needs given its stored record, or None if it is complete.
 
         With `retries_losses`, a score whose process was lost is computed again, whoever is to blame.
         """
+        if self._only_adds_scores:
+            return None if record is None else self._plan_scores(cell, record, retries_losses=retries_losses)
         if record is None:
             return Task("video", cell)
         failure = record.find_failure()
@@ -230,6 +243,9 @@ class TaskPlanner:
             return Task("video", cell)
         if cell.external is not None and (reason := outdated_reason(record, Path(cell.external.path))):
             return Task("video", cell, reread=reason)
+        return self._plan_scores(cell, record, retries_losses=retries_losses)
+
+    def _plan_scores(self, cell: Cell, record: Record, *, retries_losses: bool) -> Task | None:
         stale = self.stale(cell, record, retries_losses=retries_losses)
         if not stale and record.has_outdated_verdict:
             stale = self._select_for_recheck(record)

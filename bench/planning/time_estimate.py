@@ -146,6 +146,9 @@ def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Ta
         videos = [task.cell.external for task in group_tasks if task.cell.external is not None]
         shapes = sample_shapes(videos, max(MIN_HEADERS_PER_MODEL, SAMPLED_HEADERS // len(groups)))
         records = finished[group.method]
+        if grid.is_stored and records and not videos:  # A model's generated videos share one format.
+            first = records[0]
+            shapes = [VideoShape(first.num_frames, first.fps, first.width, first.height, (first.height, first.width))]
         metrics = [name for name in group.metrics if name not in skipped]
         timings = _find_stored_timings(metrics, records, planner, shapes)
         with_cost_model = {name: predictable[name] for name in metrics if name in predictable}

@@ -43,7 +43,7 @@ def open_runs(runs: Sequence[str], out: str | None) -> Iterator[list[Store]]:
 
     Bundles stay unpacked for the duration of the block. A report on a bundle or on several runs requires `out`.
     """
-    bundles = [run for run in runs if _is_bundle(run)]
+    bundles = [run for run in runs if is_bundle(run)]
     if (len(runs) > 1 or bundles) and out is None:
         raise ConfigError("a report on several runs or on a bundle needs an output folder. Pass --out.")
     with TemporaryDirectory() as scratch:
@@ -55,7 +55,7 @@ def open_runs(runs: Sequence[str], out: str | None) -> Iterator[list[Store]]:
 
 def open_records(run: str) -> Store:
     """Open a folder, URL or bundle in order to read its records. The videos of a bundle are not unpacked."""
-    if not _is_bundle(run):
+    if not is_bundle(run):
         return open_store(run)
     folder, remove = create_local_folder()
     with remove:
@@ -64,7 +64,8 @@ def open_records(run: str) -> Store:
     return store
 
 
-def _is_bundle(run: str) -> bool:
+def is_bundle(run: str) -> bool:
+    """Return whether a path or address names a bundle."""
     return run.endswith(".zip") or Path(run).is_file()  # A results folder is never a file.
 
 

@@ -29,6 +29,7 @@ class ExternalVideo:
         fps: The frame rate that the user specified, or 0 to use the file's.
         wanted: The resolution and frame rate to convert to while reading, or None for no conversion.
         by_position: The fields ("prompt", "seed") that were inferred from file order, and so do not identify the video.
+            None if an earlier release did not store them.
     """
 
     path: str
@@ -41,7 +42,7 @@ class ExternalVideo:
     max_damaged: int | None = None
     fps: float = 0.0
     wanted: FrameFormat | None = None
-    by_position: tuple[Positional, ...] = ()
+    by_position: tuple[Positional, ...] | None = ()
 
 
 @dataclass(frozen=True)
@@ -55,6 +56,7 @@ class Cell:
         start_key: The cache key of the shared first chunk, or "" if the method needs none or the video is external.
         counts_flops: Whether FLOPs are counted. This is true for each method's first cell in the grid.
         external: The external video, or None for a generated one.
+        unavailable: Why a stored video cannot get new scores, or "". See `bench.planning.reuse.stored_grid`.
     """
 
     key: str
@@ -64,3 +66,4 @@ class Cell:
     start_key: str
     counts_flops: bool = False
     external: ExternalVideo | None = None
+    unavailable: str = ""

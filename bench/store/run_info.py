@@ -94,7 +94,7 @@ class RunInfo:
         plugins: The paths of the plugin files.
         cells: "method/key" of every video, ordered by model.
         method_infos: The descriptions of the methods by name. It is empty in runs of earlier releases.
-        release: The release of the latest command, or "" in runs of earlier releases.
+        release: The release of the latest command that listed videos, or "" in runs of earlier releases.
         columns: The names of additional manifest columns, in order. Records store their values by name.
         reference: The name of the model that the others are compared with, or "".
         profile_named: Whether a `score` command named its profile. It is false in runs of earlier releases.
@@ -282,7 +282,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
         method_infos=method_infos,
         settings={**base.settings, "methods": {**_section(old, "methods"), **_section(new, "methods")}},
         plugins=tuple(dict.fromkeys((*old.plugins, *new.plugins))),
-        release=new.release,
+        release=new.release if new.methods else old.release,
         columns=column_order([new.columns, old.columns]),
         reference=new.reference or old.reference,
         profile_named=new.profile_named or old.profile_named,

@@ -67,6 +67,10 @@ class Store:
 
     Methods raise CorruptFileError for a file that is certainly corrupt and must be regenerated. They raise StoreError
     if a file could not be read or written, in which case the file may still be valid.
+
+    Attributes:
+        checks_video_sizes: Whether a record counts as corrupt if its generated video is missing or truncated. A command
+            that cannot regenerate the video turns this off, so that the record keeps its scores.
     """
 
     def __init__(self, path: Path | str, files: Folder | None = None) -> None:
@@ -74,6 +78,7 @@ class Store:
         self._corruption_errors: tuple[str, ...] = ()
         self._index = Index(self.path / INDEX_FILE if files is None else None)
         self.redactor = RecordRedactor()
+        self.checks_video_sizes = True
 
     @property
     def path(self) -> Path:
@@ -273,16 +278,19 @@ class Store:
 
     def _check_size(self, record: Record | None) -> None:
         """Raise CorruptFileError if a record's generated video is missing or has the wrong size."""
-        if record is None or record.status != "ok" or record.source:
+        if record is None or record.status != "ok" or record.source or not self.checks_video_sizes:
             return
+        if mismatch := self.describe_size_mismatch(record):
+            raise CorruptFileError(mismatch)
+
+    def describe_size_mismatch(self, record: Record) -> str:
+        """Return a message if a finished, generated video is missing or has the wrong size, otherwise ""."""
         name = _file_name(record, ".mkv")
         video = self._files.stat(name)
-        if video is None:
-            raise CorruptFileError(f"{self.path / name}: the video is missing; `run` regenerates it")
-        if video.size != record.video_bytes:
-            raise CorruptFileError(
-                f"{self.path / name}: the video has {video.size} bytes, not {record.video_bytes}; `run` regenerates it"
-            )
+        if video is not None and video.size == record.video_bytes:
+            return ""
+        problem = "is missing" if video is None else f"has {video.size} bytes, not {record.video_bytes}"
+        return f"{self._files.address(name)}: the video {problem}; `run` regenerates it"
 
     def save(self, record: Record, *, keep_video: bool = False) -> Record:
         """Store a record without secrets, after its video if it has one, and return the record that is now stored.

@@ -244,3 +244,18 @@ def test_records_in_a_bucket_are_ordered_by_their_upload(bucket: str) -> None:
     time.sleep(1.1)  # S3 stores whole seconds.
     writer.save(stores.record("still", fox, 1.0))
     assert [record.prompt for record in open_store(bucket).records_of_methods(["still"])] == [otter, fox]
+
+
+def test_a_metric_is_added_to_the_videos_in_a_bucket(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
+    import fsspec
+
+    url = f"{bucket}/run"
+    lay_start(url)
+    assert call("run", *GRID, "--executor", "serial", "--out", url) == 0
+    assert call("score", "--metrics", "flickering", "--workers", "2", "--out", url) == 0
+    video = f"{url}/cells/still/{open_store(url).records()[0].key}.mkv"
+    fsspec.filesystem("s3").rm(video)
+    assert call("score", "--metrics", "exposure", "--out", url) == 1
+    assert f"{video}: the video is missing" in capsys.readouterr().err
+    scored = [{name for name, score in r.scores.items() if score.status == "ok"} for r in open_store(url).records()]
+    assert scored == [{"scuts", "flickering"}, {"scuts", "flickering", "exposure"}]

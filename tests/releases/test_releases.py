@@ -100,6 +100,15 @@ def test_a_report_is_kept_beside_old_scores(sample: Path) -> None:
     assert not load("scores").empty
 
 
+def test_a_metric_is_added_to_a_run_without_its_plugins(sample: Path) -> None:
+    before = open_store("run").records()
+    bench("score", "--metrics", "flickering", "--out", "run", "--executor", "serial")
+    for old, new in zip(before, open_store("run").records(), strict=True):
+        assert new.scores["flickering"].value is not None
+        assert {name: new.scores[name] for name in old.scores} == old.scores
+    assert "0 videos to generate" in bench(*COMMANDS["run"], "--dry-run").output
+
+
 def recorded_opencv_versions(folder: Path) -> set[str]:
     records = "".join(path.read_text() for path in folder.rglob("*.json"))
     return set(re.findall(r'"opencv": "([^"]+)"', records))

@@ -41,7 +41,6 @@ from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import GIGABYTE, missing_weights
 from bench.planning.task import Task
 from bench.planning.time_estimate import SHORT_JOB_SECONDS, TimeEstimate, describe_estimate, estimate_time
-from bench.store.cell import ExternalVideo
 from bench.store.store import Store
 
 MIN_PIXELS_PER_WORKER = 150_000_000
@@ -135,7 +134,7 @@ def plan_work(work: PreparedWork, tasks: Sequence[Task]) -> WorkPlan:
         if not _can_start_processes():
             return plan
         return replace(plan, grid=replace(grid, profile=grid.profile.with_run_settings(executor="processes")))
-    num_videos = len(_find_videos_to_decode(grid, work.store, tasks))
+    num_videos = _count_videos_to_decode(grid, work.store, tasks)
     gpu_metrics = _list_gpu_metrics(plan, work.catalog)
     on_cpu = plan
     if cpu_grid := _move_to_cpu(grid):
@@ -383,8 +382,8 @@ class _WorkerSupply:
         return ProcessWorker(self._grid, self._store, self._free_slots)
 
 
-def _find_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> list[ExternalVideo]:
-    """Return the tasks' videos, except those that need only metrics whose weights are still missing."""
+def _count_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> int:
+    """Count the tasks' videos, except those that need only metrics whose weights are still missing."""
     weights_dir = grid.profile.run.weights_dir
     stale = {name for task in tasks if task.kind == "scores" for name in task.stale}
     unavailable = {name for name in stale if any(missing_weights(name, grid.metrics[name], weights_dir))}
@@ -396,4 +395,4 @@ def _find_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> l
         scores = {} if record is None else record.scores
         return all(name in scores and scores[name].status == "skipped" for name in task.stale)
 
-    return [task.cell.external for task in tasks if task.cell.external is not None and not is_skipped_again(task)]
+    return sum(not is_skipped_again(task) for task in tasks)

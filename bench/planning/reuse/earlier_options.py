@@ -1,20 +1,18 @@
-"""Compare a `score` command with the options that earlier commands gave for the same files."""
+"""Recover the options that earlier `score` commands gave for external videos."""
 
 import os
-from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.console import abbreviate, count_noun, escape_text, join_words, log_message
+from bench._system.console import abbreviate, escape_text, log_message
 from bench._system.containers import group_by
 from bench.inputs.manifest import VideoEntry
-from bench.planning.grid import Grid
-from bench.store.cell import Cell
-from bench.store.external_videos import truncation_flag
+from bench.store.cell import ExternalVideo
+from bench.store.external_videos import is_resampled, truncation_flag
 from bench.store.records import Record
+from bench.store.run_info import RunInfo
 from bench.store.store import Store
-from metrics.decoding import FrameFormat
 from metrics.decoding.sources import absolute_path
 
 
@@ -61,36 +59,15 @@ def _get_stated_rate(record: Record) -> float:
     return record.fps if any(score.stated_fps == record.fps for score in record.scores.values()) else 0.0
 
 
-def note_lapsed_options(grid: Grid, store: Store, has_prompts: bool) -> Iterator[str]:
-    """Yield a note for each set of options with which videos were scored before, and which this command lacks."""
-    new_names = {rename.old: rename.new for rename in grid.renames}
-    by_path = {(cell.method, cell.external.path): cell for cell in grid.cells if cell.external}
-    by_hash = {(cell.method, cell.external.sha256): cell for cell in grid.cells if cell.external}
-    titles_by_options = defaultdict(list)
-    for record in store.records_without_series():
-        method = new_names.get(record.method, record.method)
-        cell = by_path.get((method, record.source)) or by_hash.get((method, record.video_sha256))
-        if cell is not None and (options := list(_list_lapsed_options(record, cell, has_prompts))):
-            titles_by_options[join_words(options)].append(grid.titles[method])
-    for lapsed, titles in titles_by_options.items():
-        yield escape_text(
-            f"scoring {count_noun(len(titles), 'video')} of {abbreviate(list(dict.fromkeys(titles)))} again without "
-            f"the earlier {lapsed}. If that is not intended, repeat the earlier options"
-        )
-
-
-def _list_lapsed_options(record: Record, cell: Cell, has_prompts: bool) -> Iterator[str]:
-    assert cell.external is not None
-    earlier, current = record.wanted or FrameFormat(), cell.external.wanted or FrameFormat()
-    if (fps := _get_stated_rate(record)) and not cell.external.fps:  # The file has changed.
-        yield f"--fps {fps:g}"
-    if earlier.rate and not current.rate:
-        yield f"--rate {earlier.rate:g}"
-    if earlier.width and not current.width:
-        yield f"--size {earlier.width}x{earlier.height}"
-    was_cut = truncation_flag(record.num_frames) in record.flags
-    had_limit = record.video_sha256 == cell.external.sha256 and record.content != cell.external.content
-    if (was_cut or had_limit) and cell.external.num_frames is None:
-        yield f"--frames {record.num_frames}" if was_cut else "--frames"
-    if not has_prompts and record.prompt.text not in ("", cell.prompt.text):
-        yield "prompts (--prompts)"
+def restore_external_video(record: Record, run: RunInfo) -> ExternalVideo:
+    """Return the options with which a finished external video was read, without its hashes."""
+    is_rate_listed = run.stated_rates.get(record.source) == (record.video_sha256, record.fps)
+    return ExternalVideo(
+        record.source,
+        num_frames=record.num_frames if truncation_flag(record.num_frames) in record.flags else None,
+        seams=record.seams,
+        extra=tuple(record.extra.items()),
+        fps=record.fps if is_rate_listed and not is_resampled(record) else _get_stated_rate(record),
+        wanted=record.wanted,
+        by_position=record.by_position,
+    )

@@ -72,7 +72,7 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo],
         frames = str(record.num_frames or "-")
         scores = [_format_video_score(record, metric, decimals[metric.name]) for metric in columns]
         status = "; ".join([_describe_status(record, names), *record.flags])
-        rows.append((format_path(record.source), prompt, record.title, frames, *scores, status))
+        rows.append((_name_video(record), prompt, record.title, frames, *scores, status))
     return screen.format_table(rows)
 
 
@@ -120,9 +120,9 @@ def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo])
         scores = {metric.name: record.scores.get(metric.name) for metric in metrics}
         failed = [name for name, score in scores.items() if score is not None and score.status == "failed"]
         if record.status != "ok":
-            lines.append(f"{describe_status(record.status)}: {format_path(record.source)}")
+            lines.append(f"{describe_status(record.status)}: {_name_video(record)}")
         elif failed:
-            lines.append(f"error: {format_path(record.source)} ({join_words(failed)})")
+            lines.append(f"error: {_name_video(record)} ({join_words(failed)})")
     return lines
 
 
@@ -132,11 +132,11 @@ def describe_earliest_failure(records: Sequence[Record]) -> str:
     for record in records:
         video = read_record_stability(record) if record.status == "ok" else None
         if video is not None and video.onset is not None:
-            onsets[record.source] = video.onset
+            onsets[_name_video(record)] = video.onset
     if not onsets or len(records) == 1:
         return ""
-    path = min(onsets, key=onsets.__getitem__)
-    return f"Earliest failure: {format_path(path)} at {onsets[path]:.1f} s"
+    name = min(onsets, key=onsets.__getitem__)
+    return f"Earliest failure: {name} at {onsets[name]:.1f} s"
 
 
 def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:
@@ -186,7 +186,7 @@ def write_results(path: Path, records: Sequence[Record], metrics: Sequence[Metri
 
 def _build_legacy_fields(record: Record) -> dict[str, Any]:
     """Return a video's fields under the names that release 0.1.0 (d6e5b39) used."""
-    relative = make_relative(record.source)
+    relative = make_relative(record.source) if record.source else ""
     path = record.source if relative.startswith("..") else relative
     job = {"path": path, "prompt": record.prompt.text, "method": record.title, "seed": str(record.seed)}
     measured = [name for name, score in record.scores.items() if not read_checks(score)]
@@ -246,7 +246,7 @@ def describe_corrupt_videos(records: Sequence[Record]) -> list[str]:
     """Return a warning for each video that was scored despite corrupt frames, and for broken and suspect videos."""
     corrupt = [record for record in records if record.damaged and record.status == "ok"]
     warnings = [
-        f"{format_path(record.source)} was scored with {record.damaged} corrupt frames. "
+        f"{_name_video(record)} was scored with {record.damaged} corrupt frames. "
         "Use --max-damaged 0 to reject such videos."
         for record in corrupt
     ]
@@ -258,6 +258,11 @@ def describe_corrupt_videos(records: Sequence[Record]) -> list[str]:
 def has_any_score(records: Sequence[Record]) -> bool:
     """Return whether at least one metric ran successfully on at least one video."""
     return any(score.status == "ok" for record in records for score in record.scores.values())
+
+
+def _name_video(record: Record) -> str:
+    """Return the path of an external video, or the model, prompt ID and seed of a generated one."""
+    return format_path(record.source) if record.source else f"{record.method} · {record.prompt.id} · seed {record.seed}"
 
 
 def _get_status(record: Record, metrics: Sequence[str]) -> str:

@@ -62,6 +62,36 @@ def test_a_rate_that_an_earlier_release_was_given_stays(options):
     assert read_rates() == [("wan", 16), ("wan", 16)]
 
 
+@pytest.mark.parametrize(
+    ("earlier", "later", "cause", "loses_scores"),
+    [
+        ("--chunk 4", "", "without the earlier --chunk", True),
+        ("--size 32x32", "--size 16x16", "with --size 16x16", True),
+        ("", "--frames 6", "with --frames 6", True),
+        ("--max-damaged 0", "", "--max-damaged", True),
+        ("", "--redo all", "with --redo all", True),
+        ("--prompts p.txt", "--prompts other.txt", "with other prompts", False),
+        ("--prompts p.txt --score-prompt other.txt", "--prompts p.txt", "--score-prompt", False),
+        ("--title Wan2", "", "without the earlier title 'Wan2'", False),
+    ],
+)
+def test_one_line_says_what_is_replaced(earlier, later, cause, loses_scores):
+    Path("other.txt").write_text("a cat\na dog")
+    score(f"wan {earlier}", metrics="scuts")
+    (note,) = (line for line in score(f"wan {later}").splitlines() if "2 videos of wan again" in line)
+    assert cause in note
+    assert ("scuts leave the table" in note) == loses_scores
+    assert {"scuts" not in record.scores for record in Store("out").records()} == {loses_scores}
+    assert "of wan again" not in score(f"wan {later}")
+
+
+def test_a_command_that_replaces_nothing_gets_no_note():
+    shutil.copy("wan/0.mkv", "wan/1.mkv")
+    score("wan --prompts p.txt --chunk 4", metrics="scuts")
+    Path("wan").rename("moved")
+    assert "If that is not intended" not in score("moved --prompts p.txt --chunk 4") + score("other")
+
+
 @pytest.mark.parametrize("option", ["--rate 8", "--size 32x32", "--frames 6", "--frames 99", "--prompts p.txt"])
 def test_a_lapsed_option_is_named_once(option):
     score(f"wan {option}")

@@ -1,0 +1,126 @@
+"""Say which stored results a `score` command replaces, and why.
+
+A record and its new cell decide whether anything is replaced. Options only put the difference into words, so one that
+this module does not know still gets a note.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from bench._system.console import abbreviate, count_noun, escape_text, join_words
+from bench.config.prompt import Prompt
+from bench.planning.grid import Grid, external_key
+from bench.planning.reuse.earlier_options import restore_external_video
+from bench.store.cell import Cell, ExternalVideo
+from bench.store.records import Record
+from bench.store.run_info import RunInfo
+from bench.store.store import Store
+from metrics.decoding import FrameFormat
+
+
+def note_replacements(grid: Grid, store: Store, redo: str) -> Iterator[str]:
+    """Yield one note for each cause that costs stored videos their scores, their prompt or their title."""
+    run = store.info_or_none()
+    if run is None:
+        return
+    titles_by_cause = defaultdict(list)
+    lost_by_cause = defaultdict(set)
+    for record, cell in _match_records(grid, store):
+        causes = list(_compare_labels(record, cell, grid))
+        lost = set()
+        if not _inherits_scores(record, cell, run):
+            lost = _list_scored(record) - grid.metrics.keys() - _list_scored(store.find_valid(cell))
+            causes += _compare_videos(record, cell, run, loses_scores=bool(lost))
+        elif redo == "all" and (lost := _list_scored(record) - grid.metrics.keys()):
+            causes.append("with --redo all")
+        if cause := join_words(causes):
+            titles_by_cause[cause].append(grid.titles[cell.method])
+            lost_by_cause[cause].update(lost)
+    for cause, titles in titles_by_cause.items():
+        note = f"scoring {count_noun(len(titles), 'video')} of {abbreviate(list(dict.fromkeys(titles)))} again {cause}."
+        if lost := lost_by_cause[cause]:
+            note += f" The stored scores for {join_words(sorted(lost))} leave the table."
+        yield escape_text(f"{note} If that is not intended, repeat the earlier command. Adding a metric needs no paths")
+
+
+def _match_records(grid: Grid, store: Store) -> Iterator[tuple[Record, Cell]]:
+    """Yield the scored external videos that the command names again, each with its new cell."""
+    new_names = {rename.old: rename.new for rename in grid.renames}
+    cells = {}
+    for cell in grid.cells:
+        assert cell.external is not None
+        for identifier in _list_identifiers(cell, cell.external.path, cell.external.sha256):
+            cells[cell.method, identifier] = cell
+    for record in store.records_without_series():
+        method = new_names.get(record.method, record.method)
+        identifiers = _list_identifiers(record, record.source, record.video_sha256)
+        matches = [cells[method, identifier] for identifier in identifiers if (method, identifier) in cells]
+        if matches and record.source and record.video_sha256:
+            yield record, matches[0]
+
+
+def _list_identifiers(video: Cell | Record, path: str, sha256: str) -> Sequence[object]:
+    """Return the ways to recognize a video, the most certain one first. Its file may have moved or changed."""
+    return video.key, (sha256, video.prompt.text, video.seed), (sha256, path), sha256, path
+
+
+def _inherits_scores(record: Record, cell: Cell, run: RunInfo) -> bool:
+    """Return whether the keys differ at most by the prompt and the model's name. The scores then carry over."""
+    assert cell.external is not None
+    names = (record.method, *run.former_names.get(record.method, ()))
+    earlier_keys = (external_key(cell.external, name, record.prompt.identity, cell.seed) for name in names)
+    return record.key == cell.key or record.key in earlier_keys
+
+
+def _list_scored(record: Record | None) -> set[str]:
+    return set() if record is None else {name for name, score in record.scores.items() if score.status == "ok"}
+
+
+def _compare_labels(record: Record, cell: Cell, grid: Grid) -> Iterator[str]:
+    """Yield the changes of a video's prompt and title. A renamed model has its own note."""
+    earlier, current = record.prompt, cell.prompt
+    if earlier.text and not current.text:
+        yield "without the earlier prompts (--prompts)"
+    elif earlier.text and earlier.texts != current.texts:
+        yield "with other prompts (--prompts)"
+    elif earlier.text and _list_switches(earlier) != _list_switches(current):
+        yield "with other times or cuts for the prompt switches (--prompts, --switch-every)"
+    if (earlier.score_prompt, earlier.style) != (current.score_prompt, current.style):
+        yield "with another scoring prompt or style (--score-prompt)"
+    if record.method == cell.method and record.title != grid.titles[cell.method]:
+        yield f"without the earlier title {record.title!r} (--title)"
+
+
+def _list_switches(prompt: Prompt) -> list[tuple[int, bool]]:
+    return [(frame, frame in prompt.cuts) for frame in prompt.switch_frames]
+
+
+def _compare_videos(record: Record, cell: Cell, run: RunInfo, *, loses_scores: bool) -> list[str]:
+    """Return why a video has another key. A changed file has its own note, which suffices unless scores are lost."""
+    assert cell.external is not None
+    earlier = _describe_options(restore_external_video(record, run), record.num_frames)
+    current = _describe_options(cell.external, record.num_frames)
+    causes = []
+    for option, value in current.items():
+        if value != earlier[option]:
+            causes.append(f"with {option} {value}" if value else f"without the earlier {option} {earlier[option]}")
+    if record.seed != cell.seed:
+        causes.append("with other seeds")
+    if record.video_sha256 != cell.external.sha256:
+        return [*causes, "from changed or missing files"] if loses_scores else causes
+    if record.content != cell.external.content and not (earlier["--frames"] or current["--frames"]):
+        causes.append("without the earlier --frames")  # A limit beyond the video's end shows only in this hash.
+    return causes or ["with other options, such as --max-damaged, --chunk or --seams"]
+
+
+def _describe_options(video: ExternalVideo, num_frames: int) -> dict[str, str]:
+    """Return the values of the options with which a video is read, or "" for those that are not given."""
+    wanted = video.wanted or FrameFormat()
+    seams = [str(seam) for seam in video.seams[:2] if seam < num_frames]
+    return {
+        "--fps": f"{video.fps:g}" if video.fps else "",
+        "--rate": f"{wanted.rate:g}" if wanted.rate else "",
+        "--size": f"{wanted.width}x{wanted.height}" if wanted.width else "",
+        "--frames": str(video.num_frames or ""),
+        "--chunk or --seams": f"(beginning at {join_words(seams)})" if seams else "",
+    }

@@ -1,0 +1,123 @@
+"""Plan a `score` command that names metrics but no videos, and so scores the videos of its results folder.
+
+Each cell is restored from its record. It keeps the record's key, and therefore its other scores.
+"""
+
+from dataclasses import replace
+from pathlib import Path
+
+from bench._system.console import abbreviate, count_noun, escape_text, log_message
+from bench.config.catalog import Catalog
+from bench.config.profile import Profile
+from bench.errors import ConfigError
+from bench.inputs.reference_paths import add_reference_paths, select_reference_videos
+from bench.planning.external import hash_if_readable
+from bench.planning.grid import Grid, metric_settings
+from bench.planning.options import ScoreOptions
+from bench.planning.reuse.earlier_options import restore_external_video
+from bench.planning.scoring_settings import cache_folder
+from bench.planning.video_shapes import sample_shapes
+from bench.store.bundles import LISTING_FILE, is_bundle
+from bench.store.cell import Cell
+from bench.store.external_videos import outdated_reason
+from bench.store.hidden_videos import find_foreign_records, find_hidden_videos
+from bench.store.records import Record
+from bench.store.renaming import restore_former_models
+from bench.store.run_info import RunInfo
+from bench.store.store import Store, open_store
+
+
+def selects_stored_videos(options: ScoreOptions) -> bool:
+    """Return whether a command names no videos. A `--reference` to files that the folder lacks does name some."""
+    if options.paths or options.manifest:
+        return False
+    if not add_reference_paths((), options.reference):
+        return True
+    if not options.metrics or options.describes_videos:
+        return False
+    records = list(open_store(options.out).records_without_series())
+    is_model = any(options.reference in (record.method, record.title) for record in records)
+    sources = [record.source for record in records if record.source]
+    return is_model or bool(select_reference_videos(options.reference, sources))
+
+
+def open_stored_videos(options: ScoreOptions) -> Store:
+    """Open the results folder. Raise ConfigError unless the command can score its videos."""
+    no_videos = "no videos to score: give video files, folders, globs, or --manifest FILE"
+    if is_bundle(options.out) or Path(options.out, LISTING_FILE).is_file():
+        raise ConfigError(f"{options.out}: a bundle has no videos to score. Pass its results folder as --out")
+    store = open_store(options.out)
+    if not store.exists():
+        raise ConfigError(f"{no_videos}. {store} has no results; to add a metric to another folder, pass --out DIR")
+    if not options.metrics or options.describes_videos:
+        raise ConfigError(
+            f"{no_videos}. To add a metric to the videos in {store}, pass --metrics NAME, without --redo all or any "
+            "option that describes the videos. They keep their models, prompts and formats"
+        )
+    store.checks_video_sizes = False
+    return store
+
+
+def plan_stored(catalog: Catalog, profile: Profile, options: ScoreOptions, store: Store) -> tuple[Grid, list[str]]:
+    """Return the grid of the finished videos that a folder's report shows, and notes for the user."""
+    run = store.info()
+    listed = list(store.records_without_series())
+    former, _ = restore_former_models(store)
+    records = [*listed, *store.unlisted_records(), *former]
+    foreign = find_foreign_records(run, records)
+    shown = [record for record in records if record.key not in foreign]
+    finished = [record for record in shown if record.status == "ok"]
+    failed = [record for record in shown if record.status == "failed"]
+    if not finished:
+        raise ConfigError(f"{store} has no finished videos to score. Repeat the command that created it")
+    titles = {record.method: record.title for record in finished}
+    num_without_record = len(run.cells) - len(listed)
+    grid = Grid(
+        profile=profile,
+        prompt_set=run.prompt_set,
+        prompts=run.prompts,
+        seeds=run.seeds,
+        methods={name: {} for name in titles},
+        titles=titles,
+        metrics=metric_settings(catalog, profile),
+        first_chunk={},
+        plugins=tuple(options.plugins),
+        plugin_hashes=catalog.hashes(options.plugins),
+        cells=tuple(_restore_cell(record, run, store) for record in finished),
+        feature_cache=cache_folder() if options.cache else "",
+        profile_named=options.profile is not None,
+        is_stored=True,
+        num_unfinished=num_without_record + len(failed),
+    )
+    log_message(escape_text(f"{store} has {count_noun(len(finished), 'video')} of {abbreviate([*titles.values()])}"))
+    if reasons := [cell.unavailable for cell in grid.cells if cell.unavailable]:
+        videos = count_noun(len(reasons), "video keeps its", "videos keep their")
+        log_message(f"warning: {videos} scores, but cannot get new ones. {abbreviate(reasons, 1)}")
+    notes = [escape_text(f"left out {record.source}: {record.reason}") for record in failed if record.source]
+    if hidden := find_hidden_videos(store, run, records):
+        notes.append(f"left out {count_noun(len(hidden), 'earlier video')} that only `report --all-runs` shows")
+    if not all(record.video_sha256 for record in finished):
+        notes.append(
+            "release 0.1.0 stored no hashes or seams. If the files have changed or have seams, pass their paths"
+        )
+    return grid, notes
+
+
+def _restore_cell(record: Record, run: RunInfo, store: Store) -> Cell:
+    """Return the cell of a finished video. Only the worker verifies a generated one, which it may have to download."""
+    cell = Cell(record.key, record.method, record.prompt, record.seed, start_key="")
+    if not record.source:
+        return replace(cell, unavailable=store.describe_size_mismatch(record))
+    video = restore_external_video(record, run)
+    if not record.video_sha256 and any(shape.num_frames > record.num_frames for shape in sample_shapes([video], 1)):
+        video = replace(video, num_frames=record.num_frames)  # Release 0.1.0 did not store --frames.
+    hashed = hash_if_readable(Path(video.path), video.num_frames, store)
+    if not hashed.sha256:
+        problem = "the file is missing or unreadable. Restore it, or score its model with the new paths"
+    elif record.video_sha256 not in ("", hashed.sha256):
+        problem = "the file has changed since it was scored. Restore it, or score its model with the paths"
+    elif reason := outdated_reason(record, Path(video.path)):
+        problem = f"its scores are outdated, because {reason}. Score its model with the paths"
+    else:
+        return replace(cell, external=replace(video, content=hashed.content, sha256=hashed.sha256, marks=hashed.marks))
+    return replace(cell, external=video, unavailable=escape_text(f"{video.path}: {problem}"))
