@@ -109,6 +109,13 @@ def test_a_metric_is_added_to_a_run_without_its_plugins(sample: Path) -> None:
     assert "0 videos to generate" in bench(*COMMANDS["run"], "--dry-run").output
 
 
+@pytest.mark.parametrize("sample", [SAMPLES_FOLDER / "d6e5b39"], indirect=True, ids=lambda path: path.name)
+def test_a_metric_is_added_to_scores_without_stored_settings(sample: Path) -> None:
+    before = set(load("scores")["metric"])
+    bench("score", "--metrics", "flickering", "--out", "scores")
+    assert set(load("scores").dropna(subset="value")["metric"]) == {*before, "flickering"}
+
+
 def recorded_opencv_versions(folder: Path) -> set[str]:
     records = "".join(path.read_text() for path in folder.rglob("*.json"))
     return set(re.findall(r'"opencv": "([^"]+)"', records))
