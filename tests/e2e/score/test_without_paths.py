@@ -130,7 +130,7 @@ def test_shards_divide_the_videos(score):
 
 def test_a_run_needs_no_plugin_and_keeps_its_videos(score, generated, capsys):
     assert "2 to score again, by up to 2" in score("--metrics flickering --workers 2 --dry-run")
-    assert f"ramp · {generated[0].prompt.id} · seed" in score("--metrics flickering --json scores.json")
+    assert f"\nramp · {generated[0].prompt.id} · seed" in score("--metrics flickering --json scores.json")
     assert len(json.loads(Path("scores.json").read_text())["videos"]) == 2
     records = Store("out").records()
     Path("ramp.py").write_text(RAMP)
