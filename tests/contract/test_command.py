@@ -116,6 +116,7 @@ def flags_command(folder: Path, **settings: Any) -> Command:
     return Command(argv=argv + (["--video", "{start_video}"] if settings.get("takes") == "video" else []), **settings)
 
 
+@pytest.mark.slow
 def test_text_to_video_program_receives_the_prompt_verbatim(tmp_path: Path) -> None:
     shell_like_prompt = 'a "ball"; touch {out} $(touch x) && {seed}'
     method = flags_command(tmp_path, logs=str(tmp_path / "logs"))
@@ -126,6 +127,7 @@ def test_text_to_video_program_receives_the_prompt_verbatim(tmp_path: Path) -> N
     assert f"prompt: {shell_like_prompt}\n" in {file.read_text() for file in (tmp_path / "logs").iterdir()}
 
 
+@pytest.mark.slow
 def test_conditioning_video_is_lossless_and_repeated_frames_are_dropped(tmp_path: Path) -> None:
     method = flags_command(tmp_path, takes="video", context_frames=9, drop="context")
     chunks = list(method.generate(make_request(30, changes=(TextChange(20, "night"),)), ramp_chunk()))
@@ -135,6 +137,7 @@ def test_conditioning_video_is_lossless_and_repeated_frames_are_dropped(tmp_path
     assert np.unique(chunks[1]).tolist() == [115 // 4]
 
 
+@pytest.mark.slow
 def test_fixed_num_frames_gives_several_calls(tmp_path: Path) -> None:
     chunks = list(
         flags_command(tmp_path, takes="video", context_frames=4, num_frames=9).generate(make_request(30), ramp_chunk())

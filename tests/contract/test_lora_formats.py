@@ -153,6 +153,7 @@ WAN_FORMATS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", WAN_FORMATS)
 @pytest.mark.parametrize("model", ["wan21_i2v", "wan_vace"])
 def test_the_original_names_of_wan(model, name, capsys):
@@ -220,6 +221,7 @@ def test_each_expert_needs_its_own_lora(parts, warnings, capsys):
     assert all(warning in line for warning, line in zip(warnings, printed, strict=True))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writer", ["peft", "diffusers", "kohya"])
 def test_a_pipeline_with_a_unet(writer):
     folder = resolve_weights("mini:text_to_image")

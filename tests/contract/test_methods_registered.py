@@ -58,6 +58,7 @@ def test_no_registered_method_is_broken() -> None:
     assert table_1_methods | {"streaming_t2v", "freenoise_animatediff", "naive", "pan", "still"} <= set(METHODS)
 
 
+@pytest.mark.slow
 def test_contract(loaded: LoadedMethod) -> None:
     findings = list(check_method(loaded.plugin, loaded.profile))
     assert len(findings) == 5

@@ -28,7 +28,10 @@ from tests.support.models.tiny_networks import autoencoder, text_encoder, tokeni
 SIZE = 16
 
 # diffusers 0.42 hands torch tensors to numpy in its schedulers
-pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning"),
+]
 
 
 def image_encoder() -> Any:

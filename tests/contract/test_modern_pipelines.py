@@ -146,6 +146,7 @@ def to_uint8(output: np.ndarray) -> Frames:
     return np.rint(output * 255).astype(np.uint8)
 
 
+@pytest.mark.slow
 def test_image_pipeline_gets_the_newest_frame_and_its_first_output_frame_is_dropped(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan22_a14b_i2v", num_frames=17)
     spy = Spy(adapter)
@@ -157,6 +158,7 @@ def test_image_pipeline_gets_the_newest_frame_and_its_first_output_frame_is_drop
     np.testing.assert_array_equal(video[16:], to_uint8(spy.outputs[1])[1:9])
 
 
+@pytest.mark.slow
 def test_video_pipeline_gets_the_newest_frames_and_their_repeats_are_dropped(folder: Folder) -> None:
     adapter = build_adapter(folder, "skyreels_v2_df_v2v", num_frames=33, arguments={"base_num_frames": 33})
     spy = Spy(adapter)
@@ -171,6 +173,7 @@ def test_video_pipeline_gets_the_newest_frames_and_their_repeats_are_dropped(fol
     np.testing.assert_array_equal(video[:20], to_uint8(spy.outputs[0])[26:])
 
 
+@pytest.mark.slow
 def test_conditions_hold_exactly_the_nine_newest_frames(folder: Folder) -> None:
     for name in ("ltx_condition", "ltx2_condition"):
         extra = {"spatio_temporal_guidance_blocks": [1]} if name == "ltx2_condition" else {}
@@ -183,6 +186,7 @@ def test_conditions_hold_exactly_the_nine_newest_frames(folder: Folder) -> None:
         np.testing.assert_array_equal(np.stack([np.asarray(frame) for frame in frames]), start.frames[7:])
 
 
+@pytest.mark.slow
 def test_mask_is_black_for_conditioning_frames_and_white_for_new_frames(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan_vace", num_frames=17)
     spy = Spy(adapter)
@@ -205,6 +209,7 @@ def test_short_context_is_padded_with_its_first_frame(folder: Folder) -> None:
     np.testing.assert_array_equal(video, to_uint8(spy.outputs[0])[:24])
 
 
+@pytest.mark.slow
 def test_every_conditioning_frame_affects_the_video(folder: Folder) -> None:
     """A pipeline could silently ignore frames. Each frame that it receives must change the video, and no other."""
     for name, num_read, num_frames in (("skyreels_v2_df_v2v", 13, 21), ("ltx_condition", 9, 17)):
@@ -218,6 +223,7 @@ def test_every_conditioning_frame_affects_the_video(folder: Folder) -> None:
             assert (run_adapter(adapter, request, start) != reference).any() == (offset <= num_read), (name, offset)
 
 
+@pytest.mark.slow
 def test_tensor_pipeline_gets_floats_in_unit_range(folder: Folder) -> None:
     adapter = build_adapter(folder, "anyflow_far", num_frames=25, arguments={"chunk_partition": [1, 3, 3]})
     spy = Spy(adapter)
@@ -232,6 +238,7 @@ def test_tensor_pipeline_gets_floats_in_unit_range(folder: Folder) -> None:
 # -- Generation loop and loading ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_video_is_deterministic_even_if_the_pipeline_uses_the_global_random_state(folder: Folder) -> None:
     import torch
 
@@ -255,6 +262,7 @@ def test_frame_rate_comes_from_the_setting_or_the_request(folder: Folder) -> Non
         assert spy.calls[0]["frame_rate"] == expected_fps
 
 
+@pytest.mark.slow
 def test_frames_are_padded_to_the_native_resolution(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan22_a14b_i2v", num_frames=17, height=64, width=96)
     spy = Spy(adapter)
@@ -280,6 +288,7 @@ def test_all_missing_frames_in_one_call(folder: Folder) -> None:
     assert spy.calls[0]["seed"] != 0  # The pipeline's default seed would give every chunk the same noise.
 
 
+@pytest.mark.slow
 def test_prompt_change_ends_a_chunk(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan22_a14b_i2v", num_frames=17)
     spy = Spy(adapter)
@@ -295,6 +304,7 @@ def text_to_video(folder: Folder, **settings: Any) -> DiffusersVideo:
     return build_adapter(folder, "wan22_ti2v_5b", pipeline="WanPipeline", **sizes)
 
 
+@pytest.mark.slow
 def test_text_to_video_pipeline_generates_a_first_chunk(folder: Folder) -> None:
     adapter = text_to_video(folder, height=64, width=96)
     start = adapter.draw(make_request())
@@ -367,6 +377,7 @@ def test_tokenizer_without_its_vocabulary_is_rejected(folder: Folder, tmp_path: 
         run_adapter(adapter, make_request())
 
 
+@pytest.mark.slow
 def test_the_guider_is_set(folder: Folder) -> None:
     adapter = DiffusersVideo(
         pipeline="HunyuanVideo15ImageToVideoPipeline", weights=str(folder("hunyuan15_i2v")), num_frames=17,

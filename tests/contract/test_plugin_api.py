@@ -68,6 +68,7 @@ def failed_checks(tmp_path: Path, source: str) -> dict[str, str]:
     }
 
 
+@pytest.mark.slow
 def test_example_method_and_metric_in_the_guide_pass_all_checks(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -104,6 +105,7 @@ def test_example_persistent_program_in_the_guide_passes_all_checks(
     assert "5 of 5 checks passed" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "check", "expected_text"),
     [
@@ -177,6 +179,7 @@ def test_check_detects_a_faulty_metric(tmp_path: Path, update: str, value: str, 
     assert any(check_name.startswith(check) for check_name in failed), failed
 
 
+@pytest.mark.slow
 def test_check_exits_with_the_plugin_error_code(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "candidate.py"
     file.write_text(METHOD_TEMPLATE.format(name="c", body="yield start.frames[:1]"))
@@ -253,6 +256,7 @@ def test_built_ins_are_registered_through_the_plugin_api() -> None:
     assert {"mawe", "scuts", "clip"} <= catalog.metrics.keys()
 
 
+@pytest.mark.slow
 def test_check_accepts_a_method_that_changes_its_own_process(tmp_path: Path) -> None:
     body = f"import os; os.chdir('/'); np.seterr(all='ignore'); {VALID_BODY}"
     folder = Path.cwd()

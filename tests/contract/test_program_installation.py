@@ -59,6 +59,7 @@ def run(*settings):
     return bench("run", "--methods", "self_forcing", "--out", "run", settings=settings)
 
 
+@pytest.mark.slow
 def test_a_missing_checkpoint_is_named_before_generation_and_the_advice_finishes_the_run(clone):
     (clone / CHECKPOINT).unlink()
     advice = f"{clone / CHECKPOINT} is missing: run `hf download gdhe17/Self-Forcing {CHECKPOINT} --local-dir .`"

@@ -70,6 +70,7 @@ def test_each_video_has_its_own_log_without_secrets(
     assert "drawing fox" not in lines
 
 
+@pytest.mark.slow
 @both_kinds
 def test_an_error_before_much_output_is_quoted_and_kept(tmp_path: Path, serve: bool) -> None:
     noise = f"yes {'x' * 2000} | head -n 600 >&2"

@@ -171,6 +171,7 @@ def test_program_that_does_not_exit_is_killed(tmp_path: Path, monkeypatch: pytes
     assert wait_for_exit(child.pid)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
 def test_no_process_outlives_a_killed_worker(tmp_path: Path, number: int) -> None:
     toy_command(tmp_path)
@@ -221,6 +222,7 @@ class CausalInferencePipeline(torch.nn.Module):
 """A fake of the parts of Self-Forcing's repository that the driver script uses."""
 
 
+@pytest.mark.slow
 def test_driver_script_in_the_guide_keeps_self_forcing_loaded(tmp_path: Path) -> None:
     text = (REPOSITORY / "baselines/README.md").read_text("utf-8").partition("## Keep Self-Forcing loaded")[2]
     driver, profile = re.findall(r"```(?:python|toml)\n(.*?)```", text, re.DOTALL)[:2]
@@ -310,6 +312,7 @@ def test_costs_use_the_timing_of_the_program() -> None:
     assert (cost["peak_rss_mb"], cost["gflops_per_frame"]) == (None, None)
 
 
+@pytest.mark.slow
 def test_parallel_run_continues_after_a_crash_and_leaves_no_process(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

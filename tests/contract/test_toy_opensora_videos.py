@@ -24,7 +24,10 @@ FEWEST_STEPS = {
 }
 """The minimum number of denoising steps, for tests that do not depend on visual quality."""
 
-pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning"),
+]
 
 
 def build_method(name: str, **settings: object) -> Any:

@@ -167,6 +167,7 @@ scripts/convert_cosmos_to_diffusers.py.
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MODERN_DENOISERS)
 def test_weights_table_has_the_parameter_counts_of_modern_denoisers(name: str) -> None:
     network, settings = MODERN_DENOISERS[name]

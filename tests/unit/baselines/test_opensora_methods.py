@@ -154,11 +154,13 @@ def assert_contract(method: Any, second: Any, chunk_lengths: list[int]) -> None:
         assert (video != np.concatenate(other)).any()
 
 
+@pytest.mark.slow
 def test_opensora(opensora_folder: Path, text_folder: Path) -> None:
     method, second = (opensora(opensora_folder, text_folder) for _ in range(2))
     assert_contract(method, second, chunk_lengths=[17, 7])
 
 
+@pytest.mark.slow
 def test_opensora_plan(plan_folder: Path, text_folder: Path) -> None:
     method, second = (opensora_plan(plan_folder, text_folder) for _ in range(2))
     assert_contract(method, second, chunk_lengths=[8, 8, 8])
@@ -218,6 +220,7 @@ def test_opensora_plan_settings_change_the_video(plan_folder: Path, text_folder:
     assert (reference != np.concatenate(changed)).any()
 
 
+@pytest.mark.slow
 def test_opensora_plan_pads_and_unpads(plan_folder: Path, text_folder: Path) -> None:
     videos = [
         np.concatenate(
@@ -230,6 +233,7 @@ def test_opensora_plan_pads_and_unpads(plan_folder: Path, text_folder: Path) -> 
     assert (videos[0] != videos[2]).any()
 
 
+@pytest.mark.slow
 def test_half_precision(opensora_folder: Path, plan_folder: Path, text_folder: Path) -> None:
     half = {"dtype": "bfloat16", "text_dtype": "bfloat16"}
     for method in (opensora(opensora_folder, text_folder, **half), opensora_plan(plan_folder, text_folder, **half)):

@@ -69,6 +69,7 @@ def test_pretrained_parameter_counts() -> None:
     assert million_parameters(vae.spatial_vae) == pytest.approx(83.7, abs=0.05)
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_pretrained_configurations_run_at_the_resolution_of_the_paper() -> None:
     with torch.device("meta"):

@@ -26,6 +26,7 @@ def test_opensora_plan_template_and_negative_prompt_after_cleaning() -> None:
     assert clean_prompt(NEGATIVE_PROMPT) == NEGATIVE_PROMPT.replace("jpeg artifacts", "artifacts")
 
 
+@pytest.mark.slow
 def test_ordinary_prompts_are_only_lowercased() -> None:
     texts = bundled_prompts()
     assert len(texts) > 50

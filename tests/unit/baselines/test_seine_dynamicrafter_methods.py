@@ -129,6 +129,7 @@ def check_contract(method: Any, second: Any) -> None:
         assert (video != other).any()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [{}, {"sampler": "ddim"}, {"conditioning_frames": 2}, {"guidance_scale": 1.0}])
 def test_seine(seine_weights: Path, encoders: Path, settings: dict[str, Any]) -> None:
     check_contract(*(seine(seine_weights, encoders, **settings) for _ in range(2)))
@@ -153,11 +154,13 @@ def test_seine_masks_the_frames_to_generate(seine_weights: Path, encoders: Path)
     assert not torch.allclose(masked_latents[:, :, 0], masked_latents[:, :, 1], atol=0.1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [{}, {"guidance_scale": 1.0, "eta": 0.0}])
 def test_dynamicrafter(dynamicrafter_weights: Path, encoders: Path, settings: dict[str, Any]) -> None:
     check_contract(*(dynamicrafter(dynamicrafter_weights, encoders, **settings) for _ in range(2)))
 
 
+@pytest.mark.slow
 def test_dynamicrafter_settings_change_the_video(dynamicrafter_weights: Path, encoders: Path) -> None:
     reference = generate_video(dynamicrafter(dynamicrafter_weights, encoders))
     for change in [
@@ -171,6 +174,7 @@ def test_dynamicrafter_settings_change_the_video(dynamicrafter_weights: Path, en
         assert (reference != generate_video(dynamicrafter(dynamicrafter_weights, encoders, **change))).any(), change
 
 
+@pytest.mark.slow
 def test_pad_modes_differ_from_the_second_chunk_on(
     dynamicrafter_weights: Path, encoders: Path, seine_weights: Path
 ) -> None:
@@ -221,6 +225,7 @@ def test_short_prompts_are_padded_with_zero_or_the_pad_token(encoders: Path) -> 
     assert not torch.equal(*vectors)
 
 
+@pytest.mark.slow
 def test_half_precision_runs(dynamicrafter_weights: Path, encoders: Path, seine_weights: Path) -> None:
     assert generate_video(seine(seine_weights, encoders, dtype="bfloat16")).std() > 0
     assert generate_video(dynamicrafter(dynamicrafter_weights, encoders, dtype="bfloat16")).std() > 0
@@ -245,6 +250,7 @@ def test_missing_weights_are_reported(tmp_path: Path, encoders: Path) -> None:
         generate_video(seine(tmp_path, encoders))
 
 
+@pytest.mark.slow
 def test_seine_file_is_converted_once(
     tmp_path: Path, seine_weights: Path, encoders: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -175,6 +175,7 @@ def test_invalid_configuration_is_rejected(invalid: dict[str, int], message: str
         replace(SIZES, **invalid)
 
 
+@pytest.mark.slow
 def test_only_tensors_that_differ_from_the_base_are_stored(tmp_path: Path) -> None:
     network, state = active_network(), base().state_dict()
     with torch.no_grad():
@@ -228,6 +229,7 @@ def generate(adapter: Any, num_frames: int = 60) -> list[np.ndarray]:
     return list(adapter.generate(Request("a red circle", 3, num_frames, 32, 32, 10.0), first_chunk()))
 
 
+@pytest.mark.slow
 def test_untrained_method_generates_the_same_video_as_opensora(tmp_path: Path) -> None:
     """This holds if all five memory latents are fixed, as in OpenSora."""
     transformer = load_stdit3(WEIGHTS_DIR / "opensora" / "transformer", "cpu", torch.float32)
@@ -292,6 +294,7 @@ def test_only_the_last_temporal_blocks_of_the_base_are_trained() -> None:
     assert 2 * sum(parameter.numel() for parameter in trainable_parameters(network)) <= 2.5e6  # bytes in half precision
 
 
+@pytest.mark.slow
 def test_training_reduces_the_loss_and_exports_a_working_model(task: StreamingOpenSoraTask, tmp_path: Path) -> None:
     task.recipe = Recipe(12, batch=6, learning_rate=2e-3, schedule="constant", ema_decay=0.5)
     network = run_training(task, tmp_path / "run", tmp_path).network
@@ -361,6 +364,7 @@ def test_training_windows_use_the_segment_boundaries_of_inference() -> None:
     torch.testing.assert_close(parts["latents"][:, :, 5:10], segment)
 
 
+@pytest.mark.slow
 def test_training_windows_are_encoded_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Use a dataset of two clips, and render their preceding frames in this process."""
     vae = load_opensora_vae(WEIGHTS_DIR / "opensora" / "vae", "cpu", torch.float32, frame_vae=WEIGHTS_DIR / SHARED_VAE)

@@ -32,7 +32,10 @@ CIRCLE, SQUARE = "a red circle bouncing up and down on grass", "a blue square sp
 METHODS = {"sparsectrl": SparseCtrl, "seine": Seine, "freenoise_animatediff": FreeNoiseAnimateDiff}
 
 # diffusers 0.42 hands torch tensors to numpy in its schedulers
-pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning"),
+]
 
 
 @pytest.fixture(autouse=True)

@@ -39,7 +39,10 @@ PLAN_CHANNELS = opensora_plan_training.CONFIG["in_channels"]
 
 TRANSFORMERS = ["opensora", "opensora_plan"]
 
-pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning"),
+]
 
 
 def render_clips(count: int, frames: int) -> Tensor:

@@ -73,6 +73,7 @@ def test_the_image_latents_start_without_effect() -> None:
     assert not kernel[:, 4:].any()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_every_part_is_trained_and_exported(name: str, tmp_path: Path) -> None:
     task = TASKS[name]()
@@ -101,6 +102,7 @@ def test_every_part_is_trained_and_exported(name: str, tmp_path: Path) -> None:
     assert video.std() > 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_loss_is_deterministic_per_step(name: str) -> None:
     task = TASKS[name]()

@@ -28,6 +28,7 @@ def sampler(tmp_path_factory):
         return anchor_samples.load_anchor_sampler(config, tmp_path_factory.mktemp("cache"))
 
 
+@pytest.mark.slow
 def test_conditioning_frames_differ_from_the_target_unless_the_past_is_the_same(sampler):
     codec = load_shared_codec(WEIGHTS_DIR)
     changed = {}

@@ -47,6 +47,7 @@ def clips(monkeypatch: pytest.MonkeyPatch) -> LatentDataset:
     return library
 
 
+@pytest.mark.slow
 def test_distillation_reduces_both_errors_and_keeps_the_scaling_factor(clips: LatentDataset, tmp_path: Path) -> None:
     task = tasks.NarrowAutoencoderTask()
     task.recipe = tasks.Recipe(steps=12, batch=4, learning_rate=2e-3, ema_decay=0.5)

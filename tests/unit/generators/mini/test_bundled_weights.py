@@ -20,6 +20,7 @@ def model():
     return StreamingT2V(**load_profile("mini").methods["streaming_t2v"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("condition", CONDITIONS)
 def test_object_takes_its_color_from_the_anchor_unless_the_prompt_names_one(model, condition):
     """The first two conditions differ only in the anchor frame, so weights that ignore it fail one of them."""

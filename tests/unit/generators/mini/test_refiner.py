@@ -74,6 +74,7 @@ def test_degraded_frames_are_8_bit_and_deterministic() -> None:
     assert float(first.abs().max()) <= 1
 
 
+@pytest.mark.slow
 def test_pairs_are_cached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pairs_module, "parallel_map", map)  # run in this process
     tiny_vae().save_pretrained(tmp_path / REFINER_VAE)
@@ -121,6 +122,7 @@ def test_training_input_matches_the_first_solver_call(start: int) -> None:
     assert torch.allclose(chunk.latents / (1 + solver.sigmas[0] ** 2) ** 0.5, scale * noisy[0], atol=1e-5)
 
 
+@pytest.mark.slow
 def test_training_reduces_the_loss_and_exports_a_loadable_refiner(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

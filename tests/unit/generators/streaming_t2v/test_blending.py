@@ -48,6 +48,7 @@ def noisy_chunks(denoising: ChunkedDenoising, frames: Iterable[Tensor], chunk: i
     return map(denoising.solver.begin, split_into_chunks(frames, chunk, denoising.overlap))
 
 
+@pytest.mark.slow
 @given(num_frames=st.integers(1, 200), chunk=st.integers(1, 30), data=st.data())
 def test_chunks_cover_every_frame_exactly_once(num_frames: int, chunk: int, data: st.DataObject) -> None:
     overlap = data.draw(st.integers(0, chunk // 2))

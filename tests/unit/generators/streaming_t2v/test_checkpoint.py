@@ -114,6 +114,7 @@ def test_a_misshapen_refiner_is_not_written(tmp_path: Path) -> None:
     assert not (tmp_path / "out").exists()
 
 
+@pytest.mark.slow
 def test_the_streaming_checkpoint_is_converted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     config = NetworkConfig(
         unet=VideoUNetConfig(

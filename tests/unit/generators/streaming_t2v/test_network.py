@@ -80,6 +80,7 @@ def perturb_parameters(network: StreamingNetwork) -> StreamingNetwork:
     return network.eval()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("short_term", get_args(ShortTerm))
 @pytest.mark.parametrize("long_term", [True, False])
 @torch.no_grad()
@@ -123,6 +124,7 @@ def test_non_default_architecture() -> None:
     assert bool(out.isfinite().all())
 
 
+@pytest.mark.slow
 def test_cam_encoder_does_not_share_storage_with_the_unet() -> None:
     unet = base_model()
     network = new_network(SIZES, unet.state_dict())
@@ -178,6 +180,7 @@ def test_base_model_tensors_are_not_stored_twice(tmp_path: Path, short_term: Sho
     assert all(torch.equal(value, loaded[key]) for key, value in network.state_dict().items())
 
 
+@pytest.mark.slow
 def test_missing_or_wrong_base_model_is_rejected(tmp_path: Path) -> None:
     base = base_model().state_dict()
     new_network(SIZES, base).save_pretrained(tmp_path, base=base)
@@ -265,6 +268,7 @@ def test_positions_distinguish_similar_frames() -> None:
     assert torch.equal(similar.argmax(dim=1), torch.arange(8))
 
 
+@pytest.mark.slow
 def test_positions_change_nothing_at_initialization() -> None:
     state = base_model().state_dict()
     (latents, times, conditioning) = make_inputs()

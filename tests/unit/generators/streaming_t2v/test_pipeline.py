@@ -135,6 +135,7 @@ def start(size: int = 16, frames: int = 16) -> InitialChunk:
     return InitialChunk(np.repeat(np.repeat(base, size // 16, 1), size // 16, 2), base)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", METHODS)
 def test_frames_are_determined_by_seed_and_prompt(weights: Path, name: str) -> None:
     runner = build(weights, name)
@@ -147,6 +148,7 @@ def test_frames_are_determined_by_seed_and_prompt(weights: Path, name: str) -> N
         assert not np.array_equal(chunks[0], next(runner.generate(other, start())))
 
 
+@pytest.mark.slow
 def test_only_the_memories_read_the_first_chunk(weights: Path) -> None:
     """APM reads frame 0 and CAM reads the last eight frames. Neither reads frame 3."""
     first = start()
@@ -164,6 +166,7 @@ def test_no_new_frames(weights: Path) -> None:
     assert list(build(weights).generate(request(16), start())) == []
 
 
+@pytest.mark.slow
 def test_stream_resumes_from_a_saved_state(weights: Path) -> None:
     stage = build(weights)._stage
     initial_state = stage.begin(to_tensor(start().base), seed=7)
@@ -229,6 +232,7 @@ def _count_calls(original: Any, calls: dict[str, list[int]], name: str) -> Any:
     return counted
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("blending", ["released", "paper", "shared_noise", "independent"])
 def test_larger_videos_are_refined_without_losing_a_frame(weights: Path, blending: str) -> None:
     width = 48 if blending == "released" else 32
@@ -306,6 +310,7 @@ def refined_video(weights: Path) -> Frames:
     return generate_large(build(weights))
 
 
+@pytest.mark.slow
 def test_refinement_is_determined_by_the_seed(weights: Path, refined_video: Frames) -> None:
     runner = build(weights)
     assert np.array_equal(refined_video, generate_large(runner))
@@ -318,6 +323,7 @@ def build_refined(weights: Path, **settings: Any) -> StreamingT2VRefined:
     return StreamingT2VRefined(**(shared | REFINED | settings))
 
 
+@pytest.mark.slow
 def test_the_enhanced_method_refines_a_video_of_any_size(weights: Path, refined_video: Frames) -> None:
     """At the refiner's resolution it equals the plain method. At other resolutions its output is resized."""
     runner = build_refined(weights)
@@ -330,6 +336,7 @@ def test_the_enhanced_method_refines_a_video_of_any_size(weights: Path, refined_
     assert not np.array_equal(small, np.concatenate(list(build(weights).generate(request(21), start()))))
 
 
+@pytest.mark.slow
 def test_larger_video_is_resized_without_a_refiner(weights: Path) -> None:
     plain = np.concatenate(list(build(weights).generate(request(), start())))
     large = np.concatenate(list(build(weights, refiner_weights="").generate(request(size=32), start(32))))
@@ -350,11 +357,13 @@ def test_refiner_falls_back_on_base_model_components(
     assert (refiner.encode_text is stage.encode_text) == ("text_encoder" not in components)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", [{"refiner_start": 300}, {"refiner_guidance_scale": 1.0}])
 def test_refiner_settings_affect_the_output(weights: Path, refined_video: Frames, change: dict[str, Any]) -> None:
     assert not np.array_equal(refined_video, generate_large(build(weights, **change)))
 
 
+@pytest.mark.slow
 def test_refiner_guidance_scale_of_one_disables_guidance(weights: Path) -> None:
     """Both scales give the conditional prediction, but a scale of exactly 1 needs only one branch."""
     refiner = build(weights)._refiner
@@ -366,6 +375,7 @@ def test_refiner_guidance_scale_of_one_disables_guidance(weights: Path) -> None:
     assert torch.allclose(off, minimal, atol=1e-3)
 
 
+@pytest.mark.slow
 def test_refining_a_single_clip(weights: Path) -> None:
     refiner = build(weights, canvas_width=48)._refiner
     small = to_tensor(start().base)
@@ -377,6 +387,7 @@ def test_refining_a_single_clip(weights: Path) -> None:
     assert torch.allclose(pinned, decoded, atol=1e-4)
 
 
+@pytest.mark.slow
 def test_refiner_follows_prompt_changes(weights: Path) -> None:
     refiner = build(weights, canvas_height=16, canvas_width=16)._refiner
     small = to_tensor(np.concatenate([start().base] * 2))  # chunks of 10 begin at 0, 6, 12 ...
@@ -461,6 +472,7 @@ def test_wrong_or_missing_weights(weights: Path) -> None:
         next(build(weights, image_weights="").generate(request(), start()))
 
 
+@pytest.mark.slow
 def test_the_refiner_can_run_in_another_precision(weights: Path, refined_video: Frames) -> None:
     """As in the official code, everything except the refiner's U-Net runs in float32."""
     mixed = build(weights, refiner_dtype="bfloat16")
@@ -476,6 +488,7 @@ def test_the_refiner_can_run_in_another_precision(weights: Path, refined_video: 
         build(weights, refiner_dtype="int8")
 
 
+@pytest.mark.slow
 def test_half_precision_stays_close(weights: Path) -> None:
     frames = np.random.default_rng(0).integers(0, 256, (16, 32, 32, 3), dtype=np.uint8)
     runners = (build(weights, dtype=dtype, base_height=32, base_width=32) for dtype in ("float32", "bfloat16"))

@@ -78,6 +78,7 @@ def write_clocks(rates):
         Path(f"clocks/{rate}.txt").write_text("a gray wall")
 
 
+@pytest.mark.slow
 def test_windows_of_24_30_and_60_fps_cover_the_same_time(monkeypatch, capsys):
     write_clocks([24, 30, 60])
     seconds = {}

@@ -248,6 +248,7 @@ class ShortenedCaptions:
         return replace(self.window, text=self.texts[2], anchor=3 * torch.eye(3)[index], full_text=self.texts[index])
 
 
+@pytest.mark.slow
 def test_warm_up_of_apm_opens_the_gates_and_trains_nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("generators.streaming_t2v.apm_warm_up.RECORDED_PASSES", 2)
     network = new_network(SIZES, make_base_model().state_dict())
@@ -284,6 +285,7 @@ def test_trainable_parameter_sets() -> None:
     assert not concat.unet.conv_out.weight.requires_grad
 
 
+@pytest.mark.slow
 def test_gradients_reach_every_memory() -> None:
     """Zero-initialized projections change first. The layers before them get a gradient in the next step."""
     network = new_network(SIZES, make_base_model().state_dict())
@@ -326,6 +328,7 @@ def runs(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+@pytest.mark.slow
 def test_resumed_run_equals_an_uninterrupted_one(tmp_path: Path, runs: Path) -> None:
     shutil.copytree(runs / "stopped", tmp_path / "parts")
     run(tmp_path / "parts")
@@ -338,6 +341,7 @@ def test_resumed_run_equals_an_uninterrupted_one(tmp_path: Path, runs: Path) -> 
     assert [entry["step"] for entry in logs[0]] == [1, 2, 3, 4]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("killed", ["while writing", "between the moves"])
 def test_interruption_while_saving_loses_nothing(
     tmp_path: Path, runs: Path, killed: str, monkeypatch: pytest.MonkeyPatch
@@ -365,6 +369,7 @@ def test_interruption_while_saving_loses_nothing(
     assert steps == [1, 2, 3, 4]
 
 
+@pytest.mark.slow
 def test_resuming_with_different_settings_is_rejected(tmp_path: Path, runs: Path) -> None:
     shutil.copytree(runs / "stopped", tmp_path, dirs_exist_ok=True)
     with pytest.raises(ValueError, match="different settings \\(learning_rate, seed"):
@@ -372,6 +377,7 @@ def test_resuming_with_different_settings_is_rejected(tmp_path: Path, runs: Path
     run(tmp_path, steps=5, stop_after=3)  # the number of steps may change
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["stopped", "whole"])
 def test_run_of_release_0_2_0_resumes(tmp_path: Path, runs: Path, state: str) -> None:
     old = shutil.copytree(runs / state, tmp_path / "old")
@@ -390,6 +396,7 @@ def test_run_of_release_0_2_0_resumes(tmp_path: Path, runs: Path, state: str) ->
         run(old)
 
 
+@pytest.mark.slow
 def test_exported_weights_are_the_ema(tmp_path: Path) -> None:
     network = run(tmp_path, steps=2)
     saved = read_network(tmp_path / "network").state_dict()
@@ -401,6 +408,7 @@ def test_exported_weights_are_the_ema(tmp_path: Path) -> None:
     assert torch.equal(saved["unet.conv_in.weight"], start["unet.conv_in.weight"])
 
 
+@pytest.mark.slow
 def test_mixed_precision(tmp_path: Path) -> None:
     network = run(tmp_path, steps=1, mixed_precision="bf16")
     assert all(parameter.dtype == torch.float32 for parameter in network.parameters())
