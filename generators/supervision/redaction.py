@@ -13,6 +13,7 @@ import json
 import os
 import re
 from collections.abc import Callable, Mapping
+from functools import lru_cache
 from itertools import pairwise
 from typing import Any
 from urllib.parse import quote, quote_plus
@@ -170,7 +171,8 @@ def _is_secret(name: str, value: str, *, is_variable: bool = False) -> bool:
     return bool(AMBIGUOUS_NAME.search(name) and (is_variable or KEY_SHAPE.fullmatch(value)))
 
 
-def _find_in_setting(name: str, text: str, *, is_variable: bool = False) -> dict[str, str]:
+@lru_cache(maxsize=4096)  # Each read of run.json examines the same variables and settings again.
+def _find_in_setting(name: str, text: str, *, is_variable: bool = False) -> Mapping[str, str]:
     found = _find_in_text(text) | {password: "password" for _, password in URL_PASSWORD.findall(text)}
     if _is_secret(name, text, is_variable=is_variable) or (is_variable and PREFIXED_KEY.fullmatch(text)):
         found[text] = name

@@ -38,6 +38,8 @@ PRELOADED = (
         "numpy.fft",
         "bench.execution.run",
         "bench.cli.progress",
+        "bench.api",
+        "bench.reporting.terminal.score_summary",
     ),
     *("metrics.decoding.color", "metrics.decoding.containers", "metrics.decoding.orientation"),
     *("multiprocessing.popen_fork", "multiprocessing.synchronize"),
