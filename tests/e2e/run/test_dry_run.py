@@ -19,13 +19,13 @@ from generators.api import InitialChunk
 from tests.support.fake_gpus import report_gpus
 
 SETTINGS = ["video.num_frames=20", "video.height=32", "video.width=32", "run.metrics=['scuts']"]
-GRID = ["run", "--methods", "still,pan", "--prompts", "3", "--out", "out", "--executor", "serial"]
+GRID = ["run", "--methods", "still,pan", "--out", "out", "--executor", "serial"]
 GRID += [word for setting in SETTINGS for word in ("--set", setting)]
 
 
-def call(*words: str) -> int:
+def call(*words: str, prompts: str = "3") -> int:
     try:
-        main([*GRID, *words])
+        main([*GRID, f"--prompts={prompts}", *words])
     except SystemExit as ended:
         return int(ended.code or 0)
     return 0
@@ -82,7 +82,7 @@ def test_empty_shard_succeeds(workdir: Path, capsys: pytest.CaptureFixture[str])
 
 @pytest.mark.parametrize("prompts", ["²", "--3", "00"])
 def test_invalid_number_of_prompts_is_rejected(workdir: Path, capsys: pytest.CaptureFixture[str], prompts: str) -> None:
-    assert call(f"--prompts={prompts}") == ConfigError.exit_code
+    assert call(prompts=prompts) == ConfigError.exit_code
     assert capsys.readouterr().err.count("\n") == 1
 
 
