@@ -56,7 +56,7 @@ from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.programs import describe_incomplete_programs
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
-from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored
+from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored, refuse_report_files
 from bench.planning.reuse.stored_videos import adopt_stored_videos
 from bench.planning.reuse.unkeyed_settings import note_changed_settings, select_unkeyed_settings
 from bench.planning.scoring_settings import (
@@ -198,6 +198,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     chose_serial = chose_executor and settings.run.executor == "serial"
     scale_workers = not chose_serial or bool(find_worker_option(settings, options.overrides))
     if videos:
+        refuse_report_files(videos, options)
         grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
         notes += [*note_replaced_videos(store, grid), *describe_cropped_files(grid)]
     else:

@@ -40,7 +40,8 @@ def note_replacements(grid: Grid, store: Store, redo: str) -> Iterator[str]:
         note = f"scoring {count_noun(len(titles), 'video')} of {abbreviate(list(dict.fromkeys(titles)))} again {cause}."
         if lost := lost_by_cause[cause]:
             note += f" The stored scores for {join_words(sorted(lost))} leave the table."
-        yield escape_text(f"{note} If that is not intended, repeat the earlier command. Adding a metric needs no paths")
+        advice = "If that is not intended, repeat the earlier command. To only add a metric, omit the paths"
+        yield escape_text(f"{note} {advice}")
 
 
 def _match_records(grid: Grid, store: Store) -> Iterator[tuple[Record, Cell]]:
@@ -88,7 +89,7 @@ def _compare_labels(record: Record, cell: Cell, grid: Grid) -> Iterator[str]:
     if (earlier.score_prompt, earlier.style) != (current.score_prompt, current.style):
         yield "with another scoring prompt or style (--score-prompt)"
     if record.method == cell.method and record.title != grid.titles[cell.method]:
-        yield f"without the earlier title {record.title!r} (--title)"
+        yield f"with the title {grid.titles[cell.method]!r} instead of {record.title!r} (--title)"
 
 
 def _list_switches(prompt: Prompt) -> list[tuple[int, bool]]:

@@ -3,6 +3,7 @@
 Each cell is restored from its record. It keeps the record's key, and therefore its other scores.
 """
 
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from bench._system.console import abbreviate, count_noun, escape_text, log_messa
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.errors import ConfigError
+from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import add_reference_paths, select_reference_videos
 from bench.planning.external import hash_if_readable
 from bench.planning.grid import Grid, metric_settings
@@ -41,6 +43,14 @@ def selects_stored_videos(options: ScoreOptions) -> bool:
     return is_model or bool(select_reference_videos(options.reference, sources))
 
 
+def refuse_report_files(videos: Sequence[VideoEntry], options: ScoreOptions) -> None:
+    """Raise ConfigError if a results folder was given as a path, and only its report was taken for videos."""
+    for folder in map(Path, options.paths):
+        report = (folder / "report").absolute()
+        if all(video.path.absolute().is_relative_to(report) for video in videos) and (folder / "run.json").is_file():
+            raise ConfigError(f"{folder} is a results folder. To add a metric to its videos, give it as --out instead")
+
+
 def open_stored_videos(options: ScoreOptions) -> Store:
     """Open the results folder. Raise ConfigError unless the command can score its videos."""
     no_videos = "no videos to score: give video files, folders, globs, or --manifest FILE"
@@ -49,11 +59,13 @@ def open_stored_videos(options: ScoreOptions) -> Store:
     store = open_store(options.out)
     if not store.exists():
         raise ConfigError(f"{no_videos}. {store} has no results; to add a metric to another folder, pass --out DIR")
-    if not options.metrics or options.describes_videos:
+    if options.describes_videos:
         raise ConfigError(
-            f"{no_videos}. To add a metric to the videos in {store}, pass --metrics NAME, without --redo all or any "
-            "option that describes the videos. They keep their models, prompts and formats"
+            f"{no_videos}. Options such as --prompts, --frames, --size and --redo all need them. To only add a metric "
+            f"to the videos in {store}, pass --metrics NAME without these options"
         )
+    if not options.metrics:
+        raise ConfigError(f"{no_videos}. To add a metric to the videos in {store}, pass --metrics NAME")
     store.checks_video_sizes = False
     return store
 
@@ -92,7 +104,8 @@ def plan_stored(catalog: Catalog, profile: Profile, options: ScoreOptions, store
     log_message(escape_text(f"{store} has {count_noun(len(finished), 'video')} of {abbreviate([*titles.values()])}"))
     if reasons := [cell.unavailable for cell in grid.cells if cell.unavailable]:
         videos = count_noun(len(reasons), "video keeps its", "videos keep their")
-        log_message(f"warning: {videos} scores, but cannot get new ones. {abbreviate(reasons, 1)}")
+        example = "For example, " if len(reasons) > 1 else ""
+        log_message(f"warning: {videos} scores, but cannot get new ones. {example}{reasons[0]}")
     notes = [escape_text(f"left out {record.source}: {record.reason}") for record in failed if record.source]
     if hidden := find_hidden_videos(store, run, records):
         notes.append(f"left out {count_noun(len(hidden), 'earlier video')} that only `report --all-runs` shows")

@@ -72,7 +72,7 @@ def test_a_rate_that_an_earlier_release_was_given_stays(options):
         ("", "--redo all", "with --redo all", True),
         ("--prompts p.txt", "--prompts other.txt", "with other prompts", False),
         ("--prompts p.txt --score-prompt other.txt", "--prompts p.txt", "--score-prompt", False),
-        ("--title Wan2", "", "without the earlier title 'Wan2'", False),
+        ("--title Wan2", "", "instead of 'Wan2' (--title)", False),
     ],
 )
 def test_one_line_says_what_is_replaced(earlier, later, cause, loses_scores):

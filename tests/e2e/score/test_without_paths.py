@@ -161,7 +161,7 @@ def test_reference_metrics_ask_for_a_reference(score):
 @pytest.mark.parametrize("option", ["--size 32x32", "--prompts p.txt", "--method a", "--redo all"])
 def test_options_that_need_paths_are_not_ignored(score, option):
     score("a --metrics scuts")
-    assert "To add a metric" in score(f"--metrics flickering {option}", code=2)
+    assert "without these options" in score(f"--metrics flickering {option}", code=2)
 
 
 @pytest.mark.usefixtures("blank_figures")
@@ -180,3 +180,10 @@ def test_a_new_model_gets_all_metrics_of_the_folder(score, paths, profile):
     score(f"b {profile}")
     first, *_, last = list_scored()
     assert first == last > {"mawe"}
+
+
+def test_the_report_of_a_results_folder_is_not_taken_for_a_model(score):
+    score("a --metrics scuts")
+    shutil.copytree("b", "out/report")
+    assert "give it as --out" in score("out --metrics flickering", code=2)
+    assert Store("out").info().methods == ("a",)
