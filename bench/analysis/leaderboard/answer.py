@@ -139,7 +139,7 @@ def _qualify_leaders(
         if leader.lacks_videos:
             caveats.append(f"only {leader.ok}/{leader.expected} videos")
         for kind, count in sorted(_count_useless_videos(by_method[leader.method], results).items()):
-            caveats.append(f"{count} {kind} {pluralize(count, 'video')}")
+            caveats.append(f"{count}/{leader.ok} {kind} videos")
         motion = compare_with_others(motions, leader.method, methods)
         if motion is not None and motion <= FAR_LESS_MOTION:
             caveats.append(f"{1 - motion:.0%} less motion than the others")

@@ -153,7 +153,7 @@ def _prompt_deviations(required: VideoRequirements, prompts: Sequence[Prompt], c
         list_names = " or ".join(required.prompts.values())
         if required.number and len(counts) != required.number:
             clause = f"{count_noun(len(counts), 'prompt')}, not {required.number}"
-            yield f"{clause}: {list_names}" if list_names else clause
+            yield f"{clause} ({list_names})" if list_names else clause
         elif required.prompts:
             yield f"the prompts are not {list_names}"
     videos_per_prompt = sorted(set(counts.values()))

@@ -137,8 +137,8 @@ def describe_baseline_wins(wins: Mapping[str, Sequence[MetricInfo]], *, brief: b
         if clauses:
             clauses.append(f"{names} on {metrics}")
             continue
-        subject = names if brief else f"The trivial {pluralize(len(titles), 'baseline')} {names}"
-        clauses.append(f"{subject} {pluralize(len(titles), 'beats', 'beat')} every model on {metrics}")
+        noun = pluralize(len(titles), "Baseline" if brief else "The trivial baseline")  # "Still" alone reads as "yet".
+        clauses.append(f"{noun} {names} {pluralize(len(titles), 'beats', 'beat')} every model on {metrics}")
     return "; ".join(clauses) + "." if clauses else ""
 
 

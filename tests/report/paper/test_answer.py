@@ -112,7 +112,9 @@ def test_an_unranked_model_neither_wins_nor_beats_another():
 def test_a_model_that_hardly_moves_wins_with_a_caveat():
     moving, stagnant = [stability_scores()] * 12, [stability_scores(stagnation=1.0)] * 12
     report = build_checked_report({"slow": stagnant, "a": moving, "b": moving}, mawe={"slow": 1.0, "b": 3.0})
-    assert report.table_1.answer == f"{A_LEADS.replace(' A ', ' Slow ')}; {SURVIVES}. But Slow has 12 stagnant videos."
+    assert (
+        report.table_1.answer == f"{A_LEADS.replace(' A ', ' Slow ')}; {SURVIVES}. But Slow has 12/12 stagnant videos."
+    )
 
 
 def test_models_that_do_not_compete_are_not_mentioned_if_the_leader_is_better():
@@ -144,8 +146,8 @@ def test_further_seeds_do_not_count_as_prompts():
 @pytest.mark.parametrize(
     ("options", "caveat"),
     [
-        ({"flag": "frozen"}, " But A has 4 static or looping videos."),
-        ({"broken": "blank"}, " But A has 4 broken videos."),
+        ({"flag": "frozen"}, " But A has 4/12 static or looping videos."),
+        ({"broken": "blank"}, " But A has 4/12 broken videos."),
         ({"flow": 0.008}, " But A has 80% less motion than the others."),
         ({"flow": 0.5}, ""),
     ],

@@ -122,5 +122,5 @@ def test_the_sentence_follows_from_the_printed_table(seed):
         names, claim = re.match(r": (.*?) \((.*?)\)", sentences).groups()
         assert re.findall(r"M\d", names) == leaders
         assert claim == (", ".join(places[leaders[0]]) if len(leaders) == 1 else f"at {mean_ranks[leaders[0]]:.3g}")
-        counts = re.findall(r"(M\d) has [^;.]*?(\d+) stagnant", sentences)
+        counts = re.findall(r"(M\d) has [^;.]*?(\d+)/\d+ stagnant", sentences)
         assert counts == [(name, str(stagnant[name])) for name in leaders if stagnant[name]]

@@ -266,7 +266,7 @@ def test_a_known_list_that_repeats_prompts_is_no_deviation(tmp_path: Path, monke
     )
     settings = tomllib.loads(OWN.format(fingerprint=full_list.sha256).replace("number = 3", "number = 4"))
     store = write_scored_run(tmp_path / "a", settings=settings)
-    assert "3 prompts, not 4: our three" in table(store).deviations[0]
+    assert "3 prompts, not 4 (our three)" in table(store).deviations[0]
     monkeypatch.setattr(known_lists, "load_known_lists", lambda: (full_list,))
     assert table(store).deviations == ()
 
