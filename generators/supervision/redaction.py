@@ -52,8 +52,8 @@ ASSIGNMENT = re.compile(
 
 PREFIXED_KEY = re.compile(
     r"(?:(?<![A-Za-z])|(?<=\\[nt]|\dm)|(?<=%\w\w))"  # The start of a word, also after an escape sequence.
-    r"((?:hf|gh[opsur]|r8)_[A-Za-z\d]{30,}"  # Hugging Face, GitHub and Replicate
-    r"|sk-(?=[\w-]*[A-Z])[\w-]{40,}|sk-[A-Za-z\d]{32,}"  # OpenAI, and the services that follow its format
+    r"((?:hf|gh[opsur]|r8)_(?![a-f\d]{32}(?![A-Za-z\d]))[A-Za-z\d]{30,}"  # Hugging Face, GitHub, Replicate; no MD5
+    r"|sk-(?=[\w-]*[A-Z])(?=[\w-]*[A-Za-z\d]{16})[\w-]{40,}|sk-[A-Za-z\d]{32,}"  # OpenAI's format
     r"|(?:sk-(?:ant|or|proj)-|github_pat_|glpat-|wandb_v1_|xox[bp]-|AIza)[\w-]{20,}"
     r"|AKIA[A-Z\d]{16})"
 )
@@ -173,6 +173,7 @@ def _is_secret(name: str, value: str, *, is_variable: bool = False) -> bool:
 
 @lru_cache(maxsize=4096)  # Each read of run.json examines the same variables and settings again.
 def _find_in_setting(name: str, text: str, *, is_variable: bool = False) -> Mapping[str, str]:
+    is_variable = is_variable or _is_in_env_table(name)
     found = _find_in_text(text) | {password: "password" for _, password in URL_PASSWORD.findall(text)}
     if _is_secret(name, text, is_variable=is_variable) or (is_variable and PREFIXED_KEY.fullmatch(text)):
         found[text] = name

@@ -108,7 +108,22 @@ def test_a_key_with_a_known_prefix_is_a_secret_anywhere(prefix, text):
     assert redact(key, find_secrets(environment={"READER": key})) == "$READER"
 
 
-@pytest.mark.parametrize("text", ["hf_hub_download", "rlhf_" + "0a" * 20, "task-" + "0a" * 20, "sk-" + "video-" * 8])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "hf_hub_download",
+        "rlhf_" + "0a" * 20,
+        "task-" + "0a" * 20,
+        "sk-" + "video-" * 8,
+        "sk-" + "Wan21-" * 8,
+        f"lora_r8_{'0a' * 16}.pt",
+    ],
+)
 def test_a_name_that_resembles_a_prefixed_key_stays(text):
     assert redact(text, {}) == text
     assert redact_settings({"weights": text}) == {"weights": text}
+
+
+def test_an_env_table_has_the_same_secrets_as_the_environment():
+    table = {"MY_TOKEN": "made-up-horse", "ATTN_BACKEND": "flash_attn"}
+    assert [*find_secrets({"env": table}, environment={})] == ["made-up-horse"]
