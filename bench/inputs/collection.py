@@ -51,6 +51,7 @@ from bench.inputs.prompt_lists import (
     ListedPrompt,
     attach_score_prompts,
     find_caption_file,
+    list_lines_with_comments,
     read_caption_files,
     read_prompts,
 )
@@ -413,6 +414,10 @@ def _pair_with_list(
     try:
         return _pair_models(videos, prompts, label, name_pattern)
     except AmbiguityError as error:
+        lines = list_lines_with_comments(label, prompts)
+        if {*Counter(Path(video.path).parent for video in videos).values()} == {len(lines)}:
+            log_message(f"warning: every line of {escape_text(label)} has a video, so its comments count as prompts")
+            return _pair_models(videos, read_prompts(lines), label, name_pattern)
         if name_pattern:
             raise
         raise Advisor(videos, len(prompts), attempt).explain(error) from None

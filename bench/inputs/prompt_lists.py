@@ -197,6 +197,16 @@ def read_prompts(
     return tuple(attach_score_prompts(score_prompt, entries, "prompts"))
 
 
+def list_lines_with_comments(label: str, entries: Sequence[ListedPrompt]) -> list[str]:
+    """Return the lines of a text file that has only these prompts and comments with `#`. Otherwise return []."""
+    if not label.lower().endswith(".txt") or not Path(label).is_file():
+        return []
+    text, _ = decode_text(Path(label).read_bytes(), label)
+    lines = [line.strip() for line in text.splitlines() if line.strip()]
+    prompts = [line for line in lines if not line.startswith("#")]
+    return lines if prompts != lines and prompts == [entry.text for entry in entries] else []
+
+
 def attach_score_prompts(source: str | Sequence[str], entries: Sequence[EntryT], noun: str) -> list[EntryT]:
     """Give each entry the score prompt, tags and style from the same line of a second list.
 

@@ -59,7 +59,7 @@ _NON_PROMPT_LINES = {
 }
 """Lines to skip, unless the file has no others."""
 
-_HASH_LINE = _compile(r"#|#+[^\d#].*")
+_HASH_LINE = _compile(r"#|#+[^\d#\ufe0f].*")  # U+FE0F turns the sign into an emoji.
 """A line such as `# 1. Sea`. It is a comment, unless all prompts of the list are written like this."""
 
 _MID_SENTENCE = re.compile(r"[a-z(]")

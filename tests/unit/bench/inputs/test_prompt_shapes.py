@@ -10,6 +10,7 @@ import pytest
 
 from bench.config.prompt import prompts_fingerprint
 from bench.errors import ConfigError
+from bench.inputs.collection import collect
 from bench.inputs.prompt_lists import load_prompts, read_prompts
 from generators.api import TextChange
 from tests.conftest import shared_data
@@ -170,6 +171,7 @@ def test_comments_are_not_prompts(tmp_path, layout, comment):
         ("# 1. Sport\n#1 fan cheers\na dog # 2", [["#1 fan cheers"], ["a dog # 2"]]),
         ("# 1\nrain\nsun\n###\n# 2\nday\nnight", [["rain", "sun"], ["day", "night"]]),
         ("prompt\n# 1. Pets\na cat\n#\n#1 fan", [["a cat"], ["#1 fan"]]),
+        ("prompt\na cat\n# of birds on a wire", [["a cat"], ["# of birds on a wire"]]),
         ("prompt\n# 1. A cat\n# 2. A dog", [["# 1. A cat"], ["# 2. A dog"]]),
         ('prompt\n"# Scene\nA cat"\nA dog', [["# Scene\nA cat"], ["A dog"]]),
         (
@@ -187,3 +189,13 @@ def test_prompts_are_told_from_comments(tmp_path, text, schedules):
 def test_steps_of_a_trainer_are_not_switch_times(tmp_path, capsys, options, may_be_time):
     read_prompts(save(tmp_path, "p.txt", f"a cat {options}\na dog {options}"))
     assert ("switch times" in capsys.readouterr().err) == may_be_time
+
+
+def test_comments_stay_prompts_if_the_generator_made_a_video_for_every_line(tmp_path, capsys):
+    lines = ["a cat", "# --- sea ---", "a whale"]
+    videos = tmp_path / "videos"
+    videos.mkdir()
+    for number in range(3):
+        (videos / f"{number}.mp4").touch()
+    assert [video.prompt for video in collect([str(videos)], save(tmp_path, "p.txt", "\n".join(lines)), "")] == lines
+    assert "its comments count as prompts" in capsys.readouterr().err
