@@ -197,10 +197,13 @@ def score(
 
     if frames is not None and frames < 2:
         raise ConfigError(f"frames={frames}: a score needs 2 frames or more")
+    video_paths = _check_paths(paths)
+    if not video_paths and not isinstance(paths, tuple) and not (manifest or reference):  # A glob may match nothing.
+        raise ConfigError("no videos to score: `paths` is empty. To add a metric to stored videos, omit that argument")
     width, height = parse_resolution(size if isinstance(size, str) else "x".join(map(str, size)), "size")
     profile_name = None if profile is None else str(profile)
     options = ScoreOptions(
-        paths=_check_paths(paths),
+        paths=video_paths,
         prompts=_path_to_str(prompts),
         manifest=str(manifest),
         method=method,

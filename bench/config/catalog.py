@@ -289,7 +289,8 @@ class Catalog:
     def choose_metrics(self, names: Iterable[str]) -> list[str]:
         """Expand metric names, groups in `metrics.GROUPS` and "all" into names, in order and without duplicates."""
         groups = {**GROUPS, "all": tuple(self.metrics)}
-        chosen = _expand_groups(names, self.metrics, groups)
+        derived = dict.fromkeys(("mawe_appendix", "mawe_script"), ("mawe",))  # Reports and `load` show these names.
+        chosen = _expand_groups(names, self.metrics, {**derived, **groups})
         for name in chosen:
             self._require(name, self.metrics, "metric", [*groups])
         return chosen

@@ -146,7 +146,7 @@ def with_folder_metrics(profile: Profile, catalog: Catalog, run: RunInfo, option
     """
     if options.profile is None:
         names = [metric.name for metric in run.metrics if f"metric {metric.name}" not in catalog.broken]
-        return profile.with_metrics(tuple(dict.fromkeys([*names, *profile.run.metrics])))
+        return profile.with_metrics(tuple(dict.fromkeys([*profile.run.metrics, *names])))
     chosen = catalog.choose_metrics(profile.run.metrics)
     added = [name for name in run.named_metrics if name in catalog.metrics and name not in chosen]
     if not added or profile.name != run.profile:

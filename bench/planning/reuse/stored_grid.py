@@ -11,8 +11,9 @@ from bench._system.console import abbreviate, count_noun, escape_text, log_messa
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.errors import ConfigError
+from bench.inputs.folders import discover_videos
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.reference_paths import add_reference_paths, select_reference_videos
+from bench.inputs.reference_paths import add_reference_paths
 from bench.planning.external import hash_if_readable
 from bench.planning.grid import Grid, metric_settings
 from bench.planning.options import ScoreOptions
@@ -30,24 +31,28 @@ from bench.store.store import Store, open_store
 
 
 def selects_stored_videos(options: ScoreOptions) -> bool:
-    """Return whether a command names no videos. A `--reference` to files that the folder lacks does name some."""
+    """Return whether a command names no videos. A `--reference` to new or changed files does name some."""
     if options.paths or options.manifest:
         return False
     if not add_reference_paths((), options.reference):
         return True
     if not options.metrics or options.describes_videos:
         return False
-    records = list(open_store(options.out).records_without_series())
-    is_model = any(options.reference in (record.method, record.title) for record in records)
-    sources = [record.source for record in records if record.source]
-    return is_model or bool(select_reference_videos(options.reference, sources))
+    store = open_store(options.out)
+    records = list(store.records_without_series())
+    if any(options.reference in (record.method, record.title) and not record.source for record in records):
+        return True
+    unchanged = {Path(record.source).resolve() for record in records if not store.is_overwritten(record)}
+    folders = add_reference_paths((), options.reference)
+    return all(Path(video).resolve() in unchanged for folder in folders for video in discover_videos(folder).videos)
 
 
 def refuse_report_files(videos: Sequence[VideoEntry], options: ScoreOptions) -> None:
     """Raise ConfigError if a results folder was given as a path, and only its report was taken for videos."""
     for folder in map(Path, options.paths):
         report = (folder / "report").absolute()
-        if all(video.path.absolute().is_relative_to(report) for video in videos) and (folder / "run.json").is_file():
+        are_in_report = all(Path(video.path).absolute().is_relative_to(report) for video in videos)
+        if are_in_report and (folder / "run.json").is_file():
             raise ConfigError(f"{folder} is a results folder. To add a metric to its videos, give it as --out instead")
 
 

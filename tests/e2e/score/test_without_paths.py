@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 import bench
+from bench.errors import ConfigError
 from bench.store.store import Store
 from tests.support.tiny_grid import call
 from tests.support.video_files import picture_frames, write_video
@@ -187,3 +188,24 @@ def test_the_report_of_a_results_folder_is_not_taken_for_a_model(score):
     shutil.copytree("b", "out/report")
     assert "give it as --out" in score("out --metrics flickering", code=2)
     assert Store("out").info().methods == ("a",)
+
+
+def test_a_reference_folder_with_new_or_changed_files_is_read_again(score):
+    score("--reference a --metrics scuts")
+    shutil.copy("b/0.mkv", "a/2.mkv")
+    score("--reference a --metrics scuts")
+    assert bench.load("out")["video"].nunique() == 3
+    shutil.copy("b/1.mkv", "a/0.mkv")
+    score("--reference a --metrics flickering")
+
+
+def test_an_empty_list_of_paths_is_still_an_error(score):
+    score("a --metrics scuts")
+    with pytest.raises(ConfigError, match="no videos to score"):
+        bench.score([], metrics="scuts", out="out")
+
+
+def test_the_name_of_a_derived_formula_selects_mawe(score):
+    score("a --metrics scuts")
+    score("--metrics mawe_appendix --flow dis --set metrics.mawe.size=64")
+    assert {*bench.load("out")["metric"]} == {"scuts", "mawe"}
