@@ -85,7 +85,7 @@ def test_commands_fit_80_columns(terminal, capsys, words):
 
 def test_an_interim_table_is_printed_only_for_a_new_leader(monkeypatch):
     def make_report(order, leader=""):
-        models = [SimpleNamespace(method=name, ok=1, block="systems", leads=name == leader) for name in order]
+        models = [SimpleNamespace(method=name, ok=1, is_model=True, leads=name == leader) for name in order]
         return SimpleNamespace(scorecard=SimpleNamespace(rows=[SimpleNamespace(model=model) for model in models]))
 
     reports = iter([*map(make_report, ["", "a", "ab", "cab", "acb"]), make_report("acb", "a"), make_report("abc", "a")])
