@@ -183,7 +183,7 @@ def _plan_run(options: RunOptions, catalog: Catalog, inherited_presets: Collecti
 
 @gc_disabled()
 def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_fetched: bool = False) -> PreparedWork:
-    """Return the grid of external videos, which are added to the results folder, or else that of its stored videos.
+    """Return the grid of the given external videos or, without any, of the videos in the results folder.
 
     `use_fetched` lets `fetch degradation` change the default variant (see `bench.planning.variants`), and the folder
     add to the default metrics. A `Monitor` sets it to False, so that other commands cannot slow down the training.

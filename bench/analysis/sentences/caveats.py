@@ -54,7 +54,7 @@ FORMAT_FLAGS = {
 
 
 class Scoring(NamedTuple):
-    """How the models' videos were scored, or will be. The mappings have an entry for each column.
+    """The actual or planned scoring of the models' videos. The mappings have an entry for each column.
 
     Attributes:
         attempted: The settings of all scores.
