@@ -60,7 +60,7 @@ _NON_PROMPT_LINES = {
 """Lines to skip, unless the file has no others."""
 
 _HASH_LINE = _compile(r"#|#+[^\d#\ufe0f].*")  # U+FE0F turns the sign into an emoji.
-"""A line such as `# 1. Sea`. It is a comment, unless all prompts of the list are written like this."""
+"""A line such as `# 1. Sea`. It is a comment, unless all prompts of the list start with `#`."""
 
 _MID_SENTENCE = re.compile(r"[a-z(]")
 """The start of a line that continues a sentence."""
@@ -233,7 +233,8 @@ def _find_non_prompt_lines(lines: Lines) -> dict[int, str]:
         if pattern.fullmatch(line) and not _is_bracketed_prompt(line)
     }
     with_comments = kinds | {number: "comments" for number, line in lines.items() if _HASH_LINE.fullmatch(line)}
-    has_other_prompts = any(re.search(r"\w", line) for number, line in lines.items() if number not in with_comments)
+    other_lines = [line for number, line in lines.items() if number not in kinds and not line.startswith("#")]
+    has_other_prompts = any(re.search(r"\w", line) for line in other_lines)
     return with_comments if has_other_prompts else kinds
 
 

@@ -167,6 +167,7 @@ def test_comments_are_not_prompts(tmp_path, layout, comment):
     ("text", "schedules"),
     [
         ("# 1. A cat\n# 2. A dog", [["# 1. A cat"], ["# 2. A dog"]]),
+        ("#1 a fox\n# 2 a dog\n#3 a car", [["#1 a fox"], ["# 2 a dog"], ["#3 a car"]]),
         ("# animals\n# 1. A cat\n# ---\n# 2. A dog", [["# 1. A cat"], ["# 2. A dog"]]),
         ("# 1. Sport\n#1 fan cheers\na dog # 2", [["#1 fan cheers"], ["a dog # 2"]]),
         ("# 1\nrain\nsun\n###\n# 2\nday\nnight", [["rain", "sun"], ["day", "night"]]),
