@@ -13,7 +13,7 @@ from metrics.aggregation.pair_windows import align_window
 from metrics.api import Metric, MetricInfo, Series
 from metrics.cards import load_cards
 from metrics.errors import SettingError
-from metrics.motion.mawe import name_formula
+from metrics.motion.mawe_formulas import get_formula_by_mode, name_formula
 from metrics.per_frame import SeriesMean
 from metrics.stability.stable_time import StableTime
 
@@ -107,7 +107,7 @@ def plot_curves(
     card = load_cards().get(info.name)
     title = info.title if card is None else card.display_title
     if mode is not None:
-        title = name_formula(title, mode)
+        title = name_formula(title, get_formula_by_mode(mode))
     ax.set_ylabel(f"{title}{ARROWS[info.better]} ({info.unit})")
     if any(curves):
         ax.legend(loc="upper left", bbox_to_anchor=(1, 1), frameon=False)

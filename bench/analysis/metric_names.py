@@ -3,14 +3,10 @@
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
 from metrics.failures.time_to_failure import TIME_TO_FAILURE as TIME_TO_FAILURE
+from metrics.motion.mawe_formulas import APPENDIX, SCRIPT, get_formula_by_metric
 from metrics.stability import ONSET_METRICS, STABLE_TIME
 
-MAWE, MAWE_APPENDIX, MAWE_SCRIPT = "mawe", "mawe_appendix", "mawe_script"
-
-PAPER_MODE = "paper"
-
-FORMULA_MODES = {MAWE_APPENDIX: PAPER_MODE, MAWE_SCRIPT: "official"}
-"""The scores that are derived from `MAWE`, each with the `mode` in which that metric has the same formula."""
+MAWE, MAWE_APPENDIX, MAWE_SCRIPT = "mawe", APPENDIX.metric, SCRIPT.metric
 
 STILLNESS = "stillness"
 """The metric whose detail `flag` is "frozen", "loop" or empty."""
@@ -47,9 +43,9 @@ def is_time_to_failure(column: MetricInfo) -> bool:
 
 
 def is_derived_formula(column: MetricInfo) -> bool:
-    """Return whether a column is one of `FORMULA_MODES` or its drift, rather than a plugin of that name."""
+    """Return whether a column is a derived formula of MAWE or its drift, rather than a plugin of that name."""
     metric, _, _ = column.name.partition("@")
-    return metric in FORMULA_MODES and column.is_built_in
+    return get_formula_by_metric(metric) is not None and column.is_built_in
 
 
 def is_survival_time(column: MetricInfo) -> bool:

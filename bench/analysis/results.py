@@ -18,7 +18,7 @@ from bench.analysis.dataframes.scores import build_scores_table
 from bench.analysis.dataframes.summary import build_summary_table
 from bench.analysis.dataframes.videos import build_videos_table
 from bench.analysis.metric_names import MAWE, is_derived_formula
-from bench.analysis.records.formula_scores import FORMULA_CLASSES, with_formula_scores
+from bench.analysis.records.formula_scores import build_formula_class, with_formula_scores
 from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
@@ -26,6 +26,7 @@ from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.windows import WINDOW_READINGS
 from bench.store.records import Record
 from generators.api import MethodInfo
+from metrics.motion.mawe_formulas import FORMULAS
 
 
 class Results:
@@ -53,8 +54,10 @@ class Results:
         self.info = sources.info
         self.classes = dict(classes)
         if MAWE in classes:
-            for formula in filter(is_derived_formula, self.info.metrics):
-                self.classes[formula.name] = FORMULA_CLASSES[formula.name]
+            derived = {metric.name for metric in self.info.metrics if is_derived_formula(metric)}
+            for formula in FORMULAS:
+                if formula.metric in derived:
+                    self.classes[formula.metric] = build_formula_class(formula)
         self.method_infos = _complete_method_infos(self.info.method_infos, method_infos)
         records = [fail_if_broken(record) for record in sources.records]
         # With a reference model, videos that have no prompt are paired by name.

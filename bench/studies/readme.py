@@ -51,6 +51,7 @@ from bench.store.bundles import open_records
 from bench.store.ffv1 import pick_frames
 from bench.store.store import Store
 from metrics.api import MetricInfo
+from metrics.motion.mawe_formulas import SCRIPT
 
 PAGE = Path("docs/studies/toy-benchmark.md")
 README = Path("README.md")
@@ -116,7 +117,7 @@ def format_readme_table_1(table: Table1) -> str:
     printed = [["Model", "---", *map(_format_name, rows)]]
     for column in table.columns:
         printed.append([f"Toy {format_header(column)}", "---:", *(_format_mean(row, column) for row in rows)])
-        if column != table.formulas["official"]:
+        if column != table.formulas[SCRIPT]:
             printed.append(["Paper", "---:", *(_format_published_mean(row, column, rows) for row in rows)])
     lines = "".join(f"| {' | '.join(cells)} |\n" for cells in zip(*printed, strict=True))
     marks = explain_marks(

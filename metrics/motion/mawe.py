@@ -35,22 +35,20 @@ from metrics.api import Part, Prefix, Score, Series, metric, row_means
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.flow_statistics import FlowSettings
+from metrics.motion.mawe_formulas import SCRIPT
 from metrics.per_frame import Columns, WindowedMetric
 
 __all__ = ["Mawe"]
-
-FORMULAS = {"paper": "appendix", "official": "script"}
-"""The name of each `mode` in tables and figures."""
 
 
 @metric(
     name="mawe",
     title="MAWE",
-    unit="grey levels² per pixel of motion",
+    unit=SCRIPT.unit,
     better="lower",
     version="2",
     same_series=("1",),
-    definition="Motion-aware warp error: the error of predicting each frame with optical flow, per unit of motion.",
+    definition=SCRIPT.definition,
     reads="",
 )
 @dataclass
@@ -112,11 +110,6 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
 def summarize_series(series: Series, coeff: float) -> dict[str, Part]:
     """Return the details of a score that follow from its stored series, such as the value of each formula."""
     return _summarize_pairs({name: np.array(values, dtype=np.float64) for name, values in series.items()}, coeff)
-
-
-def name_formula(title: str, mode: str) -> str:
-    """Return a title with the formula of a mode, such as "MAWE (script)". An empty mode stands for several."""
-    return f"{title} ({FORMULAS.get(mode, 'mixed formulas')})"
 
 
 def _ratio_of_means(numerators: NDArray[np.float64], denominators: NDArray[np.float64]) -> float | None:

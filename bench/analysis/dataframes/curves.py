@@ -12,7 +12,7 @@ import pandas as pd
 from bench._system.containers import group_by
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.metric_names import is_derived_formula
-from bench.analysis.records.formula_scores import FORMULA_CLASSES, add_formula_score
+from bench.analysis.records.formula_scores import add_formula_score, build_formula_class
 from bench.analysis.records.reviews import REVIEWED_METRIC
 from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.windows import can_read_series, restore_metric
@@ -26,6 +26,7 @@ from metrics.curves import align_curves, compute_curve, plot_curves
 from metrics.errors import SettingError
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.motion.mawe import Mawe
+from metrics.motion.mawe_formulas import get_formula_by_metric
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -73,8 +74,8 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
     for store in stores:
         files.extend(filter(is_trusted_plugin, store.info().plugins))
     plugin = find_plugins(list(dict.fromkeys(files))).metrics.get(name)
-    if plugin is None and name in FORMULA_CLASSES:
-        return FORMULA_CLASSES[name]
+    if plugin is None and (formula := get_formula_by_metric(name)):
+        return build_formula_class(formula)
     if plugin is None and name == TIME_TO_FAILURE.name:
         raise ConfigError(f"{name} describes a whole video, and has no values over time. `report` plots its curves.")
     if plugin is None and name == REVIEWED_METRIC:

@@ -8,9 +8,9 @@ import pandas as pd
 from bench.analysis.leaderboard.answer import write_answer
 from bench.analysis.leaderboard.places import mark_places, round_as_printed, select_competitors
 from bench.analysis.leaderboard.stability_curves import StabilityCurves, find_shared_seconds
-from bench.analysis.metric_names import FORMULA_MODES, MAWE, PAPER_MODE, is_derived_formula
+from bench.analysis.metric_names import MAWE, is_derived_formula
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.formula_scores import find_mode
+from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.scorecard.notes import describe_baseline_wins, find_baseline_wins
@@ -19,7 +19,7 @@ from bench.analysis.sentences.mawe_formulas import explain_formulas
 from bench.analysis.sentences.scope import describe_toys
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
-from metrics.motion.mawe import FORMULAS, name_formula
+from metrics.motion.mawe_formulas import APPENDIX, FORMULAS, Formula, name_formula
 
 
 @dataclass(frozen=True)
@@ -32,7 +32,7 @@ class Table1:
         is_toy: Whether a model or a metric uses toy weights.
         columns: MAWE, SCuts and CLIP, or the columns that the user chose. MAWE has a column for each of `formulas`.
         paper_columns: The same for only the paper's metrics, in its order, even if one of them has no scores.
-        formulas: The columns of the appendix's and the script's MAWE, by mode. Empty if the records have only one.
+        formulas: The columns of the appendix's and the script's MAWE. Empty if the table has only one formula.
         main_rows: The paper's models in its order, followed by the user's.
         reference_rows: The rows under the rule: variants, trivial baselines and the ground truth.
         answer: The sentence on the best mean rank, with its caveats.
@@ -44,7 +44,7 @@ class Table1:
     is_toy: bool
     columns: tuple[MetricInfo, ...]
     paper_columns: tuple[MetricInfo, ...]
-    formulas: Mapping[str, MetricInfo]
+    formulas: Mapping[Formula, MetricInfo]
     main_rows: tuple[ScorecardRow, ...]
     reference_rows: tuple[ScorecardRow, ...]
     answer: str
@@ -76,7 +76,7 @@ class Table1:
     def formula_legend(self) -> str:
         """The sentences on the formula of any column whose header lacks it, and on the formula that is ranked."""
         others = [column for column in self.columns if column not in self.formulas.values()]
-        ranked = f"Ranks use {self.formulas[PAPER_MODE].title}." if self.formulas else ""
+        ranked = f"Ranks use {self.formulas[APPENDIX].title}." if self.formulas else ""
         return f"{explain_formulas(others, self.curves.results.records)} {ranked}".strip()
 
     @property
@@ -111,7 +111,7 @@ def build_table_1(
     formulas = _list_formulas(mawe, results)
     columns = _insert_formulas(scorecard.columns, formulas)
     paper_columns = _insert_formulas(paper_metrics, formulas)
-    ranked_mawe = replace(formulas.get(PAPER_MODE, mawe), title=mawe.title)
+    ranked_mawe = replace(formulas.get(APPENDIX, mawe), title=mawe.title)
     ranked_columns = [ranked_mawe, *other_metrics]
 
     models = [row.model for row in scorecard.rows]
@@ -149,16 +149,19 @@ def build_table_1(
     )
 
 
-def _list_formulas(mawe: MetricInfo, results: Results) -> dict[str, MetricInfo]:
-    """Return the column of each formula by mode, given the metric's own. Empty unless the run has both."""
-    names = {FORMULA_MODES[metric.name]: metric.name for metric in results.info.metrics if is_derived_formula(metric)}
-    names[find_mode(results.records, MAWE)] = MAWE
-    if names.keys() != FORMULAS.keys():
-        return {}
-    return {mode: replace(mawe, name=names[mode], title=name_formula(mawe.title, mode)) for mode in FORMULAS}
+def _list_formulas(mawe: MetricInfo, results: Results) -> dict[Formula, MetricInfo]:
+    """Return the column of each formula, given the main column of MAWE. Empty unless the table has both."""
+    derived = {metric.name for metric in results.info.metrics if is_derived_formula(metric)}
+    own_formula = find_formula(results.records, MAWE)
+    columns = {}
+    for formula in FORMULAS:
+        if formula == own_formula or formula.metric in derived:
+            name = MAWE if formula == own_formula else formula.metric
+            columns[formula] = replace(mawe, name=name, title=name_formula(mawe.title, formula))
+    return columns if mawe.name == MAWE and len(columns) == len(FORMULAS) else {}
 
 
-def _insert_formulas(metrics: Sequence[MetricInfo], formulas: Mapping[str, MetricInfo]) -> tuple[MetricInfo, ...]:
+def _insert_formulas(metrics: Sequence[MetricInfo], formulas: Mapping[Formula, MetricInfo]) -> tuple[MetricInfo, ...]:
     """Return the columns with the formulas in place of MAWE, or first if only the other formula has values."""
     columns: list[MetricInfo] = []
     for metric in metrics:

@@ -1,42 +1,46 @@
 """Derive the scores `mawe_appendix` and `mawe_script` from the stored details of `mawe`, which have both formulas."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
+from functools import cache
 
-from bench.analysis.metric_names import FORMULA_MODES, MAWE, MAWE_APPENDIX, MAWE_SCRIPT, PAPER_MODE
+from bench.analysis.metric_names import MAWE
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.records.sources import Sources
 from bench.store.records import Record
 from metrics.motion.mawe import Mawe
+from metrics.motion.mawe_formulas import (
+    APPENDIX,
+    SCRIPT,
+    Formula,
+    get_formula_by_metric,
+    get_formula_by_mode,
+    name_formula,
+)
 
 
-class _AppendixMawe(Mawe):
-    info = replace(
-        Mawe.info,
-        name=MAWE_APPENDIX,
-        title="MAWE (appendix)",
-        unit="grey levels² per squared pixel of motion",
-        definition="MAWE as in the paper's appendix: the mean warp error divided by the mean squared motion.",
-    )
+@cache
+def build_formula_class(formula: Formula) -> type[Mawe]:
+    """Return the class that describes a derived score and reads its series."""
+    title = name_formula(Mawe.info.title, formula)
+
+    class DerivedMawe(Mawe):
+        info = replace(Mawe.info, name=formula.metric, title=title, unit=formula.unit, definition=formula.definition)
+
+    return DerivedMawe
 
 
-class _ScriptMawe(Mawe):
-    info = replace(Mawe.info, name=MAWE_SCRIPT, title="MAWE (script)")
-
-
-FORMULA_CLASSES: Mapping[str, type[Mawe]] = {MAWE_APPENDIX: _AppendixMawe, MAWE_SCRIPT: _ScriptMawe}
-"""The classes that describe the derived scores and read their series."""
-
-
-def find_mode(records: Sequence[Record], metric: str) -> str:
-    """Return the `mode` with which all videos were scored on MAWE or its fast version, or "" if they differ."""
+def find_formula(records: Sequence[Record], metric: str) -> Formula | None:
+    """Return the formula with which all videos were scored on a version of MAWE, or None if they differ."""
     scores = [record.scores[metric] for record in records if metric in record.scores]
     modes = {str(score.settings.get("mode", Mawe.mode)) for score in scores if score.status == "ok"}
-    return modes.pop() if len(modes) == 1 else ""
+    return get_formula_by_mode(modes.pop()) if len(modes) == 1 else None
 
 
 def with_formula_scores(sources: Sources, *, is_requested: bool = False) -> Sources:
-    """Add `mawe_appendix`, and also `mawe_script` if `mawe` itself follows the appendix. Shorten the videos first.
+    """Add `mawe_appendix`, and also `mawe_script` if `mawe` itself follows the appendix.
+
+    The videos must already have their final length, because shortening a video does not update a derived score.
 
     Unless they are requested, the scores are added only to a run with all metrics of Table 1. A program that scores
     only MAWE may average all rows of `load`.
@@ -44,34 +48,37 @@ def with_formula_scores(sources: Sources, *, is_requested: bool = False) -> Sour
     required = {MAWE} if is_requested else {*TABLE_1}
     if not required <= {metric.name for metric in sources.info.metrics}:
         return sources
-    names = [MAWE_APPENDIX]
-    if find_mode(sources.records, MAWE) == PAPER_MODE:
-        names.append(MAWE_SCRIPT)
-    for name in names:
-        if _can_derive(sources, name):
-            info = replace(sources.info, metrics=(*sources.info.metrics, FORMULA_CLASSES[name].info))
-            records = tuple(add_formula_score(record, name) for record in sources.records)
+    formulas = [APPENDIX]
+    if find_formula(sources.records, MAWE) == APPENDIX:
+        formulas.append(SCRIPT)
+    for formula in formulas:
+        if _can_derive(sources, formula):
+            info = replace(sources.info, metrics=(*sources.info.metrics, build_formula_class(formula).info))
+            records = tuple(add_formula_score(record, formula.metric) for record in sources.records)
             sources = replace(sources, info=info, records=records)
     return sources
 
 
-def _can_derive(sources: Sources, name: str) -> bool:
-    """Return whether the name is still free, and every value of `mawe` comes with this formula."""
-    has_column = any(metric.name == name for metric in sources.info.metrics)
-    if has_column or any(name in record.scores for record in sources.records):
+def _can_derive(sources: Sources, formula: Formula) -> bool:
+    """Return whether the name of the derived score is still free, and every value of `mawe` comes with this formula."""
+    has_column = any(metric.name == formula.metric for metric in sources.info.metrics)
+    if has_column or any(formula.metric in record.scores for record in sources.records):
         return False
     scores = [record.scores[MAWE] for record in sources.records if MAWE in record.scores]
-    lacking = [score for score in scores if FORMULA_MODES[name] not in score.parts]
-    return len(lacking) < len(scores) and all(score.value is None for score in lacking)
+    is_stored = any(formula.mode in score.parts for score in scores)
+    is_complete = all(formula.mode in score.parts for score in scores if score.value is not None)
+    return is_stored and is_complete
 
 
 def add_formula_score(record: Record, name: str) -> Record:
     """Add the score that `mawe` would have given with a formula. Any other name leaves the record unchanged."""
-    if name not in FORMULA_MODES or name in record.scores or MAWE not in record.scores:
+    formula = get_formula_by_metric(name)
+    if formula is None or name in record.scores or MAWE not in record.scores:
         return record
-    stored, mode = record.scores[MAWE], FORMULA_MODES[name]
-    value = stored.parts.get(mode)
-    score = replace(stored, parts={}, settings={**stored.settings, "mode": mode})
+    stored = record.scores[MAWE]
+    value = stored.parts.get(formula.mode)
+    # The other settings, such as the flow model, decide which models can be compared.
+    score = replace(stored, parts={}, settings={**stored.settings, "mode": formula.mode})
     if isinstance(value, int | float):
         score = replace(score, value=float(value), reason="")
     else:

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import normalize_nfc
-from bench.analysis.metric_names import FORMULA_MODES, MAWE, is_derived_formula
+from bench.analysis.metric_names import MAWE, is_derived_formula
 from bench.analysis.records.results_folder import RunRecords
 from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt
@@ -20,6 +20,7 @@ from bench.errors import ConfigError
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, list_aliases, settings_of_runs
 from metrics.api import MetricInfo
+from metrics.motion.mawe_formulas import get_formula_by_mode
 
 
 def parse_selection(text: str, known: Mapping[str, str], option: str) -> dict[str, str]:
@@ -155,7 +156,8 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
             column_titles[name] = title or columns[name].title
             continue
         for column_name, column in columns.items():
-            is_its_formula = column.metric == MAWE and column.part == FORMULA_MODES.get(name)
+            column_formula = get_formula_by_mode(column.part) if column.metric == MAWE else None
+            is_its_formula = column_formula is not None and column_formula.metric == name
             if column.metric == name or is_its_formula:
                 column_titles[column_name] = title or column.title
     if selected:

@@ -56,6 +56,7 @@ from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
 from metrics.cards import metrics_for_question
+from metrics.motion.mawe_formulas import APPENDIX, SCRIPT
 
 __all__ = [
     "Change",
@@ -226,7 +227,7 @@ def _describe_formulas(results: Results, selected: Sequence[MetricInfo]) -> tupl
     }
     if MAWE_APPENDIX not in formulas or not any(metric.name in formulas for metric in selected):
         return notes
-    pair = {"script": formulas.get(MAWE_SCRIPT, formulas[MAWE]), "appendix": formulas[MAWE_APPENDIX]}
+    pair = {SCRIPT.name: formulas.get(MAWE_SCRIPT, formulas[MAWE]), APPENDIX.name: formulas[MAWE_APPENDIX]}
     comparisons = _compare_metrics(results, list(pair.values()), CompareOptions(), (), gains_count=True)
     changes = {}
     for name, compared in zip(pair, comparisons, strict=True):

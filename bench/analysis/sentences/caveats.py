@@ -7,7 +7,7 @@ from typing import NamedTuple
 from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import FORMULA_MODES, GUARD_METRICS
+from bench.analysis.metric_names import GUARD_METRICS, MAWE_APPENDIX, MAWE_SCRIPT
 from bench.analysis.ranking.flags import FlagKind, detect_static
 from bench.analysis.ranking.mismatches import (
     FLOW,
@@ -42,7 +42,7 @@ MOTION_METRICS = metrics_with_trait("shows_motion")
 RAFT = "raft_large"
 """The optical flow model behind published scores."""
 
-RAFT_METRICS = (*metrics_with_trait("published_with_raft"), *FORMULA_MODES)
+RAFT_METRICS = (*metrics_with_trait("published_with_raft"), MAWE_APPENDIX, MAWE_SCRIPT)
 """The metrics that papers compute with `RAFT`."""
 
 FORMAT_FLAGS = {

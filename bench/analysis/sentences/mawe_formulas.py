@@ -4,24 +4,23 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from bench.analysis.metric_names import MAWE
-from bench.analysis.records.formula_scores import find_mode
+from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import column_metric
 from bench.store.records import Record
 from metrics.api import MetricInfo
-from metrics.motion.mawe import name_formula
+from metrics.motion.mawe_formulas import name_formula
 
 METRICS_WITH_MODE = (MAWE, "mawe_fast", "mawe_within_shots")
 """The metrics whose setting `mode` selects the formula."""
-
-FORMULA_SOURCES = {"official": "the formula of the authors' script", "paper": "the formula of the paper's appendix"}
 
 
 def with_formula(column: MetricInfo, results: Results) -> MetricInfo:
     """Return a column with its formula in the title, such as "MAWE (script)". Other metrics are unchanged."""
     if not _has_mode(column, results.records):
         return column
-    return replace(column, title=name_formula(column.title, find_mode(results.records, column_metric(column.name))))
+    formula = find_formula(results.records, column_metric(column.name))
+    return replace(column, title=name_formula(column.title, formula))
 
 
 def explain_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
@@ -29,8 +28,9 @@ def explain_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -
     sentences = []
     for column in columns:
         if _has_mode(column, records):
-            mode = find_mode(records, column_metric(column.name))
-            sentences.append(f"{column.title} uses {FORMULA_SOURCES.get(mode, 'mixed formulas')}.")
+            formula = find_formula(records, column_metric(column.name))
+            used = f"the formula of {formula.source}" if formula else "mixed formulas"
+            sentences.append(f"{column.title} uses {used}.")
     return " ".join(sentences)
 
 

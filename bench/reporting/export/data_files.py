@@ -15,17 +15,17 @@ from bench.analysis.dataframes.breaks import FIELDS, merge_cuts
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, PAPER_MODE
+from bench.analysis.metric_names import MAWE, MAWE_APPENDIX
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.formula_scores import find_mode
+from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.survival import SurvivalStep
 from bench.analysis.temporal.windows import column_metric, column_name
 from bench.config.prompt import Prompt
 from metrics.aggregation.drift import DRIFTS
-from metrics.motion.mawe import FORMULAS
+from metrics.motion.mawe_formulas import APPENDIX
 
 
 def tabulate_summaries(report: Report) -> dict[str, pd.DataFrame]:
@@ -102,8 +102,9 @@ def tabulate_results(report: Report) -> pd.DataFrame:
         for column in report.hidden_formulas:  # These come last, because programs read the others by position.
             line |= _describe_score(row, column.name, own_summaries)
         if MAWE in row.scores:
-            line["mawe_formula"] = FORMULAS.get(find_mode(report.results.finished(row.method), MAWE), "")
-            line["mawe_published_formula"] = FORMULAS[PAPER_MODE] if row.published else ""
+            formula = find_formula(report.results.finished(row.method), MAWE)
+            line["mawe_formula"] = formula.name if formula else ""
+            line["mawe_published_formula"] = APPENDIX.name if row.published else ""
         lines.append(line)
     return pd.DataFrame(lines, dtype=object)
 

@@ -9,15 +9,14 @@ from bench.analysis.ranking.marks import sort_rows
 from bench.analysis.scorecard.card import Scorecard
 from bench.reporting.tables.formatting import format_header, format_score
 from metrics.api import MetricInfo
-from metrics.motion.mawe import FORMULAS
 
 
 def split_header(table: Table1, column: MetricInfo) -> tuple[str, str]:
     """Return the two lines of a narrow header, such as "MAWE ↓" and "script". Only a formula has a second line."""
-    for mode, formula in table.formulas.items():
-        if column == formula:
+    for formula, formula_column in table.formulas.items():
+        if column == formula_column:
             title, _, _ = column.title.rpartition(" ")
-            return format_header(replace(column, title=title)), FORMULAS[mode]
+            return format_header(replace(column, title=title)), formula.name
     return format_header(column), ""
 
 

@@ -23,6 +23,7 @@ from bench.reporting.terminal.score_summary import print_score_summary
 from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import arrange_for_figures, build_data_tables
 from bench.store.store import Store
+from metrics.motion.mawe_formulas import APPENDIX
 from tests.support import curve_runs
 from tests.support.reports import make_report
 from tests.support.table_1 import (
@@ -57,6 +58,16 @@ def test_each_formula_has_its_name_and_marks_and_the_answer_ranks_the_appendix(m
     assert find_row(formats["terminal"], "Lively").split()[1:3] == ["20.00*", "8.00+"]
     assert r"Slow & \underline{90.00} & \textbf{4.00}" in formats["mawe-scuts-clip.tex"]
     assert re.search(r"20.00 +\[19.\d+, 20.\d+\] +8.00", find_row(formats["page"], "Lively"))
+
+
+@pytest.mark.parametrize(("height", "weights"), [(32, "a.pth"), (16, "b.pth")], ids=["resolution", "flow weights"])
+def test_a_model_that_is_not_comparable_on_mawe_has_no_place_under_either_formula(height, weights):
+    videos = [change_mawe(video, settings={"flow": "raft", "flow_weights": "a.pth"}) for video in make_videos()]
+    for video in make_scored_videos("other", (1.0, 1.0, 0.0, 30.0), height=height):
+        videos.append(change_mawe(video, settings={"flow": "raft", "flow_weights": weights}))
+    report = build_from_videos(videos)
+    assert find_row(format_summary(report, TERMINAL), "Other").split()[1:3] == ["1.00≠", "1.00≠"]
+    assert report.table_1.answer.startswith("Best mean rank: Lively")
 
 
 def test_the_second_formula_only_adds_rows_and_final_columns_to_the_data_files():
@@ -105,7 +116,7 @@ def test_the_appendix_penalizes_a_broken_video_and_counts_one_that_the_script_ca
     videos = make_scored_videos("a", (0.0, 0.0, 0.0, 30.0), [0], broken="blank")
     videos += make_scored_videos("a", (30.0, None, 0.0, 30.0), [1, 2])
     table = build_from_videos(videos + make_videos()).table_1
-    assert table.models[0].scores[table.formulas["paper"].name].mean == 50
+    assert table.models[0].scores[table.formulas[APPENDIX].name].mean == 50
 
 
 def test_a_full_screen_and_the_caption_name_every_static_baseline_that_beats_the_models():
