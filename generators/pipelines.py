@@ -280,9 +280,21 @@ def move_to_device(pipeline: Any, settings: PipelineSettings) -> None:
     if settings.offload == "model":
         pipeline.enable_model_cpu_offload(device=settings.device)
     elif settings.offload == "sequential":
+        resident = [name for name, part in pipeline.components.items() if _bypasses_offload_hooks(part)]
+        pipeline._exclude_from_cpu_offload = [*pipeline._exclude_from_cpu_offload, *resident]
         pipeline.enable_sequential_cpu_offload(device=settings.device)
     else:
         pipeline.to(settings.device)
+
+
+def _bypasses_offload_hooks(part: object) -> bool:
+    """Return whether a component reads a layer's weights without calling the layer, so that no hook loads them.
+
+    `nn.MultiheadAttention` does this with its output projection. SigLIP's image encoder contains one.
+    """
+    from torch import nn
+
+    return isinstance(part, nn.Module) and any(isinstance(layer, nn.MultiheadAttention) for layer in part.modules())
 
 
 def hook_vae_encode(vae: Any) -> None:

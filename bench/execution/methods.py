@@ -13,6 +13,7 @@ from typing import Any, Protocol
 
 import numpy as np
 
+from baselines.adapters.diffusers_pipeline.modular import list_supported_offloads
 from bench._system.global_settings import plugin_step
 from bench._system.processes import describe_exit
 from bench.config.importing.scopes import get_scope
@@ -257,6 +258,6 @@ def next_offload(settings: Settings, method: str) -> Settings:
     option = settings.get(OFFLOAD)
     if option not in OFFLOADS:
         raise ConfigError(f"{method} has no `{OFFLOAD}` setting to save memory")
-    if option == OFFLOADS[-1]:
+    if option not in list_supported_offloads(str(settings.get("pipeline", "")))[:-1]:
         raise ConfigError(f'{OFFLOAD} = "{option}" already saves the most memory')
     return {**settings, OFFLOAD: OFFLOADS[OFFLOADS.index(option) + 1]}

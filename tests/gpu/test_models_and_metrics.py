@@ -1,4 +1,4 @@
-"""Run every model and metric on a real or simulated GPU, with its configured precision and offloading."""
+"""Run every model and metric on a real or simulated GPU, with its configured precision and each level of offloading."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ import pytest
 import torch
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
+from baselines.adapters.diffusers_pipeline.modular import list_supported_offloads
 from bench.config.catalog import find_plugins, strip_description
 from bench.config.profile import VideoSettings, load_profile
 from bench.config.settings import construct, resolve_settings
@@ -41,14 +42,26 @@ PAPER_MODELS = [name for name in PAPER if not name.startswith("streaming_t2v_") 
 ABLATIONS = find_plugins().choose_methods("ablations")
 
 
-@pytest.mark.parametrize("name", [*PAPER_MODELS, *ABLATIONS])
-def test_paper_model_generates_on_a_gpu(name: str) -> None:
+def list_reachable_offloads(name: str) -> tuple[str, ...]:
+    """Return a preset's own `offload` option, and those that retries can reach."""
+    options = list_supported_offloads(SECTIONS[name]["pipeline"])
+    return options[options.index(SECTIONS[name].get("offload", "none")) :]
+
+
+@pytest.mark.parametrize(
+    ("name", "offload"),
+    [
+        *((name, "model") for name in (*PAPER_MODELS, *ABLATIONS)),
+        *(pytest.param(name, "sequential", marks=pytest.mark.by_hand) for name in PAPER_MODELS),
+    ],
+)
+def test_paper_model_generates_on_a_gpu(name: str, offload: str) -> None:
     plugin = find_plugins().methods[REFINED.get(name, name)]
     profile = quick_profile(plugin)
     settings = method_settings(plugin, profile) | {"device": "cuda", "dtype": "float16"} | FAST_SETTINGS.get(name, {})
     settings |= {key: value for key, value in PAPER.get(name, {}).items() if key.endswith("dtype")}
     if "offload" in settings:
-        settings["offload"] = "model"
+        settings["offload"] = offload
     with real_or_simulated_gpu():
         video = generate_video(construct(plugin.cls, settings, name), profile, seed=0)
     assert video.std() > 0
@@ -67,15 +80,19 @@ def test_offloading_changes_the_frames_only_by_rounding(name: str) -> None:
     assert np.abs(offloaded.astype(int) - expected).max() <= 1
 
 
-@pytest.mark.parametrize("name", TINY)
-def test_diffusers_preset_generates_on_a_gpu(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("name", "offload"), [(name, offload) for name in TINY for offload in list_reachable_offloads(name)]
+)
+def test_diffusers_preset_generates_on_a_gpu(
+    name: str, offload: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     # AnyFlow's attention goes through PyTorch's compiler, which does not support the simulated GPU.
     monkeypatch.setattr("torch.nn.attention.flex_attention._FLEX_ATTENTION_DISABLE_COMPILE_DEBUG", True)
     preset = resolve_settings(DiffusersVideo, strip_description(SECTIONS[name]), {}, name)
     settings = tiny_settings(name, tmp_path) | {
         "device": "cuda",
         "dtype": preset["dtype"],
-        "offload": preset["offload"],
+        "offload": offload,
     }
     settings["compile"] = preset["compile"] and torch.cuda.is_available()
     method = construct(DiffusersVideo, settings, name)

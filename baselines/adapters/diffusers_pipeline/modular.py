@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from generators.frames import require_finite_decoding
-from generators.pipelines import PipelineSettings, load_network, quiet_libraries
+from generators.pipelines import OFFLOADS, PipelineSettings, load_network, quiet_libraries
 from generators.weights import MissingWeightsError
 
 INDEX_FILES = ("modular_model_index.json", "model_index.json")
@@ -25,6 +25,11 @@ INDEX_FILES = ("modular_model_index.json", "model_index.json")
 def is_modular(pipeline_class: Any) -> bool:
     """Return whether a pipeline class is modular."""
     return hasattr(pipeline_class, "default_blocks_name")
+
+
+def list_supported_offloads(class_name: str) -> tuple[str, ...]:
+    """Return the `offload` options of a pipeline class. Its suffix identifies a modular one without a slow import."""
+    return ("none", "model") if class_name.endswith("ModularPipeline") else OFFLOADS
 
 
 def select_blocks(pipeline_class: Any, inputs: Mapping[str, object]) -> Any:
