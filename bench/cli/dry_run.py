@@ -16,7 +16,13 @@ from bench.planning.devices import SCORE_ON_CPU, describe_unusable_device, list_
 from bench.planning.grid import FIRST_CHUNK
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
-from bench.planning.readiness import NO_TORCH, Machine, describe_missing_hardware, describe_missing_paths
+from bench.planning.readiness import (
+    NO_TORCH,
+    Machine,
+    describe_missing_hardware,
+    describe_missing_paths,
+    list_pipeline_memory,
+)
 from bench.planning.task import PendingWork, find_pending_work
 from bench.planning.time_estimate import TimeEstimate
 from bench.planning.unusable_metrics import find_unusable_metrics
@@ -71,9 +77,11 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     without_torch = pending.skip_counts[NO_TORCH]
     if not only_scores and grid.profile.run.executor != "ray":  # A cluster's hardware is unknown here.
         machine = Machine.detect(grid.profile.run.device, Path(store.location))
-        for method in new:
-            for reason in describe_missing_hardware(method, grid, machine):
-                yield f"{method}: {reason}"
+        problems = [f"{name}: {reason}" for name in new for reason in describe_missing_hardware(name, grid, machine)]
+        yield from problems
+        for pipeline in list_pipeline_memory(new, grid):
+            if not any(pipeline.describe(machine.largest_gpu_gb) in problem for problem in problems):
+                yield pipeline.format_for_plan(machine.largest_gpu_gb)
     if only_scores:
         devices = list_needed_devices(grid, work.catalog, store, pending.tasks)
         if problem := describe_unusable_device(devices, SCORE_ON_CPU):

@@ -22,6 +22,7 @@ from bench.planning.readiness import (
     disk_gb,
     estimate_ram_gb,
     list_obstacles,
+    list_pipeline_memory,
     methods_without_torch,
     simulated_gpu_memory,
     warn_of_unfused_attention,
@@ -93,10 +94,12 @@ def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str])
         yield _describe_gpu()
     for name in grid.methods:
         reasons = _list_obstacles(name, grid, catalog, machine)
-        warnings = warn_of_unfused_attention([name], grid)
+        warnings = _list_memory_warnings(name, grid, machine)
         verdict = "may run out of memory here" if warnings else "can run here"
         yield f"{name}: " + ("cannot run here" if reasons else verdict)
-        yield from (f"  {reason}" for reason in dict.fromkeys([*reasons, *warnings]))
+        needs = [pipeline.describe(machine.largest_gpu_gb) for pipeline in list_pipeline_memory([name], grid)]
+        remarks = [remark for remark in (*warnings, *needs) if not any(remark in reason for reason in reasons)]
+        yield from (f"  {line}" for line in dict.fromkeys([*reasons, *remarks]))
         yield from (f"  {line}" for line in describe_interpreter(name, grid, catalog))
         if str(grid.methods[name].get("weights", "")).startswith("mini:"):
             yield f"  the profile {profile.name} selects its toy version, not the pretrained model"
@@ -122,7 +125,7 @@ def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine:
     try:
         grid = plan(catalog, profile, methods=name)
         catalog = catalog.with_sections(profile.methods)
-        reasons = _list_obstacles(name, grid, catalog, machine) or [_describe_ready_method(name, grid)]
+        reasons = _list_obstacles(name, grid, catalog, machine) or [_describe_ready_method(name, grid, machine)]
     except BenchError as error:
         return str(error)
     if len(reasons) == 1:
@@ -132,11 +135,20 @@ def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine:
     summary = downloads.unavailable.get(name, reasons[0])
     if downloads.entries and not downloads.unavailable:
         summary = f"lacks {downloads.size_gb:.1f} GB of weights"
+        if _list_memory_warnings(name, grid, machine):
+            summary += ", and may not fit the GPU"
     return f"{summary}; `{command} {name}` lists all {len(reasons)} obstacles"
 
 
-def _describe_ready_method(name: str, grid: Grid) -> str:
-    if warnings := warn_of_unfused_attention([name], grid):
+def _list_memory_warnings(name: str, grid: Grid, machine: Machine) -> list[str]:
+    """Return the reasons why a method may run out of GPU memory despite offloading."""
+    gpu_gb = machine.largest_gpu_gb
+    at_risk = [pipeline for pipeline in list_pipeline_memory([name], grid) if pipeline.is_at_risk(gpu_gb)]
+    return [*warn_of_unfused_attention([name], grid), *(pipeline.describe(gpu_gb) for pipeline in at_risk)]
+
+
+def _describe_ready_method(name: str, grid: Grid, machine: Machine) -> str:
+    if warnings := _list_memory_warnings(name, grid, machine):
         return warnings[0]
     if not estimate_ram_gb(name, grid.methods[name]):
         return "can run"

@@ -24,6 +24,7 @@ from bench.planning.readiness import (
     Machine,
     estimate_gpu_gb,
     estimate_unfused_gb,
+    list_pipeline_memory,
     simulated_gpu_memory,
     video_gb,
 )
@@ -63,7 +64,10 @@ class PretrainedPlan:
         if run.executor != "ray":
             self._machine = Machine.detect(run.device, Path(self._store.location))
         unfinished = _list_unfinished_cells(work)
-        self._too_large = list(filter(self._is_too_large, dict.fromkeys(cell.method for cell in unfinished)))
+        pending_methods = dict.fromkeys(cell.method for cell in unfinished)
+        self._pipelines = {memory.name: memory for memory in list_pipeline_memory(pending_methods, self._grid)}
+        self._largest_gpu_gb = self._machine.largest_gpu_gb if self._machine else None
+        self._too_large = list(filter(self._is_too_large, pending_methods))
         unfinished = [cell for cell in unfinished if cell.method not in self._too_large]
         needs_start = {
             cell.method for cell in unfinished if cell.start_key and not work.store.has_start(cell.start_key)
@@ -84,6 +88,8 @@ class PretrainedPlan:
         rows = [("model", "videos", "to generate", "to score again", "GPU memory, GB", "hours")]
         for name, count in Counter(cell.method for cell in self._grid.cells).items():
             gigabytes = self._gpu_gb(name, offload=True) if name in (*self.new, *self._too_large) else 0
+            if name in self._pipelines:  # Its retries are several times slower, so the row shows its own settings.
+                gigabytes = max(gigabytes, self._pipelines[name].configured_gb)
             memory = f"{gigabytes:.0f}" if gigabytes else "-"
             hours = f"{self._hours[name]:.1f}" if name in self._hours else "-"
             rows.append((name, str(count), str(self.new[name]), str(self._rescored[name]), memory, hours))
@@ -92,9 +98,10 @@ class PretrainedPlan:
     def describe(self) -> Iterator[str]:
         """Yield one labelled sentence for each thing that the run needs."""
         yield f"prompts: {_describe_prompts(self._grid)}"
+        for pipeline in self._pipelines.values():
+            yield pipeline.format_for_plan(self._largest_gpu_gb)
         if self._too_large:
-            models = join_words(self._too_large)
-            yield f"not counted: {models} cannot fit on this GPU in bfloat16 (see the warning above)"
+            yield f"not counted: {join_words(self._too_large)} cannot fit on this GPU (see the warning above)"
         yield from _describe_downloads(self._downloads, self._incomplete_programs)
         if not self.new:
             return
@@ -109,13 +116,25 @@ class PretrainedPlan:
         return estimate_unfused_gb(name, self._grid.methods[name]) if self._machine else 0.0
 
     def _is_too_large(self, name: str) -> bool:
-        return self._machine is not None and self._unfused_gb(name) > max(self._machine.gpu_gb, default=math.inf)
+        pipeline_gb = self._pipelines[name].smallest_gb if name in self._pipelines else 0.0
+        return max(self._unfused_gb(name), pipeline_gb) > (self._largest_gpu_gb or math.inf)
+
+    def _is_simulated(self, name: str) -> bool:
+        """Return whether the simulation covers everything that a model and its first chunks put on the GPU."""
+        settings = self._grid.methods[name]
+        if name in self._needs_start and not simulated_gpu_memory(FIRST_CHUNK, self._grid.first_chunk):
+            return False
+        uses_no_gpu = self._grid.sources[name].owner == "benchmark" and "device" not in settings
+        return uses_no_gpu or simulated_gpu_memory(name, settings) is not None
 
     def _gpu_gb(self, name: str, *, offload: bool) -> float:
         """Return the GPU memory for a model and for the first chunks that it still needs; 0 if that is unknown."""
-        size = max(estimate_gpu_gb(name, self._grid.methods[name], offload=offload), self._unfused_gb(name))
+        video = self._grid.profile.video
+        size = max(estimate_gpu_gb(name, self._grid.methods[name], video, offload=offload), self._unfused_gb(name))
+        if offload and name in self._pipelines:
+            size = self._pipelines[name].smallest_gb
         if name in self._needs_start:
-            return max(size, estimate_gpu_gb(FIRST_CHUNK, self._grid.first_chunk, offload=offload))
+            return max(size, estimate_gpu_gb(FIRST_CHUNK, self._grid.first_chunk, video, offload=offload))
         return size
 
     def _describe_disk(self, machine: Machine | None) -> str:
@@ -135,6 +154,8 @@ class PretrainedPlan:
             return "unknown"
         if offloaded == resident:
             return f"at least {offloaded:.0f} GB with these settings"
+        if not all(map(self._is_simulated, self.new)):
+            return f"at least {offloaded:.0f} GB with automatic offloading, or {resident:.0f} GB with these settings"
         return f"about {offloaded:.0f} GB with automatic offloading, or {resident:.0f} GB at full speed (simulated)"
 
     def _describe_time(self) -> str:

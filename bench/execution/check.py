@@ -239,7 +239,7 @@ class _MethodTrial:
             setup = Setup(name, source, settings, run.weights_dir, run.threads, tuple(list_plugin_folders()))
             return MethodProcess(setup, dict(os.environ), reads_input=True)
 
-        method = RetryingMethod(name, self.resolve_settings(), create_runner)
+        method = RetryingMethod(name, self.resolve_settings(), create_runner, video=self._profile.video)
         try:
             with interruptible(), isolated_state(0, run.threads, []):
                 return [self._attempt(method, *request, global_seed) for global_seed, request in enumerate(requests)]

@@ -13,12 +13,13 @@ from dataclasses import replace
 from typing import Literal, TypeVar
 
 from bench._system.devices import describe_device_problem, get_device_index
-from bench.config.profile import Settings
+from bench.config.profile import Settings, VideoSettings
 from bench.config.settings import OFFLOAD
 from bench.errors import ConfigError
 from bench.execution.methods import AttemptFailed, MethodRunner, next_offload
 from bench.failures.policy import decide, is_loss, merge_failures
-from bench.planning.readiness import GIGABYTE, describe_unfused_attention, estimate_gpu_gb
+from bench.planning.pipeline_memory import SMALLEST_VIDEO
+from bench.planning.readiness import GIGABYTE, describe_tiling_remedy, describe_unfused_attention, estimate_gpu_gb
 from bench.store.records import Failure
 
 T = TypeVar("T")
@@ -34,6 +35,7 @@ class RetryingMethod:
     Args:
         create_runner: Returns a runner for some settings.
         create_retry_runner: Replaces `create_runner` for a reload, if that must happen in another process.
+        video: The format of the videos, for estimates of the memory.
 
     Attributes:
         memory: The offloading that was enabled and why, or "" if the method runs as it was configured.
@@ -48,11 +50,13 @@ class RetryingMethod:
         create_runner: Callable[[Settings], MethodRunner],
         *,
         create_retry_runner: Callable[[Settings], MethodRunner] | None = None,
+        video: VideoSettings = SMALLEST_VIDEO,
     ) -> None:
         self.memory = ""
         self.may_count_flops = True
         self.warnings: list[str] = []
         self._name = name
+        self._video = video
         self._settings = settings
         self._create_runner = create_runner
         self._create_retry_runner = create_retry_runner
@@ -123,6 +127,8 @@ class RetryingMethod:
         reason = f"{failure.reason}; cannot retry: {obstacle}"
         if advice := describe_unfused_attention(self._name, self._settings):
             reason += f"; {advice}"
+        if advice := describe_tiling_remedy(self._name, self._settings, self._video):
+            reason += f"; {advice}"
         return replace(failure, reason=reason, traceback=failure.traceback + traceback)
 
     def _replace_runner(self, settings: Settings) -> None:
@@ -136,7 +142,7 @@ class RetryingMethod:
         device = str(self._settings.get("device", ""))
         if self._settings.get(OFFLOAD) != "none" or not device.startswith("cuda"):
             return
-        needed_gb = estimate_gpu_gb(self._name, self._settings, offload=False)
+        needed_gb = estimate_gpu_gb(self._name, self._settings, self._video, offload=False)
         if not needed_gb or describe_device_problem(device):  # The method itself reports a missing GPU.
             return
         import torch

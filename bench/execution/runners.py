@@ -52,6 +52,7 @@ class Runners:
                 settings,
                 partial(create_runner, name),
                 create_retry_runner=partial(self._leave_caller, name) if name in placement.retried_apart else None,
+                video=self._grid.profile.video,
             )
         return self._methods[name]
 

@@ -17,9 +17,11 @@ from bench.config.catalog import Catalog
 from bench.config.damaged_weights import describe_damaged_weights, list_method_weights
 from bench.config.environment import OUR_PACKAGES
 from bench.config.pretrained_weights import list_hub_models, list_named_weights, resolve_weights_path
-from bench.config.profile import Settings
+from bench.config.profile import Settings, VideoSettings
 from bench.config.settings import OFFLOAD, list_weight_locations
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
+from bench.planning.pipeline_memory import BYTES_PER_PARAMETER as BYTES_PER_PARAMETER  # Earlier releases offer it here.
+from bench.planning.pipeline_memory import SMALLEST_VIDEO, PipelineMemory, get_value_bytes, name_section, suggest_tiles
 from generators.weights import (
     MissingWeightsError,
     Weights,
@@ -31,6 +33,7 @@ from generators.weights import (
     required_weights,
     resolve_weights,
 )
+from generators.weights.activations import read_activation_table
 from generators.weights.gpu_memory import UNFUSED_GB, GpuMemory, find_gpu_memory
 from metrics.registry import BUILT_IN, metric_entry_points
 from metrics.runtime.availability import OptionalPart, is_torch_installed
@@ -40,9 +43,6 @@ GIGABYTE = 1e9
 
 NO_TORCH = "the light installation has no torch"
 """The reason that is stored for a video whose method needs torch."""
-
-BYTES_PER_PARAMETER = {"float32": 4, "float16": 2, "bfloat16": 2}
-"""The size of one parameter, by dtype."""
 
 BFLOAT16_CAPABILITY = (8, 0)
 """On an older GPU, such as a T4 or a V100, PyTorch fuses attention only in float16 and float32."""
@@ -61,6 +61,10 @@ class Machine:
     free_gb: float
     driver_problem: str = ""
     capabilities: tuple[tuple[int, int], ...] = ()
+
+    @property
+    def largest_gpu_gb(self) -> float | None:
+        return max(self.gpu_gb, default=None)
 
     @classmethod
     def detect(cls, device: str, results: Path = Path()) -> Self:
@@ -277,23 +281,21 @@ def describe_missing_hardware(name: str, grid: Grid, machine: Machine) -> Iterat
 
 
 def _describe_gpu_problem(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
-    needed_gb, requirement = _find_gpu_requirement(name, grid.methods[name])
+    video, gpu_gb = grid.profile.video, machine.largest_gpu_gb
+    needed_gb, requirement = _find_gpu_requirement(name, grid.methods[name], video, gpu_gb)
     if _needs_first_chunk(name, grid):
-        start_gb, start_requirement = _find_gpu_requirement(FIRST_CHUNK, grid.first_chunk)
+        start_gb, start_requirement = _find_gpu_requirement(FIRST_CHUNK, grid.first_chunk, video, gpu_gb)
         if start_gb > needed_gb:
             needed_gb, requirement = start_gb, f"for the first chunk, {start_requirement}"
     if machine.driver_problem:
         yield machine.driver_problem
-    elif not machine.gpu_gb:
+    elif gpu_gb is None:
         problem = f'no CUDA GPU, but the profile {grid.profile.name} sets device = "{grid.profile.run.device}"'
         yield f"{problem}; {requirement}" if requirement else problem
-    elif estimate_unfused_gb(name, grid.methods[name]) > max(machine.gpu_gb):
+    elif estimate_unfused_gb(name, grid.methods[name]) > gpu_gb:
         yield describe_unfused_attention(name, grid.methods[name])
-    elif needed_gb > max(machine.gpu_gb):
-        yield (
-            f"{requirement}, but the largest GPU has {max(machine.gpu_gb):.0f} GB. If the method has an "
-            f"`{OFFLOAD}` setting, the run enables it automatically and takes longer"
-        )
+    elif needed_gb > gpu_gb:
+        yield requirement
 
 
 def _check_fused_attention(settings: Settings) -> list[bool]:
@@ -315,10 +317,9 @@ def describe_unfused_attention(name: str, settings: Settings) -> str:
     if all(_check_fused_attention(settings)):
         return ""
     need = f"needs at least {UNFUSED_GB[name]:.0f} GB" if name in UNFUSED_GB else "may need over 100 GB"
-    section = name if name == FIRST_CHUNK else f"methods.{name}"
     return (
         f"below compute capability 8.0, PyTorch cannot fuse attention in bfloat16, so {name} {need} of GPU memory, "
-        f"even with offloading. If that does not fit, try `--set {section}.dtype=float16`, which is untested"
+        f"even with offloading. If that does not fit, try `--set {name_section(name)}.dtype=float16`, which is untested"
     )
 
 
@@ -326,10 +327,47 @@ def warn_of_unfused_attention(methods: Collection[str], grid: Grid) -> list[str]
     """Return a warning for each of these methods, and their first chunk, that uses bfloat16 on an old GPU."""
     if grid.profile.run.executor == "ray":  # A cluster's hardware is unknown here.
         return []
+    models = _select_with_first_chunk(methods, grid)
+    return [text for name, settings in models.items() if (text := describe_unfused_attention(name, settings))]
+
+
+def _select_with_first_chunk(methods: Collection[str], grid: Grid) -> dict[str, Settings]:
     models = {name: settings for name, settings in grid.methods.items() if name in methods}
     if any(_needs_first_chunk(name, grid) for name in models):
         models[FIRST_CHUNK] = grid.first_chunk
-    return [text for name, settings in models.items() if (text := describe_unfused_attention(name, settings))]
+    return models
+
+
+def find_pipeline_memory(name: str, settings: Settings, video: VideoSettings) -> PipelineMemory | None:
+    """Return the memory of a diffusers pipeline on a GPU, or None for other methods and for untraced pipelines."""
+    is_pipeline = {"pipeline", "part_dtypes"} <= settings.keys()
+    if not is_pipeline or settings.get("device") == "cpu" or _is_toy(settings):
+        return None
+    entries = _list_entries(settings)
+    if find_entry(settings.get("weights", "")) is None:  # A copy or a fine-tune of a preset's weights keeps their size.
+        entries += required_weights(name)
+    trace = read_activation_table().find_trace([entry.repository for entry in entries], settings["pipeline"])
+    if trace is None:
+        return None
+    return PipelineMemory(name, settings, trace, _estimate_network_sizes(entries, settings), video)
+
+
+def list_pipeline_memory(methods: Collection[str], grid: Grid) -> list[PipelineMemory]:
+    """Return the memory of the traced pipelines among these methods and their first chunk."""
+    models = _select_with_first_chunk(methods, grid)
+    found = (find_pipeline_memory(name, settings, grid.profile.video) for name, settings in models.items())
+    return [memory for memory in found if memory]
+
+
+def describe_tiling_remedy(name: str, settings: Settings, video: VideoSettings) -> str:
+    """Suggest tiles for a pipeline that has run out of memory. Return "" if they are known not to help."""
+    if memory := find_pipeline_memory(name, settings, video):
+        return (
+            f"decoding needs the most memory, so {suggest_tiles(name)}" if memory.tiled_gb < memory.smallest_gb else ""
+        )
+    if settings.get("vae_tiling") is False and not simulated_gpu_memory(name, settings):
+        return f"if decoding failed and the autoencoder supports tiles, {suggest_tiles(name)}"
+    return ""
 
 
 def networks_gb(settings: Settings) -> float | None:
@@ -338,7 +376,7 @@ def networks_gb(settings: Settings) -> float | None:
     Without offloading, all networks count. With `offload = "model"` only the largest counts, and with "sequential" none
     does. Frames and latents are not included, so the result is a lower bound on the memory needed.
     """
-    sizes = _list_network_sizes(_list_entries(settings), settings)
+    sizes = _estimate_network_sizes(_list_entries(settings), settings).values()
     if not sizes:
         return None
     return {"none": sum(sizes), "model": max(sizes), "sequential": 0.0}[settings.get(OFFLOAD, "none")]
@@ -352,7 +390,7 @@ def estimate_ram_gb(name: str, settings: Settings) -> float:
     """
     entries = required_weights(name) if simulated_gpu_memory(name, settings) else _list_entries(settings)
     uncounted = {entry.repository: entry.converted_gb or entry.size_gb for entry in entries if not entry.parameters}
-    return sum(_list_network_sizes(entries, settings)) + sum(uncounted.values())
+    return sum(_estimate_network_sizes(entries, settings).values()) + sum(uncounted.values())
 
 
 def _list_entries(settings: Settings) -> list[Weights]:
@@ -365,27 +403,39 @@ def _list_entries(settings: Settings) -> list[Weights]:
     ]
 
 
-def _list_network_sizes(entries: Sequence[Weights], settings: Settings) -> list[float]:
+def _estimate_network_sizes(entries: Sequence[Weights], settings: Settings) -> dict[str, float]:
     """Return the size in GB of each network whose parameters have been counted."""
-    precisions = settings.get("part_dtypes", {})
-    default_dtype = settings.get("dtype", "float32")
     parameters = {part: billions for entry in entries for part, billions in entry.parameters.items()}
-    return [
-        billions * BYTES_PER_PARAMETER[precisions.get(part, default_dtype)] for part, billions in parameters.items()
-    ]
+    return {part: billions * get_value_bytes(settings, part) for part, billions in parameters.items()}
 
 
 def simulated_gpu_memory(name: str, settings: Settings) -> GpuMemory | None:
     """Return the simulated GPU memory of a model of Table 1, or None for other methods and for toy weights."""
     is_replaced = name == FIRST_CHUNK and not settings.get("refiner")  # The refiner needs most of its memory.
-    return None if _is_toy(settings) or is_replaced else find_gpu_memory(name)
+    return None if _is_toy(settings) or is_replaced else find_gpu_memory(name, settings.get("dtype", ""))
 
 
 def _is_toy(settings: Settings) -> bool:
     return str(settings.get("weights", "")).startswith("mini:")
 
 
-def _find_gpu_requirement(name: str, settings: Settings) -> tuple[float, str]:
+def _find_gpu_requirement(
+    name: str, settings: Settings, video: VideoSettings, gpu_gb: float | None
+) -> tuple[float, str]:
+    """Return the GPU memory in GB that a method needs, and what to say if the GPU is missing or too small."""
+    if pipeline := find_pipeline_memory(name, settings, video):
+        needed_gb = pipeline.configured_gb if gpu_gb is None else pipeline.smallest_gb
+        return needed_gb, pipeline.describe(gpu_gb)
+    needed_gb, requirement = _look_up_gpu_requirement(name, settings)
+    if gpu_gb is not None:
+        requirement += (
+            f", but the largest GPU has {gpu_gb:.0f} GB. If the method has an `{OFFLOAD}` setting, the run enables it "
+            "automatically, but that may not be enough"
+        )
+    return needed_gb, requirement
+
+
+def _look_up_gpu_requirement(name: str, settings: Settings) -> tuple[float, str]:
     """Return the GPU memory in GB that a method is known to need and a description, or (0, "") if it is unknown."""
     if simulated := simulated_gpu_memory(name, settings):  # A run that lacks memory enables offloading by itself.
         return simulated.required_gb(offload=True), f"it needs {simulated.describe()}"
@@ -396,11 +446,13 @@ def _find_gpu_requirement(name: str, settings: Settings) -> tuple[float, str]:
     return stated, f"it needs about {stated:g} GB of GPU memory" if stated else ""
 
 
-def estimate_gpu_gb(name: str, settings: Settings, *, offload: bool) -> float:
+def estimate_gpu_gb(name: str, settings: Settings, video: VideoSettings = SMALLEST_VIDEO, *, offload: bool) -> float:
     """Return the GPU memory in GB that a method is known to need, or 0. Only simulated figures depend on `offload`."""
     if simulated := simulated_gpu_memory(name, settings):
         return simulated.required_gb(offload=offload)
-    size, _ = _find_gpu_requirement(name, settings)
+    if pipeline := find_pipeline_memory(name, settings, video):
+        return pipeline.configured_gb
+    size, _ = _look_up_gpu_requirement(name, settings)
     return size
 
 

@@ -46,7 +46,14 @@ class GpuMemory(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return f"about {default:.0f} GB of GPU memory, or {offloaded:.0f} GB with offloading (simulated)"
 
 
-def find_gpu_memory(method: str) -> GpuMemory | None:
-    """Return the memory of a method or of "first_chunk", or None if it has not been measured."""
+def find_gpu_memory(method: str, dtype: str = "") -> GpuMemory | None:
+    """Return the memory of a method or of "first_chunk", or None if it has not been measured.
+
+    Args:
+        dtype: the method's precision; empty for its precision in the `paper` profile.
+    """
     text = package_files("generators.weights").joinpath("gpu_memory.toml").read_bytes()
-    return msgspec.toml.decode(text, type=dict[str, GpuMemory]).get(SAME_NETWORKS.get(method, method))
+    table = msgspec.toml.decode(text, type=dict[str, GpuMemory])
+    name = SAME_NETWORKS.get(method, method)
+    same_size_dtype = "float16" if dtype == "bfloat16" else dtype
+    return table.get(f"{name} in {same_size_dtype}", table.get(name))

@@ -84,7 +84,8 @@ def _estimate_gpu_bytes(grid: Grid) -> float:
     sections = dict(grid.methods)
     if any(cell.start_key for cell in grid.cells):
         sections[FIRST_CHUNK] = grid.first_chunk
-    return GIGABYTE * max(estimate_gpu_gb(name, settings, offload=True) for name, settings in sections.items())
+    video = grid.profile.video
+    return GIGABYTE * max(estimate_gpu_gb(name, settings, video, offload=True) for name, settings in sections.items())
 
 
 def estimate_worker_bytes(grid: Grid, methods: Collection[str] | None = None) -> int:

@@ -2,7 +2,8 @@
 
 The methods run unchanged, at the profile's resolution and precision, but on PyTorch's meta device and with one
 denoising step. The result counts weights and activations, with fused attention. It is a lower bound, because it omits
-the CUDA context, cuDNN's workspace, fragmentation and the metrics' networks.
+the CUDA context, cuDNN's workspace, fragmentation and the metrics' networks. Each model is measured a second time in
+the precision that the profile does not use, either half or full.
 
 Example:
     python -m bench.studies.gpu_memory > generators/weights/gpu_memory.toml
@@ -22,6 +23,7 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import Profile, load_profile
 from bench.config.settings import construct, resolve_settings, shared_settings
 from bench.planning.grid import FIRST_CHUNK
+from bench.planning.pipeline_memory import name_section
 from bench.studies.gpu_memory.full_size import full_size_networks
 from bench.studies.gpu_memory.meta_gpu import DEVICE, FusedAttention, MetaGpu
 from generators.api import InitialChunk, Request, TextChange
@@ -98,8 +100,12 @@ def main() -> None:
     arguments = parser.parse_args()
     print(HEADER)
     for name in arguments.methods:
-        default, offloaded = (measure_peak_gb(name, offload, arguments.set) for offload in ("none", "model"))
-        print(f"{name} = {{ default_gb = {default:.1f}, offloaded_gb = {offloaded:.1f} }}", flush=True)
+        dtype = build_method(name, load_profile("paper", arguments.set), "none").dtype
+        other_dtype = "float16" if dtype == "float32" else "float32"
+        with_other_dtype = [*arguments.set, f"{name_section(name)}.dtype={other_dtype}"]
+        for key, overrides in ((name, arguments.set), (f'"{name} in {other_dtype}"', with_other_dtype)):
+            default, offloaded = (measure_peak_gb(name, offload, overrides) for offload in ("none", "model"))
+            print(f"{key} = {{ default_gb = {default:.1f}, offloaded_gb = {offloaded:.1f} }}", flush=True)
 
 
 if __name__ == "__main__":

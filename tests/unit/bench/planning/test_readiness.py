@@ -74,16 +74,17 @@ def test_toy_models_are_not_given_the_memory_of_the_pretrained_ones() -> None:
 
 
 def test_required_gpu_memory_is_reported_without_a_gpu() -> None:
-    for name, profile, memory in (("helios_base", "modern", "weights need 28.6 GB"), ("svd", "paper", "offloading")):
+    for name, profile, memory in (("helios_base", "modern", "at least 33.1 GB"), ("svd", "paper", "offloading")):
         assert any("no CUDA GPU" in reason and memory in reason for reason in reasons(name, profile, Machine((), 1e6)))
 
 
 @pytest.mark.parametrize(
     ("name", "gpu", "sentence"),
     [
-        ("framepack", 24.0, r"weights need 25\.7 GB of GPU memory, .* 24 GB"),
-        ("helios_base", 24.0, r"need 28\.6 GB"),
-        ("wan21_vace_1_3b", 12.0, r"need 16\.2 GB"),
+        ("echo", 24.0, r"at least 44\.2 GB .* 24\.0 GB, so it does not fit"),
+        ("wan21_vace_14b", 16.0, r'20\.9 GB with offload = "sequential".* Lower its `num_frames`'),
+        ("framepack", 24.0, ""),  # A retry is no obstacle.
+        ("helios_base", 24.0, ""),
         ("wan21_i2v_14b", 48.0, ""),
         ("ltx2_19b", 24.0, ""),
     ],
