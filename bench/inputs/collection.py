@@ -59,6 +59,7 @@ from bench.inputs.prompt_schedules import Generator, TimedText, normalize_intege
 from bench.inputs.schedule_checks import check_schedules, split_at_bars
 from bench.inputs.switch_frames import SVI_MAX_CLIPS, find_svi_frames
 from bench.inputs.tables.columns import CATEGORY_COLUMNS, normalize_column_name
+from bench.inputs.tables.comments import starts_with_hash
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.inputs.unknown_columns import describe_merged_models, describe_split_models
 from bench.inputs.unread_fields import format_warning
@@ -80,9 +81,23 @@ class ListOptions:
     bars_join_prompts: bool
     requirements: VideoRequirements
 
-    def read(self, source: str | Sequence[str], one_video: bool = False) -> tuple[ListedPrompt, ...]:
-        """Return the entries of a prompt list."""
+    def read(
+        self, source: str | Sequence[str], paths: Sequence[str], one_video: bool = False
+    ) -> tuple[ListedPrompt, ...]:
+        """Return the entries of the videos' prompt list. No note calls its comments removed if they become prompts."""
+        label = _get_list_label(source)
+        with suppress(ConfigError), muted_messages():  # This is a trial. The real attempt reports any error.
+            if _has_video_per_line(paths, list_lines_with_comments(label)):
+                entries = read_prompts(source, self.score_prompt, one_video, self.bars_join_prompts)
+                paired = _pair_with_list([VideoEntry(path) for path in paths], entries, label, self.names)
+                if {video.prompt for video in paired} > {entry.text for entry in entries}:
+                    return entries
         return read_prompts(source, self.score_prompt, one_video, self.bars_join_prompts)
+
+
+def _has_video_per_line(paths: Sequence[str], lines: Sequence[str]) -> bool:
+    """Return whether each folder has as many videos as there are lines."""
+    return {*Counter(Path(path).parent for path in paths).values()} == {len(lines)}
 
 
 def collect(
@@ -143,7 +158,8 @@ def _collect_videos(
     if tables:
         log_message(f"note: skipped files that are not videos: {_format_file_names(tables)}")
     if prompts:
-        entries = options.read(prompts, _is_svi_schedule(prompts, sources))
+        files = [path for source in sources for path in source.videos]
+        entries = options.read(prompts, files, _is_svi_schedule(prompts, sources))
         videos = [video for source in sources for video in _build_entries(source, entries)]
         return _pair_with_selection(videos, entries, _get_list_label(prompts), options)
     if options.score_prompt and not any(source.metadata or source.prompts for source in sources):
@@ -217,7 +233,7 @@ def _collect_manifest(manifest: str, prompts: str | Sequence[str], options: List
         return attach_score_prompts(options.score_prompt, videos, "videos")
     if any(video.prompt for video in videos):
         raise ConfigError(f"{escape_text(manifest)} already contains prompts. Remove --prompts")
-    entries = options.read(prompts)
+    entries = options.read(prompts, [video.path for video in videos])
     label = _get_list_label(prompts)
     if matched := _match_by_id(videos, entries, escape_text(label)):
         _check_ids_against_names(videos, matched, [entry.text for entry in entries])
@@ -299,7 +315,7 @@ def _collect_with_local_prompts(source: DiscoveredVideos, options: ListOptions) 
         videos = _apply_metadata_table(_build_entries(source), folder, source.metadata, options.score_prompt)
         return _check_manifest(videos, str(source.metadata))
     if source.prompts is not None:
-        entries = options.read(str(source.prompts), _is_svi_schedule(str(source.prompts), [source]))
+        entries = options.read(str(source.prompts), source.videos, _is_svi_schedule(str(source.prompts), [source]))
         return _pair_with_list(_build_entries(source, entries), entries, str(source.prompts), options.names)
     return [apply_pattern_seed(video, options.names) for video in _attach_captions(_build_entries(source))]
 
@@ -414,8 +430,9 @@ def _pair_with_list(
     try:
         return _pair_models(videos, prompts, label, name_pattern)
     except AmbiguityError as error:
-        lines = list_lines_with_comments(label, prompts)
-        if {*Counter(Path(video.path).parent for video in videos).values()} == {len(lines)}:
+        lines = list_lines_with_comments(label)
+        lacks_only_comments = [line for line in lines if not starts_with_hash(line)] == [item.text for item in prompts]
+        if lacks_only_comments and _has_video_per_line([video.path for video in videos], lines):
             log_message(f"warning: every line of {escape_text(label)} has a video, so its comments count as prompts")
             return _pair_models(videos, read_prompts(lines), label, name_pattern)
         if name_pattern:

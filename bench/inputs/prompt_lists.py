@@ -46,6 +46,7 @@ from bench.inputs.prompt_schedules import (
 from bench.inputs.schedule_checks import check_schedules, split_at_bars
 from bench.inputs.schedule_rows import assemble_schedules
 from bench.inputs.tables.columns import TableSchema
+from bench.inputs.tables.comments import starts_with_hash
 from bench.inputs.tables.file_formats import decode_text, read_file_bytes
 from bench.inputs.tables.reader import MAX_TEXT_LENGTH, TABLE_EXTENSIONS, Row, build_row, read_table
 from bench.inputs.times import find_time_labels
@@ -197,14 +198,13 @@ def read_prompts(
     return tuple(attach_score_prompts(score_prompt, entries, "prompts"))
 
 
-def list_lines_with_comments(label: str, entries: Sequence[ListedPrompt]) -> list[str]:
-    """Return the lines of a text file that has only these prompts and comments with `#`. Otherwise return []."""
-    if not label.lower().endswith(".txt") or not Path(label).is_file():
+def list_lines_with_comments(label: str) -> list[str]:
+    """Return the nonempty lines of a text file if any of them starts with `#`. Otherwise return []."""
+    if not label.lower().endswith(".txt") or not os.path.isfile(label):  # noqa: PTH113 - It may be too long.
         return []
-    text, _ = decode_text(Path(label).read_bytes(), label)
+    text, _ = decode_text(read_file_bytes(Path(label), label), label)
     lines = [line.strip() for line in text.splitlines() if line.strip()]
-    prompts = [line for line in lines if not line.startswith("#")]
-    return lines if prompts != lines and prompts == [entry.text for entry in entries] else []
+    return lines if any(map(starts_with_hash, lines)) else []
 
 
 def attach_score_prompts(source: str | Sequence[str], entries: Sequence[EntryT], noun: str) -> list[EntryT]:

@@ -1,19 +1,16 @@
 """Find the header of a table of cells, name its columns, and recognize rows that hold no data."""
 
-import re
 from collections.abc import Sequence
 from itertools import pairwise
 
 from bench.errors import ConfigError
 from bench.inputs.tables.columns import TableSchema
+from bench.inputs.tables.comments import is_remark_row
 from bench.inputs.tables.file_formats import QUOTING_HINT, NumberedRows
 from bench.inputs.tables.text_prompts import infer_header
 
 HEADER_SEARCH_ROWS = 100
 """Number of rows that are searched for the header. Exports may put titles and other details above it."""
-
-HEADING = re.compile(r"#|#+\s+(\d+[.)]\s.*|[-=*]{2}.*|\S+( \S+)?)")
-"""A comment that is empty, numbered, decorated or at most two words long, such as `## 1. Sea` or `# nature`."""
 
 BORDER_CHARS = "-+:="
 """Characters that draw table borders in Markdown and in the output of databases."""
@@ -47,13 +44,7 @@ def is_decoration_row(cells: Sequence[str], num_columns: int) -> bool:
     """Return True for an empty row, a border, or a comment in a table with several columns."""
     if not any(cell.strip(BORDER_CHARS) for cell in cells):
         return True
-    is_remark = cells[0].startswith("# ") and not any(cells[1:])
-    return num_columns > 1 and (is_remark or is_comment_row(cells))
-
-
-def is_comment_row(cells: Sequence[str]) -> bool:
-    """Return True for a row that has only a heading. A longer text, such as `# of birds on a wire`, is a prompt."""
-    return HEADING.fullmatch(cells[0]) is not None and not any(cells[1:])
+    return num_columns > 1 and is_remark_row(cells)
 
 
 def is_summary_row(cells: Sequence[str]) -> bool:

@@ -22,7 +22,7 @@ from typing import Any
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
 from bench.errors import ConfigError
-from bench.inputs.tables import file_formats, headers
+from bench.inputs.tables import comments, file_formats, headers
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.file_formats import NO_SEPARATOR, PADDING_CHARS, NumberedRows
 from bench.inputs.tables.json_layouts import Entry, convert_to_cells, find_entries, find_row_keys, flatten_entry
@@ -281,7 +281,7 @@ class _TableReader:
     def _drop_comments(self, rows: NumberedRows) -> NumberedRows:
         """Return a single column of prompts without its comments, unless all rows look like comments."""
         # A cell with several lines is a prompt that starts with a Markdown heading.
-        prompts = [(number, cells) for number, cells in rows if "\n" in cells[0] or not headers.is_comment_row(cells)]
+        prompts = [(number, cells) for number, cells in rows if "\n" in cells[0] or not comments.is_heading_row(cells)]
         if self.schema.is_prompt_list and 0 < len(prompts) < len(rows):
             self.guesses.append("without comments")
             return prompts

@@ -21,6 +21,7 @@ from typing import Any
 
 from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import has_durations
+from bench.inputs.tables.comments import is_comment, is_comment_among_prompts, starts_with_hash
 from bench.inputs.tables.file_formats import NO_SEPARATOR, PADDING_CHARS, NumberedRows, parse_csv
 from bench.inputs.times import NUMBER, TIME_WITH_UNIT, parse_seconds, split_at_times
 
@@ -52,15 +53,11 @@ ParsedColumns = dict[str, list[str]]
 _compile = partial(re.compile, flags=re.DOTALL | re.IGNORECASE)
 
 _NON_PROMPT_LINES = {
-    "comments": _compile(r"#|#+\s*(?:[^\W\d]|--|==).*|//.*|;.*"),  # `# animals`, `# ---`, but not `#1 fan`
     "titles": _compile(r"\[[^\[\]]*\]|(?:.*\s)?\**(?:prompts|captions|texts)\**:\**"),  # `[animals]`, `My prompts:`
     "negative prompts": _compile(r"negative(?:[ _]prompts?)?\s*[:=].*"),  # `Negative prompt: blur`
     "settings": _compile(r"steps: \d+,.*"),  # `Steps: 20, Seed: 4`
 }
-"""Lines to skip, unless the file has no others."""
-
-_HASH_LINE = _compile(r"#|#+[^\d#\ufe0f].*")  # U+FE0F turns the sign into an emoji.
-"""A line such as `# 1. Sea`. It is a comment, unless all prompts of the list start with `#`."""
+"""Lines to skip like comments, unless the file has no others."""
 
 _MID_SENTENCE = re.compile(r"[a-z(]")
 """The start of a line that continues a sentence."""
@@ -174,6 +171,8 @@ def parse_prompt_lines(
         number: {column: cells[index] for column, cells in columns.items() if cells[index]}
         for index, number in enumerate(numbers)
     }
+    # A dropped heading such as `[0-5s]` may be a switch time. It becomes a field of the first prompt, under its own
+    # text, so that `bench.inputs.unread_fields` quotes it to the user.
     for number in sorted(nonempty.keys() - lines.keys()):
         if heading := _TIME_HEADING.match(nonempty[number]):
             entries[numbers[0]][nonempty[number]] = heading["time"]
@@ -198,7 +197,7 @@ def _unwrap_paragraphs(lines: Lines, name: str) -> Lines:
         return width >= MIN_WRAP_WIDTH and all(len(f"{lines[n - 1]} {lines[n].split()[0]}") > width for n in numbers)
 
     def skip_heading(block: list[int]) -> list[int]:
-        return list(dropwhile(lambda number: _HASH_LINE.fullmatch(lines[number]), block)) or block[:1]
+        return list(dropwhile(lambda number: is_comment_among_prompts(lines[number]), block)) or block[:1]
 
     blocks = [list(group) for has_text, group in groupby(lines, lambda number: bool(lines[number])) if has_text]
     paragraphs = list(map(skip_heading, blocks))
@@ -207,14 +206,18 @@ def _unwrap_paragraphs(lines: Lines, name: str) -> Lines:
     inner_lines = [number for paragraph in paragraphs for number in paragraph[1:]]
     after_open_sentence = [number for number in inner_lines if lines[number - 1].rstrip("\"'”)")[-1:] not in ".!?"]
     mid_sentence = [number for number in after_open_sentence if _MID_SENTENCE.match(lines[number])]
-    if mid_sentence and len(paragraphs) > 1 and follow_full_lines(inner_lines):
+    has_paragraphs = len(paragraphs) > 1
+    if mid_sentence and has_paragraphs and follow_full_lines(inner_lines):
         joined = {paragraph[0]: " ".join(lines[number] for number in paragraph) for paragraph in paragraphs}
         return {n: joined.get(n, lines[n]) for n in sorted(lines.keys() - inner_lines) if lines[n]}
 
     mid_paragraph = [next((n for n in paragraph if MID_PARAGRAPH.match(lines[n])), 0) for paragraph in paragraphs]
-    if 1 < len(mid_sentence) == len(after_open_sentence) < len(inner_lines) and follow_full_lines(mid_sentence):
+    all_open_sentences_continue = len(mid_sentence) > 1 and mid_sentence == after_open_sentence
+    some_lines_end_sentences = after_open_sentence != inner_lines
+    all_paragraphs_continue = set(mid_paragraph) <= set(inner_lines)
+    if all_open_sentences_continue and some_lines_end_sentences and follow_full_lines(mid_sentence):
         suspect = mid_sentence[0]
-    elif len(paragraphs) > 1 and set(mid_paragraph) <= set(inner_lines):
+    elif has_paragraphs and all_paragraphs_continue:
         suspect = mid_paragraph[0]
     else:
         return {}
@@ -226,14 +229,15 @@ def _unwrap_paragraphs(lines: Lines, name: str) -> Lines:
 
 def _find_non_prompt_lines(lines: Lines) -> dict[int, str]:
     """Return the kind of each line that is not a prompt, by line number."""
-    kinds = {
+    kinds = {number: "comments" for number, line in lines.items() if is_comment(line)}
+    kinds |= {
         number: kind
         for kind, pattern in _NON_PROMPT_LINES.items()
         for number, line in lines.items()
         if pattern.fullmatch(line) and not _is_bracketed_prompt(line)
     }
-    with_comments = kinds | {number: "comments" for number, line in lines.items() if _HASH_LINE.fullmatch(line)}
-    other_lines = [line for number, line in lines.items() if number not in kinds and not line.startswith("#")]
+    with_comments = kinds | {number: "comments" for number, line in lines.items() if is_comment_among_prompts(line)}
+    other_lines = [line for number, line in lines.items() if number not in kinds and not starts_with_hash(line)]
     has_other_prompts = any(re.search(r"\w", line) for line in other_lines)
     return with_comments if has_other_prompts else kinds
 

@@ -12,6 +12,7 @@ from bench.config.prompt import prompts_fingerprint
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
 from bench.inputs.prompt_lists import load_prompts, read_prompts
+from bench.inputs.tables import comments
 from generators.api import TextChange
 from tests.conftest import shared_data
 
@@ -199,4 +200,15 @@ def test_comments_stay_prompts_if_the_generator_made_a_video_for_every_line(tmp_
     for number in range(3):
         (videos / f"{number}.mp4").touch()
     assert [video.prompt for video in collect([str(videos)], save(tmp_path, "p.txt", "\n".join(lines)), "")] == lines
-    assert "its comments count as prompts" in capsys.readouterr().err
+    (message,) = capsys.readouterr().err.splitlines()
+    assert "its comments count as prompts" in message
+    (videos / "2.mp4").unlink()
+    collect([str(videos)], str(tmp_path / "p.txt"), "")
+    assert "read without comments" in capsys.readouterr().err
+
+
+def test_the_table_of_comments_is_true():
+    header, *rows = (re.split(" {2,}", row.strip()) for row in comments.__doc__.split("\n\n")[1].splitlines())
+    for line, *answers in rows:
+        for name, answer in zip(header[1:], answers, strict=True):
+            assert getattr(comments, name)([line] if name.endswith("_row") else line) == (answer == "yes"), (name, line)
