@@ -99,29 +99,35 @@ def _list_switches(prompt: Prompt) -> list[tuple[int, bool]]:
 def _compare_videos(record: Record, cell: Cell, run: RunInfo, *, loses_scores: bool) -> list[str]:
     """Return why a video has another key. A changed file has its own note, which suffices unless scores are lost."""
     assert cell.external is not None
-    earlier = _describe_options(restore_external_video(record, run), record.num_frames)
-    current = _describe_options(cell.external, record.num_frames)
-    causes = []
-    for option, value in current.items():
-        if value != earlier[option]:
-            causes.append(f"with {option} {value}" if value else f"without the earlier {option} {earlier[option]}")
+    earlier, current = restore_external_video(record, run), cell.external
+    causes = list(_compare_options(earlier, current, record.num_frames))
     if record.seed != cell.seed:
         causes.append("with other seeds")
-    if record.video_sha256 != cell.external.sha256:
+    if record.video_sha256 != current.sha256:
         return [*causes, "from changed or missing files"] if loses_scores else causes
-    if record.content != cell.external.content and not (earlier["--frames"] or current["--frames"]):
+    has_known_limit = earlier.num_frames or current.num_frames
+    if record.content != current.content and not has_known_limit:
         causes.append("without the earlier --frames")  # A limit beyond the video's end shows only in this hash.
     return causes or ["with other options, such as --max-damaged, --chunk or --seams"]
 
 
-def _describe_options(video: ExternalVideo, num_frames: int) -> dict[str, str]:
-    """Return the values of the options with which a video is read, or "" for those that are not given."""
-    wanted = video.wanted or FrameFormat()
-    seams = [str(seam) for seam in video.seams[:2] if seam < num_frames]
-    return {
-        "--fps": f"{video.fps:g}" if video.fps else "",
-        "--rate": f"{wanted.rate:g}" if wanted.rate else "",
-        "--size": f"{wanted.width}x{wanted.height}" if wanted.width else "",
-        "--frames": str(video.num_frames or ""),
-        "--chunk or --seams": f"(beginning at {join_words(seams)})" if seams else "",
-    }
+def _compare_options(earlier: ExternalVideo, current: ExternalVideo, num_frames: int) -> Iterator[str]:
+    """Yield the changes of the options with which a video is read."""
+    old, new = earlier.wanted or FrameFormat(), current.wanted or FrameFormat()
+    old_seams, new_seams = ([str(at) for at in video.seams[:2] if at < num_frames] for video in (earlier, current))
+    if earlier.fps != current.fps:
+        yield _describe_change(f"--fps {current.fps or earlier.fps:g}", is_given=bool(current.fps))
+    if old.rate != new.rate:
+        yield _describe_change(f"--rate {new.rate or old.rate:g}", is_given=bool(new.rate))
+    if (old.width, old.height) != (new.width, new.height):
+        yield _describe_change(f"--size {new.width or old.width}x{new.height or old.height}", is_given=bool(new.width))
+    if earlier.num_frames != current.num_frames:
+        limit = current.num_frames or earlier.num_frames
+        yield _describe_change(f"--frames {limit}", is_given=bool(current.num_frames))
+    if old_seams != new_seams:
+        seams = join_words(new_seams or old_seams)
+        yield _describe_change(f"--chunk or --seams (beginning at {seams})", is_given=bool(new_seams))
+
+
+def _describe_change(option: str, *, is_given: bool) -> str:
+    return f"with {option}" if is_given else f"without the earlier {option}"

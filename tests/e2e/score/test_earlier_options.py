@@ -72,11 +72,13 @@ def test_a_rate_that_an_earlier_release_was_given_stays(options):
         ("", "--redo all", "with --redo all", True),
         ("--prompts p.txt", "--prompts other.txt", "with other prompts", False),
         ("--prompts p.txt --score-prompt other.txt", "--prompts p.txt", "--score-prompt", False),
+        ("--prompts bars.txt --switch-every 4", "--prompts bars.txt --switch-every 6", "--switch-every", False),
         ("--title Wan2", "", "instead of 'Wan2' (--title)", False),
     ],
 )
 def test_one_line_says_what_is_replaced(earlier, later, cause, loses_scores):
     Path("other.txt").write_text("a cat\na dog")
+    Path("bars.txt").write_text("rain falls | the sun shines\nday breaks | night falls")
     score(f"wan {earlier}", metrics="scuts")
     (note,) = (line for line in score(f"wan {later}").splitlines() if "2 videos of wan again" in line)
     assert cause in note
