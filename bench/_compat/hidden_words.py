@@ -1,4 +1,4 @@
-"""Restore the ordinary settings that 0.13.0 took for keys, so that its scores are comparable with all others."""
+"""Restore the ordinary settings that 0.13.0 took for secrets, so that its scores are comparable with all others."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace

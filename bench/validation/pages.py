@@ -61,11 +61,15 @@ COLUMN_LABELS = {
 """Table headings for keys of `numbers.json` that do not explain themselves."""
 
 
+STORED_COLUMNS = {"reading": "measurement", "fault": "corruption"}
+"""The columns of `numbers.json` for which this module and the pages use another word."""
+
+
 class Tables(NamedTuple):
     """The results of a validation. The field names are keys of `numbers.json`.
 
     Attributes:
-        answers: The result of `classify_responses`.
+        answers: The responses of each measurement to each corruption, from `classify_responses`.
         flow: The result of `summarize_flow_errors`.
         cuts: The result of `summarize_cuts`.
         changes: The result of `summarize_invariance`.
@@ -106,16 +110,13 @@ def render_stored_pages(folder: Path) -> dict[str, str]:
 
 def render_pages(tables: Tables, versions: dict[str, str], *, quick: bool) -> dict[str, str]:
     """Return the index, the metric cards, and the pages on responses, drift and optical flow, by file name."""
-    # Stored results can contain measurements that a card no longer asks for.
-    tables = tables._replace(
-        answers=tables.answers[tables.answers.reading.isin(MEASUREMENTS_BY_NAME)],
-        changes=tables.changes[tables.changes.reading.isin(MEASUREMENTS_BY_NAME)],
-    )
-    descriptions = {name: _describe_responses(rows) for name, rows in tables.answers.groupby("reading", sort=False)}
-    scenes = tables.answers.scenes.max()
+    responses = _select_current(tables.answers)
+    changes = _select_current(tables.changes)
+    descriptions = {name: _describe_responses(rows) for name, rows in responses.groupby("measurement", sort=False)}
+    scenes = responses.scenes.max()
     pages = {
         "README.md": render_page("index", quick=quick, scenes=scenes, frames=SWEEP_FRAMES, strengths=STRENGTHS),
-        "responses.md": _render_responses_page(tables, versions),
+        "responses.md": _render_responses_page(responses, changes, tables.cuts, versions),
         "drift.md": render_page("drift", drifts=DRIFTS, descriptions=descriptions),
         "flow.md": _render_flow_page(tables.flow),
     }
@@ -137,25 +138,31 @@ def to_records(table: pd.DataFrame) -> list[dict[str, Any]]:
     return list(json.loads(rounded.to_json(orient="records", double_precision=15)))
 
 
+def _select_current(stored: pd.DataFrame) -> pd.DataFrame:
+    """Rename the `STORED_COLUMNS`, and drop the measurements that no card asks for any more."""
+    table = stored.rename(columns=STORED_COLUMNS)
+    return table[table.measurement.isin(MEASUREMENTS_BY_NAME)]
+
+
 def _describe_responses(responses: pd.DataFrame) -> str:
     """Return a Markdown list of the corruptions with each verdict, for one measurement."""
-    faults: dict[str, list[str]] = {verdict: [] for verdict in VERDICT_PHRASES}
+    names: dict[str, list[str]] = {verdict: [] for verdict in VERDICT_PHRASES}
     for row in responses.itertuples():
-        threshold = f" (from {STRENGTHS[row.fault][row.threshold]:g})" if row.verdict == "detects" else ""
-        faults[row.verdict].append(row.fault + threshold)
-    return "\n".join(f"- {VERDICT_PHRASES[verdict]}: {', '.join(names)}" for verdict, names in faults.items() if names)
+        threshold = f" (from {STRENGTHS[row.corruption][row.threshold]:g})" if row.verdict == "detects" else ""
+        names[row.verdict].append(row.corruption + threshold)
+    return "\n".join(f"- {VERDICT_PHRASES[verdict]}: {', '.join(own)}" for verdict, own in names.items() if own)
 
 
-def _render_responses_page(tables: Tables, versions: dict[str, str]) -> str:
-    responses = tables.answers
-    changes = tables.changes
+def _render_responses_page(
+    responses: pd.DataFrame, changes: pd.DataFrame, cuts: pd.DataFrame, versions: dict[str, str]
+) -> str:
     symbols = {}
-    for (name, scenes), rows in responses.groupby(["reading", "scenes"], sort=False):
+    for (name, scenes), rows in responses.groupby(["measurement", "scenes"], sort=False):
         measurement = MEASUREMENTS_BY_NAME[name]
         sample_note = f" ({scenes} scenes)" if scenes < responses.scenes.max() else ""
         label = f"[{measurement.title}]({measurement.card}.md){sample_note}"
-        symbols[label] = rows.set_index("fault").verdict.map(VERDICT_SYMBOLS)
-    violations = changes[~changes.holds].pivot_table("median", "reading", "change", sort=False, dropna=False)
+        symbols[label] = rows.set_index("corruption").verdict.map(VERDICT_SYMBOLS)
+    violations = changes[~changes.holds].pivot_table("median", "measurement", "change", sort=False, dropna=False)
     return render_page(
         "responses",
         symbols=pd.DataFrame(symbols, index=[*STRENGTHS]).T,
@@ -163,7 +170,7 @@ def _render_responses_page(tables: Tables, versions: dict[str, str]) -> str:
         units=STRENGTH_UNITS,
         rule=verdicts,
         measurements=MEASUREMENTS_BY_NAME.values(),
-        cuts=_render_cuts_section(tables.cuts),
+        cuts=_render_cuts_section(cuts),
         changes=changes,
         violations=violations.rename(lambda name: MEASUREMENTS_BY_NAME[name].title).rename_axis(None),
         versions=versions,

@@ -225,13 +225,15 @@ def identify_custom_weights(network: str, weights: str) -> dict[str, str]:
     """Return the settings that identify a checkpoint other than a network's default, to be stored with a score.
 
     The file's hash replaces its path, so that scores are compared exactly if they come from the same weights. The
-    result is empty for the default weights, and for estimators that are not in `RELEASES`.
+    result overrides the user's settings, so an empty one keeps `flow_weights` as it was given. It is empty for
+    torchvision's default file, and for estimators that are not in `RELEASES`.
     """
     release = RELEASES.get(network)
     if release is None or not Path(weights).is_file():
         return {}
     sha256 = fingerprint_files(Path(weights))
     if sha256[:8] == release.original_sha256_prefix:
+        # The authors' own file has the default weights too. Clearing its path gives both files the same settings.
         return {"flow_weights": ""}
     return {} if sha256[:8] == release.sha256_prefix else {"flow_weights": f"{HASH_PREFIX}{sha256[:16]}"}
 
