@@ -32,6 +32,7 @@ from bench.config.environment import import_single_threaded_numpy
 if TYPE_CHECKING:
     from bench.execution.summary import RunSummary
     from bench.planning.grid import Grid
+    from bench.planning.prepare import PreparedWork
     from bench.reporting.terminal.screen import Screen
     from bench.store.records import Record
     from bench.store.store import Store
@@ -242,7 +243,7 @@ def score(
     work, summary = score_videos(score_options, display, is_command_line=is_command_line)
     if summary is not None:
         with after_redo():
-            _finish(work.part, work.store, summary, json_path, detect_screen(details=details), score_options.metrics)
+            _finish(work, summary, json_path, detect_screen(details=details), score_options.metrics)
     print_output(format_pairs(work.part, work.pairs))
     for line in describe_dry_run(work):
         print_output(line)
@@ -256,7 +257,7 @@ def _read_records(grid: Grid, store: Store) -> Iterator[Record]:
 
 
 def _finish(
-    grid: Grid, store: Store, summary: RunSummary, json_path: Path | None, screen: Screen, requested: Sequence[str]
+    work: PreparedWork, summary: RunSummary, json_path: Path | None, screen: Screen, requested: Sequence[str]
 ) -> NoReturn:
     """Print the scores, write them as JSON if requested, and exit. `requested` has the metrics that the user named."""
     from bench.cli.progress import format_last_line
@@ -265,19 +266,20 @@ def _finish(
 
     for line in summary.remarks(retry_command=format_retry_command()):
         log_message(line)
-    stored_metrics = {metric.name: metric for metric in store.info().metrics}
-    metrics = [stored_metrics[name] for name in grid.metrics]
+    grid, store = work.part, work.store
+    metrics = [work.catalog.metrics[name].info for name in grid.metrics]
     records = [record for cell in grid.cells if (record := store.find_without_series(cell)) is not None]
     for hint in scores_table.suggest_weightless_options(records):
         log_message(hint)
     for warning in scores_table.describe_corrupt_videos(records):
         log_message(f"warning: {warning}")
-    print_score_summary(records, metrics, store, screen, requested)
-    print_output(format_last_line(store, summary, screen))
+    if not summary.is_blocked:
+        print_score_summary(records, metrics, store, screen, requested)
+        print_output(format_last_line(store, summary, screen))
     # The JSON files come last, so that the table is printed even if the disk is full.
     json_paths = [] if json_path is None else [json_path]
     legacy_path = Path(store.location, "scores.json")  # Release 0.1.0 wrote this file. It must not keep stale scores.
-    if legacy_path.is_file():
+    if legacy_path.is_file() and not summary.is_blocked:
         json_paths.append(legacy_path)
     for path in json_paths:
         scores_table.write_results(path, list(_read_records(grid, store)), metrics)

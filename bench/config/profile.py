@@ -405,16 +405,17 @@ def _read_toml(source: str) -> dict[str, Any]:
     return raw
 
 
-def restore_profile(settings: Mapping[str, Any], overrides: Overrides, where: str) -> Profile:
-    """Rebuild a run's profile, without its methods, from the settings in run.json. `where` prefixes error messages."""
+def restore_profile(
+    settings: Mapping[str, Any], overrides: Overrides, where: str, inherited_metrics: Settings | None = None
+) -> Profile:
+    """Rebuild a run's profile, without its methods, from the settings in run.json. `where` prefixes error messages.
+
+    `inherited_metrics` has further sections of metrics. Like a built-in profile's, they do not apply to plugins.
+    """
     sections = ("name", "video", "run", "first_chunk", "metrics", "table", "published", "about")
     raw: dict[str, Any] = json.loads(json.dumps({name: settings[name] for name in sections if name in settings}))
     raw.get("run", {}).pop("address", None)  # An untrusted results folder must not send work to its author's cluster.
-    # The caller may have added the built-in profile's sections for the metrics that the run lacks.
-    packaged = load_profile(raw["name"]).metrics if raw.get("name") in packaged_profiles() else {}
-    stored = find_table(raw, ["metrics"])
-    built_in = {name: stored.pop(name) for name, section in packaged.items() if stored.get(name) == section}
-    return _build_profile([{"metrics": built_in}], [raw], overrides, where)
+    return _build_profile([{"metrics": inherited_metrics or {}}], [raw], overrides, where)
 
 
 def _apply_overrides(raw: dict[str, Any], overrides: Overrides) -> None:

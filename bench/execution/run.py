@@ -12,6 +12,7 @@ Example:
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from itertools import chain
@@ -33,6 +34,7 @@ from bench.planning.devices import require_needed_devices
 from bench.planning.grid import Grid, run_info
 from bench.planning.prepare import PreparedWork
 from bench.planning.references import needs_reference
+from bench.planning.reuse.stored_grid import list_blocked_videos
 from bench.planning.schedule import schedule_tasks
 from bench.planning.task import (
     Task,
@@ -71,6 +73,8 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     )
     info = run_info(work.grid, catalog, Path(str(store)).name)
     pending = find_pending_work(grid, catalog, store)
+    if reasons := list_blocked_videos(shard, [task.cell for task in pending.tasks], work.pairs, store):
+        return _summarize_blocked(shard, reasons)
     finished = _list_finished_videos(grid, store)
     working_methods = {record.method for record in finished}
     marks = store.find_marks()
@@ -124,6 +128,23 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     if grid.redo_id:
         store.end_redo(compute_grid_key(grid))
     return summary
+
+
+def _summarize_blocked(grid: Grid, reasons: list[str]) -> RunSummary:
+    """Summarize a command that can score no video. It stores no failure, which would fail every later gate."""
+    return RunSummary(
+        planned=len(grid.cells),
+        ok=len(grid.cells),
+        failed=0,
+        skipped=0,
+        failed_scores=len(reasons),
+        skipped_scores=0,
+        reasons=tuple(Counter(reasons).items()),
+        warnings=("no video can get new scores, so the results folder is unchanged",),
+        incomplete=len(reasons),
+        invalid_input=len(reasons),
+        is_blocked=True,
+    )
 
 
 def _open_pool(work: PreparedWork, grid: Grid, tasks: list[Task], progress: Progress) -> AbstractContextManager[Pool]:

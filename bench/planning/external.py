@@ -25,13 +25,11 @@ from bench.planning.reuse.earlier_options import keep_stated_rates
 from bench.planning.reuse.replacements import note_replacements
 from bench.planning.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.external_videos import HashedFiles
-from bench.store.files import find_file, retry_transient
 from bench.store.run_info import generated_methods
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, read_frames
 from metrics.decoding.headers import read_header
-from metrics.decoding.sources import absolute_path, stored_file
+from metrics.decoding.sources import absolute_path
 from metrics.errors import VideoError
 
 SAMPLED_HEADERS = 8
@@ -48,6 +46,7 @@ def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
     """
     keys = {cell.key for cell in grid.cells}
     hashes = {cell.external.path: cell.external.sha256 for cell in grid.cells if cell.external}
+    hashes = {other: hashes[path] for path in hashes for other in store.relocation.list_counterparts(path)} | hashes
     superseded = [
         record for record in store.records_without_series() if record.source in hashes and record.key not in keys
     ]
@@ -95,7 +94,7 @@ def plan_external(
         raise ConfigError("--seams and --chunk cannot be combined with --rate, which drops frames. Remove one of them.")
     run = store.info_or_none()
     if not options.fps:
-        videos = keep_stated_rates(videos, store, lambda path: hash_if_readable(path, options.num_frames, store).sha256)
+        videos = keep_stated_rates(videos, store, lambda path: store.hash_if_readable(path, options.num_frames).sha256)
     videos = _resolve_prompt_times(videos, options)
     names = name_models(videos, options, store)
     named_videos = list(zip(videos, names.methods, strict=True))
@@ -194,7 +193,7 @@ def _build_cells(
     }
     for assignment in sorted(assignments, key=lambda assignment: order[assignment.row]):
         path = str(absolute_path(assignment.video.path))
-        hashed = hash_if_readable(Path(path), options.num_frames, store)
+        hashed = store.hash_if_readable(Path(path), options.num_frames)
         external = ExternalVideo(
             path,
             hashed.content,
@@ -292,14 +291,3 @@ def _read_format(cell: Cell, store: Store) -> tuple[VideoSpec, bool] | None:
         num_frames, exact = video.num_frames, True
     width, height = frame_format.width or source.width, frame_format.height or source.height
     return VideoSpec(width, height, frame_format.rate or source.rate, num_frames, num_frames == video.num_frames), exact
-
-
-@retry_transient
-def hash_if_readable(path: Path, num_frames: int | None, store: Store) -> HashedFiles:
-    """Return the hashes of a video, or empty hashes if it cannot be read. Scoring reports the error later."""
-    if find_file(stored_file(path)) is not None:
-        try:
-            return store.hash_video(path, num_frames)
-        except (VideoError, OSError) as error:
-            raise_if_transient(error)
-    return HashedFiles("", "", "")

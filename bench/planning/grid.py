@@ -31,6 +31,7 @@ from bench.config.profile import Profile, RunSettings, Settings
 from bench.config.prompt import Prompt, PromptSet
 from bench.config.protocol import get_requirements
 from bench.config.provenance import collect_provenance, current_release
+from bench.config.sections import as_section
 from bench.config.settings import cache_key_settings, construct, drop_added_defaults, resolve_settings, shared_settings
 from bench.errors import ConfigError
 from bench.failures.policy import decide
@@ -42,6 +43,7 @@ from bench.store.run_info import (
     SCHEMA,
     EarlierPaths,
     RunInfo,
+    UnusedSection,
     VideoSet,
     column_order,
     external_method_info,
@@ -447,6 +449,11 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         folders=grid.folders,
         history=tuple(history),
         stated_rates={video.path: (video.sha256, video.fps) for video in videos if video.fps and video.sha256},
+        unused_sections={
+            metric: UnusedSection(msgspec.to_builtins(section), msgspec.to_builtins(as_section(section).own))
+            for metric, section in grid.profile.metrics.items()
+            if metric not in grid.metrics
+        },
     )
 
 

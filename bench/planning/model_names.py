@@ -23,7 +23,7 @@ from bench.inputs.method_names import (
 )
 from bench.planning.options import ScoreOptions
 from bench.store.cell import Cell
-from bench.store.external_videos import size_on_disk, video_digest
+from bench.store.external_videos import size_on_disk
 from bench.store.files import path_exists
 from bench.store.records import Record
 from bench.store.renaming import Rename, count_videos, rename_in_run_info
@@ -62,7 +62,10 @@ def name_models(videos: Sequence[VideoEntry], options: ScoreOptions, store: Stor
     if run is not None and not options.method:
         # The earlier names of renamed models still work, so other folders must not take them.
         former_names = set(chain(*run.former_names.values())) - set(run.methods)
-        paths = _list_video_paths([*store.records_without_series(), *store.records_of_methods(former_names)], videos)
+        paths = _list_video_paths(store, former_names, videos)
+        unclaimed = {absolute_path(video.path) for video in videos}.difference(*paths.values())
+        for own in paths.values():  # In a copied project, the original's videos and the copy's are the same model.
+            own |= unclaimed & {Path(other) for path in own for other in store.relocation.list_counterparts(str(path))}
     if run is not None and unnamed:
         folder_by_video = {absolute_path(videos[index].path): folders[index] for index in unnamed}
         stored_folders = _locate_stored_models(run, paths, folder_by_video)
@@ -168,8 +171,9 @@ def _is_missing(record: Record) -> bool:
     return not path_exists(stored_file(Path(record.source)))
 
 
-def _list_video_paths(records: Sequence[Record], videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
+def _list_video_paths(store: Store, former_names: set[str], videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
     """Return the paths of each stored model's external videos, and their new paths if all have moved to one folder."""
+    records = [*store.records_without_series(), *store.records_of_methods(former_names)]
     external = [record for record in records if record.source]
     records_by_method = group_by(external, lambda record: record.method)
     paths = {method: {Path(record.source) for record in own} for method, own in records_by_method.items()}
@@ -180,8 +184,8 @@ def _list_video_paths(records: Sequence[Record], videos: Sequence[VideoEntry]) -
     digests_by_folder: dict[Path, dict[Path, str]] = defaultdict(dict)
     for video, folder in zip(videos, list_model_folders(videos), strict=True):
         path = absolute_path(video.path)
-        if path.is_file() and size_on_disk(path) in missing_sizes:
-            digests_by_folder[folder][path] = video_digest(path)
+        if path.is_dir() or (path.is_file() and size_on_disk(path) in missing_sizes):
+            digests_by_folder[folder][path] = store.hash_if_readable(path, None).sha256
     for method, own in records_by_method.items():
         old_videos = count_videos(own)
         for digests in digests_by_folder.values():

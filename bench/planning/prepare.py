@@ -63,6 +63,7 @@ from bench.planning.scoring_settings import (
     has_default_metrics,
     keep_color_conversion,
     scoring_profile,
+    warn_of_unknown_settings,
     with_flow,
     with_folder_metrics,
     without_absent_metrics,
@@ -234,7 +235,10 @@ def _choose_scoring_profile(
 ) -> tuple[Profile, list[str]]:
     """Return the settings of a `score` command, and notes on the settings and metrics that it does not take over."""
     metrics, profile = options.metrics, options.profile
-    run = store.info_or_none() if any(map(_is_result, store.records_without_series())) else None
+    run = store.info_or_none()
+    continues_named_profile = run is not None and run.profile_named and not (options.paths or options.manifest)
+    if not continues_named_profile and not any(map(_is_result, store.records_without_series())):
+        run = None
     metrics_override = {"run.metrics": list(metrics)} if metrics else {}
     settings = scoring_profile(run, profile, merge_overrides(options.overrides, metrics_override), options.device)
     settings, kept_conversion = keep_color_conversion(settings, run, profile, options.overrides)
@@ -252,6 +256,8 @@ def _choose_scoring_profile(
     settings = select_variant(settings, catalog, run, options.overrides, use_fetched=use_fetched)
     if use_fetched and not metrics and has_default_metrics(settings, profile, options.overrides):
         settings = with_dinov2_metrics(settings, catalog, run)
+    if run is not None and profile is None:
+        warn_of_unknown_settings(run, catalog.choose_metrics(settings.run.metrics))
     return settings, [*kept_conversion, *absent, *left_out]
 
 

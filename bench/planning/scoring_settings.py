@@ -8,11 +8,11 @@ Example:
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import fields
+from dataclasses import fields, is_dataclass
 
 import msgspec
 
-from bench._system.console import escape_text, log_message
+from bench._system.console import abbreviate, escape_text, log_message
 from bench._system.devices import describe_device_problem, is_available_gpu, is_device_name
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import (
@@ -34,7 +34,7 @@ from bench.errors import BenchError, ConfigError
 from bench.planning.grid import metric_settings
 from bench.planning.options import ScoreOptions
 from bench.planning.variants import select_variant
-from bench.store.run_info import RunInfo, external_methods, get_run_color_conversion
+from bench.store.run_info import RunInfo, UnusedSection, external_methods, generated_methods, get_run_color_conversion
 from bench.store.store import open_store
 from generators.weights import MissingWeightsError
 from metrics.api import Metric
@@ -79,24 +79,24 @@ def scoring_profile(run: RunInfo | None, name: str | None, overrides: Overrides,
     """
     if name is not None or run is None or not run.settings:  # Release 0.1.0 stored none.
         return load_profile(name or DEFAULT_PROFILE, merge_overrides({"run.device": device or "cpu"}, overrides))
-    sections: Settings = run.settings.get("metrics", {})
+    unused = _sections_of_unused_metrics(run)
+    sections = {metric: section.own for metric, section in unused.items()} | run.settings.get("metrics", {})
     changes = merge_overrides(overrides)
-    device = device or changes.get("run.device") or _replace_unusable_device(run, changes)
+    device = device or changes.get("run.device") or _replace_unusable_device(run, sections, changes)
     device_keys = [f"metrics.{metric}.device" for metric, section in sections.items() if "device" in section]
     devices = dict.fromkeys([*device_keys, "run.device"], device) if device else {}
-    settings = {**run.settings, "metrics": {**_sections_of_unused_metrics(run), **sections}}
-    return restore_profile(settings, merge_overrides(devices, overrides), f"run {run.name}")
+    settings = {**run.settings, "metrics": sections}
+    inherited = {metric: section.settings for metric, section in unused.items()}
+    return restore_profile(settings, merge_overrides(devices, overrides), f"run {run.name}", inherited)
 
 
-def _replace_unusable_device(run: RunInfo, overrides: Mapping[str, object]) -> str | None:
+def _replace_unusable_device(run: RunInfo, sections: Settings, overrides: Mapping[str, object]) -> str | None:
     """Return "cpu" if a results folder stores a device that does not work on this machine, otherwise None."""
     run_settings = run.settings.get("run", {})
     if overrides.get("run.executor", run_settings.get("executor")) == "ray":
         return None
     stored = [run_settings.get("device", "cpu")]
-    stored += [
-        section.get("device", "cpu") for name, section in run.settings.get("metrics", {}).items() if name in BUILT_IN
-    ]
+    stored += [section.get("device", "cpu") for name, section in sections.items() if name in BUILT_IN]
     for device in dict.fromkeys(map(str, stored)):
         problem = describe_device_problem(device) if is_device_name(device) else "PyTorch has no such device"
         if problem:
@@ -105,15 +105,29 @@ def _replace_unusable_device(run: RunInfo, overrides: Mapping[str, object]) -> s
     return None
 
 
-def _sections_of_unused_metrics(run: RunInfo) -> dict[str, Settings]:
-    """Return the settings, such as weights, that a run's built-in profile has for the metrics that the run lacks.
+def _sections_of_unused_metrics(run: RunInfo) -> dict[str, UnusedSection]:
+    """Return the settings, such as weights, that a run's profile has for the metrics that the run lacks.
 
-    A run stores only the sections of its own metrics. A profile file is never read, because run.json is not trusted.
+    If they were not stored, a built-in profile supplies them. A file is never read, because run.json is not trusted.
     """
-    if run.profile not in packaged_profiles():
-        return {}
-    used = {info.name for info in run.metrics}
-    return {name: section for name, section in load_profile(run.profile).metrics.items() if name not in used}
+    sections = run.unused_sections
+    if sections is None:
+        built_in = load_profile(run.profile).metrics if run.profile in packaged_profiles() else {}
+        sections = {name: UnusedSection(dict(section), own={}) for name, section in built_in.items()}
+    return {name: section for name, section in sections.items() if name not in run.settings.get("metrics", {})}
+
+
+def warn_of_unknown_settings(run: RunInfo, metrics: Sequence[str]) -> None:
+    """Warn if metrics are added to a folder that has not stored its profile's settings for them."""
+    added = [name for name in metrics if name not in run.settings.get("metrics", {})]
+    had_default_profile = run.profile == DEFAULT_PROFILE and not (run.profile_named or generated_methods(run))
+    if run.unused_sections is not None or had_default_profile or not added:
+        return
+    if run.profile in packaged_profiles():  # A file without a `name` inherits the name of its parent.
+        advice = f"The built-in profile {run.profile} is used. If you used a file of your own, pass --profile FILE.toml"
+    else:
+        advice = f"The defaults are used. Pass --profile with the file of your profile {escape_text(run.profile)}"
+    log_message(f"warning: an earlier release did not store this folder's settings for {abbreviate(added)}. {advice}")
 
 
 def keep_color_conversion(
@@ -236,14 +250,15 @@ def with_flow(catalog: Catalog, profile: Profile, flow: str, weights: str, overr
     """Return the profile with this optical flow estimator and its weights set for every metric that uses flow.
 
     Some metrics are defined for specific estimators, which their class lists in `flows`. Such a metric changes its
-    estimator only to a listed one.
+    estimator only to a listed one. The metrics that the command does not score are included, for a later command.
     """
     if not (flow or weights):
         return profile
     sections = dict(profile.metrics)
-    for name in catalog.choose_metrics(profile.run.metrics):
+    chosen = catalog.choose_metrics(profile.run.metrics)
+    for name in catalog.metrics:
         cls = catalog.metrics[name].cls
-        defaults = {field.name: field.default for field in fields(cls)}
+        defaults = {field.name: field.default for field in fields(cls)} if is_dataclass(cls) else {}
         if "flow" not in defaults:
             continue
         section = as_section(sections.get(name, {}))
@@ -254,7 +269,7 @@ def with_flow(catalog: Catalog, profile: Profile, flow: str, weights: str, overr
         if weights and estimator and _takes_flow_weights(cls, estimator, weights):
             changes["flow_weights"] = weights
         for key in (f"metrics.{name}.{setting}" for setting in changes):
-            if key in merge_overrides(overrides):
+            if name in chosen and key in merge_overrides(overrides):
                 raise ConfigError(f"--set {key} conflicts with --flow. Use only --flow NAME --flow-weights FILE.")
         if changes:
             sections[name] = section | changes

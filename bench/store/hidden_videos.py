@@ -112,7 +112,7 @@ def find_hidden_videos(store: Store, info: RunInfo, listed: Sequence[Record]) ->
         if record.status == "ok" and record.key in foreign
     ]
     earlier = [record for record in store.list_earlier_records(info) if record.status == "ok"]
-    earlier = _drop_rescored_files(earlier, listed)
+    earlier = _drop_rescored_files(store, earlier, listed)
     taken_names = set(info.methods)
     for method in dict.fromkeys(record.method for record in earlier):
         model = _ModelHistory(info, method, [record for record in listed if record.method == method], taken_names)
@@ -120,9 +120,10 @@ def find_hidden_videos(store: Store, info: RunInfo, listed: Sequence[Record]) ->
     return hidden
 
 
-def _drop_rescored_files(earlier: Sequence[Record], listed: Sequence[Record]) -> list[Record]:
+def _drop_rescored_files(store: Store, earlier: Sequence[Record], listed: Sequence[Record]) -> list[Record]:
     """Drop the records of external videos that were scored again later, or deleted. `earlier` is oldest first."""
     seen = {name for record in listed if record.source for name in (record.source, record.video_sha256)} - {""}
+    seen.update(*(store.relocation.list_counterparts(record.source) for record in listed if record.source))
     kept = []
     for record in reversed(earlier):
         if not record.source:

@@ -17,12 +17,14 @@ import msgspec
 
 from bench._system.garbage_collection import gc_disabled
 from bench.config.provenance import current_release
-from bench.errors import StoreError
+from bench.errors import StoreError, raise_if_transient
 from bench.store.external_videos import TIMESTAMP_RESOLUTION, HashedFiles, hash_video, stat_fingerprint
-from bench.store.files import atomic_write, read_bytes
+from bench.store.files import atomic_write, find_file, read_bytes, retry_transient
 from bench.store.folder import FileState, Folder
 from bench.store.records import Record, read_record
 from metrics.decoding import READER_VERSION
+from metrics.decoding.sources import stored_file
+from metrics.errors import VideoError
 
 INDEX_FILE = ".index"
 """The name of the index file in the results folder."""
@@ -87,6 +89,16 @@ class Index:
             entry = self._content.videos[name] = hash_video(path, num_frames)
             self._num_reads += 1
         return entry
+
+    @retry_transient
+    def hash_if_readable(self, path: Path, num_frames: int | None) -> HashedFiles:
+        """Like `hash_video`, but return empty hashes if the video is missing or unreadable."""
+        if find_file(stored_file(path)) is not None:
+            try:
+                return self.hash_video(path, num_frames)
+            except (VideoError, OSError) as error:
+                raise_if_transient(error)
+        return HashedFiles("", "", "")
 
     def save(self) -> None:
         """Write the index file if many files had to be read. If writing fails, the next command reads them again.

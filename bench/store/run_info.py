@@ -79,6 +79,14 @@ class VideoSet:
 
 
 @dataclass(frozen=True)
+class UnusedSection:
+    """A profile's settings for a metric that may be added later, and those of them that the user has set."""
+
+    settings: Mapping[str, Any]
+    own: Mapping[str, Any]
+
+
+@dataclass(frozen=True)
 class RunInfo:
     """The content of run.json.
 
@@ -108,6 +116,8 @@ class RunInfo:
         earlier_metrics: The names of the metrics that only earlier `run` commands scored.
         has_all_runs: Whether this describes a report or bundle that includes the videos of earlier commands.
         stated_rates: The SHA-256 and the frame rate of each external video whose rate the user has stated, by path.
+        locations: The absolute paths that a folder of external videos has had, the latest last.
+        unused_sections: The profile's sections for the metrics that `settings` lacks. It is None up to 0.14.0.
     """
 
     schema: int
@@ -138,6 +148,8 @@ class RunInfo:
     earlier_metrics: tuple[str, ...] = ()
     has_all_runs: bool = False
     stated_rates: Mapping[str, tuple[str, Annotated[float, Meta(gt=0)]]] = field(default_factory=dict)
+    locations: tuple[Annotated[str, Meta(pattern=r"\A[^\x00]+\Z")], ...] = ()
+    unused_sections: Mapping[str, UnusedSection] | None = None
 
     @property
     def run_names(self) -> tuple[str, ...]:
@@ -273,6 +285,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
         methods = old.methods
     cells = [*new.cells, *(cell for cell in old.cells if _method_name(cell) in kept)]
     named_metrics = {*old.named_metrics, *new.named_metrics}
+    knows_profile = old.unused_sections is not None or new.profile_named or not only_external
     return replace(
         base,
         created=old.created,
@@ -292,6 +305,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
         former_models={**old.former_models, **new.former_models},
         history=_merge_histories(old, new),
         stated_rates={**old.stated_rates, **new.stated_rates},
+        unused_sections=new.unused_sections if knows_profile and new.profile == base.profile else old.unused_sections,
     )
 
 
@@ -381,6 +395,8 @@ def read_info(path: Path) -> RunInfo:
         history=tuple(map(_redact_video_set, info.history)),
         folders={method: localize_stored_path(folder) for method, folder in info.folders.items()},
         plugins=tuple(map(localize_stored_path, info.plugins)),
+        locations=tuple(map(localize_stored_path, info.locations)),
+        stated_rates={localize_stored_path(path): rate for path, rate in info.stated_rates.items()},
     )
 
 
@@ -399,7 +415,8 @@ def read_secrets(path: Path) -> Secrets:
 def write_info(path: Path, info: RunInfo) -> None:
     """Validate run information as `read_info` does, and write it atomically without secrets."""
     content = nan_to_none(info)
-    content["settings"] = redact_settings(content["settings"])  # `select_video_settings` has redacted the history.
+    # `select_video_settings` has redacted the history.
+    content |= redact_settings({name: content[name] for name in ("settings", "unused_sections")})
     parse_as(content, RunInfo, path)
     content[METHOD_INFOS] = content.pop("method_infos")
     write_json(path, content)

@@ -13,6 +13,7 @@ from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import cached_property
 from pathlib import Path
 
 from bench._compat.earlier_scores import EarlierScores, holds_earlier_scores
@@ -42,11 +43,12 @@ from bench.store.folder import Folder, ObjectStorage
 from bench.store.index import INDEX_FILE, Index
 from bench.store.record_secrets import RecordRedactor
 from bench.store.records import Record, read_record, with_finished_scores, write_record
-from bench.store.run_info import RunInfo, read_info, read_secrets, write_info
+from bench.store.relocation import SAMPLED_VIDEOS, Relocation
+from bench.store.run_info import RunInfo, external_methods, read_info, read_secrets, write_info
 from generators.api import Frames, InitialChunk
 from generators.supervision.redaction import find_secrets
 from metrics.decoding import ColorConversion, read_frames
-from metrics.decoding.sources import find_existing_spelling, stored_file
+from metrics.decoding.sources import absolute_path, find_existing_spelling, stored_file
 from metrics.errors import VideoError
 
 START_FORMAT = 1
@@ -64,6 +66,7 @@ class Store:
 
     `find` and `records` return complete records. `find_without_series` and `records_without_series` are faster, because
     they omit per-frame values. Methods that return lists of records pack their series; see `metrics.packed_series`.
+    All return the current paths of external videos; see `bench.store.relocation`.
 
     Methods raise CorruptFileError for a file that is certainly corrupt and must be regenerated. They raise StoreError
     if a file could not be read or written, in which case the file may still be valid.
@@ -138,6 +141,9 @@ class Store:
                 damage = (str(error),)
             else:
                 self._redact_earlier_records()
+                self._save_moved_records()
+        if external_methods(info.method_infos) and "://" not in self.location:
+            info = replace(info, locations=(*self.relocation.earlier, self.relocation.folder))
         write_info(self.path / "run.json", info)
         self._files.upload("run.json")
         return damage
@@ -151,10 +157,38 @@ class Store:
                     write_record(self.record_path(record), redacted)
                     self._files.upload(_file_name(record, ".json"))
 
+    def _save_moved_records(self) -> None:
+        """Store the new paths of moved videos. A process that has locked a record stores the path itself."""
+        for record in self.records_without_series() if self.relocation.earlier else ():
+            if record != self._index.find_without_series(self._files, _file_name(record, ".json")):
+                with self.lock(Cell(record.key, record.method, record.prompt, record.seed, start_key="")) as acquired:
+                    if acquired:
+                        write_record(self.record_path(record), self.read_record(self.record_path(record)))
+
+    @cached_property
+    def relocation(self) -> Relocation:
+        """The translation of stored paths. No local video has a place relative to a folder in object storage."""
+        unmoved = Relocation(str(absolute_path(self.path)), self._index)
+        if "://" in self.location:
+            return unmoved
+        try:
+            info = read_info(self.path / "run.json")
+        except CorruptFileError:  # The folder is new, or `info` reports the error.
+            return unmoved
+        is_new_location = unmoved.folder not in info.locations
+        samples = []
+        for method in sorted(external_methods(info.method_infos)) if is_new_location else ():
+            cells = [cell for cell in info.cells if cell.startswith(f"{method}/")]
+            for cell in cells[:SAMPLED_VIDEOS]:
+                with suppress(CorruptFileError):  # `verify` reports corrupt records.
+                    samples.append(self._index.find_without_series(self._files, f"cells/{cell}.json"))
+        return unmoved.trace(info.locations, [record for record in samples if record and record.video_sha256])
+
     def info(self) -> RunInfo:
         """Return the content of run.json."""
         self._fetch_latest("run.json")
-        return read_info(self.path / "run.json")
+        info = read_info(self.path / "run.json")
+        return self.relocation.update_info(info) if external_methods(info.method_infos) else info
 
     def info_or_none(self) -> RunInfo | None:
         """Return the content of run.json, or None if it is missing or corrupt."""
@@ -164,6 +198,15 @@ class Store:
             return None
 
     # -- records ---------------------------------------------------------------------------------------------------
+
+    def read_record(self, path: Path) -> Record:
+        """Read one of this folder's records. Raise CorruptFileError if it is corrupt."""
+        record = read_record(path)
+        return self.relocation.update_record(record) if record.source else record
+
+    def _read_without_series(self, name: str) -> Record | None:
+        record = self._index.find_without_series(self._files, name)
+        return self.relocation.update_record(record) if record and record.source else record
 
     def records(self) -> list[Record]:
         """Return the records that run.json lists, in order. Raise CorruptFileError if one is corrupt."""
@@ -191,7 +234,7 @@ class Store:
             if find_file(path) is None:
                 continue
             try:
-                records.append(read_record(path).with_packed_series())
+                records.append(self.read_record(path).with_packed_series())
             except CorruptFileError as error:
                 errors.append(str(error))
         self._corruption_errors = tuple(errors)
@@ -222,7 +265,7 @@ class Store:
         records = []
         for file in sorted(files, key=lambda file: (self._files.modification_time(file), file)):
             with suppress(CorruptFileError):  # `verify` reports corrupt records.
-                records.append(self._index.find_without_series(self._files, file))
+                records.append(self._read_without_series(file))
         return list(filter(None, records))
 
     def records_of_methods(self, names: Iterable[str]) -> list[Record]:
@@ -232,7 +275,7 @@ class Store:
         records = []
         for file in sorted(files, key=lambda file: (self._files.modification_time(file), file)):
             with suppress(CorruptFileError):  # `verify` reports corrupt records.
-                records.append(read_record(self.path / file).with_packed_series())
+                records.append(self.read_record(self.path / file).with_packed_series())
         return records
 
     def has_record(self, cell: Cell) -> bool:
@@ -243,7 +286,7 @@ class Store:
         """Return a cell's record, or None if it has none. Raise CorruptFileError if the record or video is corrupt."""
         name = _file_name(cell, ".json")
         self._files.fetch(name)
-        record = read_record(self.path / name) if path_exists(self.path / name) else None
+        record = self.read_record(self.path / name) if path_exists(self.path / name) else None
         self._check_size(record)
         return record
 
@@ -256,7 +299,7 @@ class Store:
 
     def find_without_series(self, cell: Cell) -> Record | None:
         """Like `find`, but without per-frame values and cached, because commands scan all cells several times."""
-        record = self._index.find_without_series(self._files, _file_name(cell, ".json"))
+        record = self._read_without_series(_file_name(cell, ".json"))
         self._check_size(record)
         return record
 
@@ -265,12 +308,16 @@ class Store:
         info = self.info_or_none()
         for name in info.cells if info is not None else ():
             with suppress(CorruptFileError):
-                if (record := self._index.find_without_series(self._files, f"cells/{name}.json")) is not None:
+                if (record := self._read_without_series(f"cells/{name}.json")) is not None:
                     yield record
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
         """Return the hashes of an external video. A video that has not changed is not read again."""
         return self._index.hash_video(path, num_frames)
+
+    def hash_if_readable(self, path: Path, num_frames: int | None) -> HashedFiles:
+        """Return the hashes of a video, or empty hashes if it cannot be read. Scoring reports the error later."""
+        return self._index.hash_if_readable(path, num_frames)
 
     def save_index(self) -> None:
         """Save the index, which speeds up the next command; see `bench.store.index`."""

@@ -18,7 +18,6 @@ from pathlib import Path
 from bench._system.console import escape_text
 from bench.errors import CorruptFileError, StoreError
 from bench.store.files import find_file, list_visible, path_exists
-from bench.store.records import read_record
 from bench.store.store import Store
 
 
@@ -84,7 +83,7 @@ def verify(store: Store) -> Verification:
     record_paths = (path for folder in folders for path in _list_entries(folder, "*.json", result))
     for path in record_paths:
         with result.collect_errors():
-            record = read_record(path)
+            record = store.read_record(path)
             result.records += 1
             cell = f"{record.method}/{record.key}"
             unfinished.discard(cell)

@@ -18,7 +18,7 @@ from bench.execution.reference_scoring import drop_outdated_scores
 from bench.identity.comparison import without_local_paths
 from bench.inputs.known_lists import identify_known_list
 from bench.store.hidden_videos import HiddenVideo, find_foreign_records, find_hidden_videos
-from bench.store.records import Record, read_record
+from bench.store.records import Record
 from bench.store.renaming import restore_former_models
 from bench.store.run_info import RunInfo, external_method_info, generated_methods, read_secrets
 from bench.store.store import Store, with_current_prompt_ids
@@ -67,6 +67,7 @@ def read_results_folder(store: Store, *, all_runs: bool = False, hidden_rows: Co
     restored, former_models = restore_former_models(store)
     # Only planning needs the folders, and the locations of files. Local paths must not reach a report or a bundle.
     info = replace(_upgrade_run_info(stored_info), folders={}, stated_rates={}, history=(), former_models=former_models)
+    info = replace(info, locations=(), unused_sections=None)
     unlisted = [*store.unlisted_records(), *with_current_prompt_ids(restored, info)]
     foreign = find_foreign_records(info, [*listed, *unlisted])
     hidden = find_hidden_videos(store, stored_info, [*listed, *unlisted])
@@ -97,7 +98,7 @@ def read_results_folder(store: Store, *, all_runs: bool = False, hidden_rows: Co
 
 
 def _read_series(store: Store, record: Record) -> Record:
-    return read_record(store.record_path(record)).with_packed_series()
+    return store.read_record(store.record_path(record)).with_packed_series()
 
 
 def _move_to_rows(records: Sequence[Record], included: Sequence[HiddenVideo]) -> tuple[Record, ...]:

@@ -25,12 +25,16 @@ class _StatedRates:
         for record in store.records_without_series():
             if fps := _get_stated_rate(record):
                 self.by_path.setdefault(record.source, (record.video_sha256, fps))
+        self._relocation = store.relocation
         self._moved = {sha256: fps for path, (sha256, fps) in self.by_path.items() if not os.path.lexists(path)}
 
     def find(self, path: Path, sha256: str) -> float:
-        """Return the rate of an unchanged or a moved file, or 0. A copy does not inherit the rate."""
-        earlier_sha256, fps = self.by_path.get(str(path), ("", 0.0))
-        return fps if sha256 == earlier_sha256 else self._moved.get(sha256, 0.0)
+        """Return the rate of an unchanged or a moved file, or 0. Only a copy of the whole project inherits it."""
+        for counterpart in self._relocation.list_counterparts(str(path)):
+            earlier_sha256, fps = self.by_path.get(counterpart, ("", 0.0))
+            if sha256 == earlier_sha256:
+                return fps
+        return self._moved.get(sha256, 0.0)
 
 
 def keep_stated_rates(videos: Sequence[VideoEntry], store: Store, hash_file: Callable[[Path], str]) -> list[VideoEntry]:

@@ -14,9 +14,9 @@ from bench.errors import ConfigError
 from bench.inputs.folders import discover_videos
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import add_reference_paths
-from bench.planning.external import hash_if_readable
 from bench.planning.grid import Grid, metric_settings
 from bench.planning.options import ScoreOptions
+from bench.planning.references import ReferencePairs
 from bench.planning.reuse.earlier_options import restore_external_video
 from bench.planning.scoring_settings import cache_folder
 from bench.planning.video_shapes import sample_shapes
@@ -31,19 +31,25 @@ from bench.store.store import Store, open_store
 
 
 def selects_stored_videos(options: ScoreOptions) -> bool:
-    """Return whether a command names no videos. A `--reference` to new or changed files does name some."""
+    """Return whether a command names no videos, and so scores those of its results folder.
+
+    A `--reference` that is a path also names videos. The exception is a command that only adds metrics, and whose
+    reference is already stored.
+    """
     if options.paths or options.manifest:
         return False
-    if not add_reference_paths((), options.reference):
-        return True
-    if not options.metrics or options.describes_videos:
-        return False
-    store = open_store(options.out)
+    is_reference_a_path = bool(add_reference_paths((), options.reference))
+    only_adds_metrics = bool(options.metrics) and not options.describes_videos
+    return not is_reference_a_path or (only_adds_metrics and _is_stored(options.reference, open_store(options.out)))
+
+
+def _is_stored(reference: str, store: Store) -> bool:
+    """Return whether a path is also the name of a generated model, or has only stored and unchanged videos."""
     records = list(store.records_without_series())
-    if any(options.reference in (record.method, record.title) and not record.source for record in records):
+    if any(reference in (record.method, record.title) and not record.source for record in records):
         return True
     unchanged = {Path(record.source).resolve() for record in records if not store.is_overwritten(record)}
-    folders = add_reference_paths((), options.reference)
+    folders = add_reference_paths((), reference)
     return all(Path(video).resolve() in unchanged for folder in folders for video in discover_videos(folder).videos)
 
 
@@ -75,20 +81,24 @@ def open_stored_videos(options: ScoreOptions) -> Store:
     return store
 
 
+def select_stored_records(store: Store, run: RunInfo) -> tuple[list[Record], int]:
+    """Return the records that a folder's report shows, and the number of earlier videos that it hides."""
+    former, _ = restore_former_models(store)
+    records = [*store.records_without_series(), *store.unlisted_records(), *former]
+    foreign = find_foreign_records(run, records)
+    return [record for record in records if record.key not in foreign], len(find_hidden_videos(store, run, records))
+
+
 def plan_stored(catalog: Catalog, profile: Profile, options: ScoreOptions, store: Store) -> tuple[Grid, list[str]]:
     """Return the grid of the finished videos that a folder's report shows, and notes for the user."""
     run = store.info()
-    listed = list(store.records_without_series())
-    former, _ = restore_former_models(store)
-    records = [*listed, *store.unlisted_records(), *former]
-    foreign = find_foreign_records(run, records)
-    shown = [record for record in records if record.key not in foreign]
+    shown, num_hidden = select_stored_records(store, run)
     finished = [record for record in shown if record.status == "ok"]
     failed = [record for record in shown if record.status == "failed"]
     if not finished:
         raise ConfigError(f"{store} has no finished videos to score. Repeat the command that created it")
     titles = {record.method: record.title for record in finished}
-    num_without_record = len(run.cells) - len(listed)
+    num_without_record = len(run.cells) - len(list(store.records_without_series()))
     grid = Grid(
         profile=profile,
         prompt_set=run.prompt_set,
@@ -112,13 +122,33 @@ def plan_stored(catalog: Catalog, profile: Profile, options: ScoreOptions, store
         example = "For example, " if len(reasons) > 1 else ""
         log_message(f"warning: {videos} scores, but cannot get new ones. {example}{reasons[0]}")
     notes = [escape_text(f"left out {record.source}: {record.reason}") for record in failed if record.source]
-    if hidden := find_hidden_videos(store, run, records):
-        notes.append(f"left out {count_noun(len(hidden), 'earlier video')} that only `report --all-runs` shows")
+    if num_hidden:
+        notes.append(f"left out {count_noun(num_hidden, 'earlier video')} that only `report --all-runs` shows")
     if not all(record.video_sha256 for record in finished):
         notes.append(
             "release 0.1.0 stored no hashes or seams. If the files have changed or have seams, pass their paths"
         )
     return grid, notes
+
+
+def list_blocked_videos(grid: Grid, pending: Sequence[Cell], pairs: ReferencePairs, store: Store) -> list[str]:
+    """Return why each video that lacks a score cannot get it, or an empty list if any video can be scored."""
+    missing = [cell.external.path for cell in grid.cells if cell.external and not cell.external.sha256]
+    names_only_missing_files = len(missing) == len(grid.cells) and not grid.is_stored
+    replaced = (record for record in store.records_without_series() if record.method in grid.methods)
+    if names_only_missing_files and any(record.status == "ok" for record in replaced):
+        return [f"{escape_text(path)}: the file is missing or unreadable" for path in missing]
+    reasons = {cell.key: cell.unavailable for cell in pending}
+    if not all(reasons.values()):
+        return []
+    for cell in (cell for cell in grid.cells if cell.key in pairs.partners):
+        reason = cell.unavailable or pairs.partners[cell.key].unavailable
+        if not reason:
+            return []
+        record = store.find_without_series(cell)
+        if record is not None and grid.metrics.keys() - record.scores.keys():
+            reasons[cell.key] = reason
+    return list(reasons.values())
 
 
 def _restore_cell(record: Record, run: RunInfo, store: Store) -> Cell:
@@ -129,7 +159,7 @@ def _restore_cell(record: Record, run: RunInfo, store: Store) -> Cell:
     video = restore_external_video(record, run)
     if not record.video_sha256 and any(shape.num_frames > record.num_frames for shape in sample_shapes([video], 1)):
         video = replace(video, num_frames=record.num_frames)  # Release 0.1.0 did not store --frames.
-    hashed = hash_if_readable(Path(video.path), video.num_frames, store)
+    hashed = store.hash_if_readable(Path(video.path), video.num_frames)
     if not hashed.sha256:
         problem = "the file is missing or unreadable. Restore it, or score its model with the new paths"
     elif record.video_sha256 not in ("", hashed.sha256):

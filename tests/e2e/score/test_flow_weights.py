@@ -66,7 +66,8 @@ def test_vbench_metrics_take_the_weights_unless_they_are_those_of_mawe(
     def list_changed_metrics() -> list[str]:
         profile = load_profile("paper", {"run.metrics": ["mawe", "mawe_fast", "dynamic_degree"]})
         sections = with_flow(find_plugins(), profile, "", checkpoints[0], ()).metrics
-        return sorted(name for name, section in sections.items() if section.get("flow_weights"))
+        assert sections["seams"]["flow_weights"] == checkpoints[0]  # It may be added later.
+        return sorted(name for name in profile.run.metrics if sections.get(name, {}).get("flow_weights"))
 
     assert list_changed_metrics() == ["dynamic_degree", "mawe", "mawe_fast"]
     monkeypatch.setattr("metrics.flow.raft.fingerprint_files", lambda file: RELEASES["raft_large"].sha256_prefix)

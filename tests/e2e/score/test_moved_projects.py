@@ -1,0 +1,219 @@
+"""A results folder keeps its profile and finds its videos, wherever the project is moved or copied."""
+
+import json
+import random
+import shutil
+import zipfile
+from pathlib import Path
+
+import pytest
+from PIL import Image
+
+import bench
+from bench.analysis.records.sources import gather
+from bench.store.store import Store
+from bench.store.verify import verify
+from tests.e2e.score.scoring import PLUGIN
+from tests.e2e.score.test_without_paths import RAMP, RUN
+from tests.support.tiny_grid import call
+from tests.support.video_files import picture_frames, write_video
+
+OUT = "results/nested/scores"
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path, monkeypatch):
+    (tmp_path / "project").mkdir()
+    monkeypatch.chdir(tmp_path / "project")
+    Path("parent.toml").write_text('extends = "paper"\n[metrics.degradation]\nmodel = "pixels"')
+    Path("mine.toml").write_text('extends = "parent.toml"\nname = "mine"\n[metrics.mawe]\nflow = "dis"\nsize = 64')
+    for number, model in enumerate(["files", "frames", "later"]):
+        for index in range(2):
+            generate(model, index, seed=2 * number + index)
+
+
+@pytest.fixture
+def relocate(tmp_path, monkeypatch):
+    def run(transfer, name):
+        original = Path.cwd()
+        monkeypatch.chdir(tmp_path)
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        transfer(original, tmp_path / name)
+        monkeypatch.chdir(tmp_path / name)
+        return original
+
+    return run
+
+
+def generate(model, index, seed):
+    path = Path("videos", model, str(index))
+    path.parent.mkdir(parents=True, exist_ok=True)
+    if model == "frames":
+        path.mkdir(exist_ok=True)
+        for number, frame in enumerate(picture_frames(seed=seed)):
+            Image.fromarray(frame).save(path / f"{number}.png")
+    else:
+        write_video(path.with_suffix(".mkv"), picture_frames(seed=seed), fps=24)
+
+
+def score(*paths, out=OUT, **options):
+    return bench.score(paths, out=out, executor="serial", cache=False, **options)
+
+
+def read_scores(out=OUT):
+    return {(record.title, record.source, record.fps): record.scores for record in Store(out).records()}
+
+
+def read_durations():
+    """Return the time that each score took, which changes if it is computed again."""
+    records = Store(OUT).records()
+    return {(record.key, name): record.cost[f"{name}_seconds"] for record in records for name in record.scores}
+
+
+def read_files():
+    return {path: path.read_bytes() for path in Path(OUT).rglob("*") if path.is_file()}
+
+
+def downgrade():
+    """Reduce run.json to the fields that release 0.14.0 wrote."""
+    content = json.loads(Path(OUT, "run.json").read_text())
+    del content["locations"], content["unused_sections"]
+    Path(OUT, "run.json").write_text(json.dumps(content))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(3))
+def test_every_step_gives_the_scores_of_a_fresh_folder(relocate, tmp_path, seed):
+    rng = random.Random(seed)
+    profile = ["gate", "mine.toml", "parent.toml"][seed]
+    models, metrics = ["files", "frames"], ["scuts"]
+    additions = ["degradation", "mawe" if profile == "mine.toml" else "flickering"]
+    score("videos/files", "videos/frames", profile=profile, metrics=metrics, fps=4)
+    steps = ["score", "metric", "metric", "model", "regenerate", "regenerate", "move", "copy", "copy"]
+    rng.shuffle(steps)
+    for number, step in enumerate(steps):
+        before = read_durations()
+        model = rng.choice(models)
+        if step == "score":
+            score(f"videos/{model}")
+        elif step == "metric":
+            metrics.append(additions.pop())
+            score(metrics=metrics[-1])
+        elif step == "model":
+            models.append("later")
+            score("videos/later", fps=4)
+        elif step == "regenerate":
+            generate(model, rng.randrange(2), seed=10 + number)
+            score(f"videos/{model}", fps=4)
+        else:
+            relocate(shutil.move if step == "move" else shutil.copytree, rng.choice(["", "disk/"]) + f"place{number}")
+        fresh = tmp_path / f"fresh{number}"
+        score(*(f"videos/{name}" for name in models), profile=profile, metrics=metrics, fps=4, out=fresh)
+        assert read_scores() == read_scores(fresh), steps[: number + 1]
+        recomputed = {key for (key, _), _ in before.items() - read_durations().items()}
+        assert len(recomputed) == (step == "regenerate")
+
+
+@pytest.mark.parametrize("transfer", [shutil.move, shutil.copytree])
+def test_a_folder_of_an_earlier_release_finds_its_videos(relocate, transfer):
+    score("videos/files", "videos/frames", metrics="scuts", fps=4)
+    downgrade()
+    relocate(transfer, "disk/renamed")
+    assert verify(Store(OUT)).videos == 4
+    score("videos/files", metrics="scuts")
+    assert {(title, fps) for title, _, fps in read_scores()} == {("files", 4), ("frames", 4)}
+    for file in Path(OUT).glob("cells/*/*.json"):
+        assert Path(json.loads(file.read_text())["source"]).is_relative_to(Path.cwd())
+
+
+@pytest.mark.parametrize(("transfer", "num_scored"), [(shutil.move, 1), (shutil.copytree, 2)])
+def test_another_video_at_the_same_place_is_not_scored(relocate, capsys, transfer, num_scored):
+    score("videos/files", metrics="scuts")
+    expected = score("videos/files", metrics="flickering", out="expected")["value"]
+    relocate(transfer, "server")
+    generate("files", 1, seed=9)
+    added = score(metrics="flickering").query("metric == 'flickering'")["value"].dropna()
+    assert list(added) == list(expected)[:num_scored]
+    score("videos/files")
+    assert "1 video has changed" in capsys.readouterr().err
+    assert not gather([Store(OUT)]).hidden
+
+
+def test_a_copy_accepts_the_paths_of_the_original(relocate, capsys):
+    score("videos/files", metrics="scuts", fps=4)
+    original = relocate(shutil.copytree, "server")
+    score(original / "videos/files", metrics="stagnation")
+    assert "keeping the earlier --fps 4" in capsys.readouterr().err
+    assert {(title, fps) for title, _, fps in read_scores()} == {("files", 4)}
+    assert {scores["stagnation"].stated_fps for scores in read_scores().values()} == {4}
+
+
+def test_results_that_move_alone_do_not_adopt_other_videos():
+    score("videos/files", metrics="scuts")
+    shutil.copytree("videos/later", "other/videos/files")
+    shutil.move("results", "other")
+    assert score("other/videos/files", out=f"other/{OUT}")["method"].nunique() == 2
+
+
+def test_folders_of_frames_that_move_alone_stay_one_model():
+    score("videos/frames", metrics="scuts")
+    Path("videos").rename("archive")
+    assert {*score("archive/frames")["title"]} == {"frames"}
+
+
+@pytest.mark.parametrize("options", ["--metrics flickering", "--metrics psnr --reference files", "list.csv"])
+def test_a_command_that_can_score_no_video_changes_nothing(options):
+    score("videos/files", "videos/later", metrics="scuts")
+    score("videos/later", metrics="flickering")
+    shutil.rmtree("videos/files")
+    Path("list.csv").write_text("path,method\nvideos/files/0.mkv,files")
+    before = read_files()
+    assert call("score", *options.split(), "--out", OUT, "--json", "scores.json") == 1
+    assert read_files() == before
+    assert call("score", "--metrics", "scuts", "--out", OUT) == 0
+
+
+def test_a_run_keeps_its_profile():
+    Path("ramp.py").write_text(RAMP)
+    Path("toy.toml").write_text('extends = "mini"\nname = "toy"\n[metrics.mawe]\nflow = "dis"\nsize = 48')
+    bench.run(**RUN, profile="toy.toml", metrics="scuts")
+    Path("toy.toml").unlink()
+    score(metrics="flickering", out="out")
+    score(metrics="mawe", out="out")
+    assert {scores["mawe"].settings["size"] for scores in read_scores("out").values()} == {48}
+
+
+def test_the_options_of_the_original_command_apply_to_an_added_metric():
+    score("videos/files", metrics="scuts", flow="dis", set={"metrics.mawe.size": 48})
+    score(metrics="mawe")
+    for scores in read_scores().values():
+        assert scores["mawe"].settings.items() >= {"flow": "dis", "size": 48}.items()
+
+
+def test_the_profile_stays_although_its_first_command_scored_nothing():
+    Path("plugin.py").write_text(PLUGIN.replace("1000", "1"))
+    score("videos/files", profile="mine.toml", metrics="brightness", plugins=["plugin.py"])
+    score(metrics="degradation")
+    assert Store(OUT).info().settings["metrics"]["degradation"]["model"] == "pixels"
+
+
+def test_an_earlier_folder_warns_until_it_is_given_its_profile(capsys):
+    score("videos/files", profile="mine.toml", metrics="scuts")
+    downgrade()
+    for metric in ("flickering", "exposure"):
+        score(metrics=metric)
+        assert "--profile with the file of your profile mine" in capsys.readouterr().err
+    score(metrics="exposure", profile="mine.toml")
+    score(metrics="mawe")
+    assert "earlier release" not in capsys.readouterr().err
+    assert Store(OUT).info().settings["metrics"]["mawe"]["size"] == 64
+
+
+@pytest.mark.usefixtures("blank_figures")
+def test_no_secret_is_stored_and_no_path_is_bundled(tmp_path):
+    settings = {"metrics.judge.api_key": "opensesame", "metrics.judge.weights": str(tmp_path / "judge.pt")}
+    score("videos/files", metrics="scuts", set=settings)
+    assert not any(b"opensesame" in content for content in read_files().values())
+    bench.report(OUT, bundle="out.zip", compact=True)
+    with zipfile.ZipFile("out.zip") as bundle:
+        assert tmp_path.name.encode() not in bundle.read("run.json")
