@@ -1,11 +1,13 @@
 """Add the result files of other benchmarks (`--import`) to a run, and save them in its results folder."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from bench._system.console import log_message
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.imports import (
     ImportedResults,
+    SavedResults,
     load_saved_results,
     merge_results,
     parse_import_argument,
@@ -29,7 +31,7 @@ def merge_imports(
         The run with the imported scores, or None if there are none, and warnings on numbers that are not shown as their
         file states them.
     """
-    saved_files = [saved for store in stores for saved in load_saved_results(store.path)]
+    saved_files = [_follow_moves(saved, store) for store in stores for saved in load_saved_results(store.path)]
     if not saved_files and not files:
         return None, ()
     info, records = with_long_dynamics(run.info, run.records)  # An import must not replace these scores.
@@ -47,6 +49,14 @@ def merge_imports(
     if not merged.means:  # No imported result is shown.
         return None, warnings
     return merged, warnings
+
+
+def _follow_moves(saved: SavedResults, store: Store) -> SavedResults:
+    """Return saved results whose hashes also apply to the same videos in a moved or copied project."""
+    hashes: dict[str, str] = {}
+    for path, sha256 in saved.hashes.items():
+        hashes |= dict.fromkeys(store.relocation.list_counterparts(path), sha256)
+    return replace(saved, hashes=hashes)
 
 
 def _find_current_name(model: str, info: RunInfo) -> str:

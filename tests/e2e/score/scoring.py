@@ -1,4 +1,4 @@
-"""A brightness metric, and a wrapper that calls `score` with it."""
+"""A method, a brightness metric, and a wrapper that calls `score` with that metric."""
 
 from __future__ import annotations
 
@@ -11,6 +11,20 @@ import pytest
 
 from bench.cli import main
 from bench.store.records import read_record, write_record
+
+RAMP = """
+from dataclasses import dataclass
+import numpy as np
+from generators.api import method
+
+@method(name="ramp", title="Ramp", paper="", licence="none", continues_start=False, reads_start=False)
+@dataclass
+class Ramp:
+    def generate(self, request, start):
+        for step in range(request.num_frames):
+            yield np.full((1, request.height, request.width, 3), 60 + 5 * step, np.uint8)
+"""
+RUN = {"methods": "ramp", "prompts": 2, "frames": 12, "plugins": ["ramp.py"], "out": "out", "executor": "serial"}
 
 PLUGIN = """
 from dataclasses import dataclass

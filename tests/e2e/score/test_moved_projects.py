@@ -13,8 +13,7 @@ import bench
 from bench.analysis.records.sources import gather
 from bench.store.store import Store
 from bench.store.verify import verify
-from tests.e2e.score.scoring import PLUGIN
-from tests.e2e.score.test_without_paths import RAMP, RUN
+from tests.e2e.score.scoring import PLUGIN, RAMP, RUN
 from tests.support.tiny_grid import call
 from tests.support.video_files import picture_frames, write_video
 
@@ -217,3 +216,14 @@ def test_no_secret_is_stored_and_no_path_is_bundled(tmp_path):
     bench.report(OUT, bundle="out.zip", compact=True)
     with zipfile.ZipFile("out.zip") as bundle:
         assert tmp_path.name.encode() not in bundle.read("run.json")
+
+
+def test_a_saved_import_does_not_describe_a_video_that_is_replaced_after_a_move(relocate):
+    videos = [{"video_path": f"{index}.mkv", "video_results": 0.5} for index in range(2)]
+    Path("vbench.json").write_text(json.dumps({"color": [0.5, videos]}))
+    assert call("score", "videos/files", "--metrics", "scuts", "--import", "vbench.json", "--out", OUT) == 0
+    relocate(shutil.move, "moved")
+    assert "color" in {*bench.load(OUT).metric}
+    generate("files", 0, seed=99)
+    score("videos/files")
+    assert "color" not in {*bench.load(OUT).metric}

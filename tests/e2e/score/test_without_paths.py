@@ -10,22 +10,9 @@ import pytest
 import bench
 from bench.errors import ConfigError
 from bench.store.store import Store
+from tests.e2e.score.scoring import RAMP, RUN
 from tests.support.tiny_grid import call
 from tests.support.video_files import picture_frames, write_video
-
-RAMP = """
-from dataclasses import dataclass
-import numpy as np
-from generators.api import method
-
-@method(name="ramp", title="Ramp", paper="", licence="none", continues_start=False, reads_start=False)
-@dataclass
-class Ramp:
-    def generate(self, request, start):
-        for step in range(request.num_frames):
-            yield np.full((1, request.height, request.width, 3), 60 + 5 * step, np.uint8)
-"""
-RUN = {"methods": "ramp", "prompts": 2, "frames": 12, "plugins": ["ramp.py"], "out": "out", "executor": "serial"}
 
 
 @pytest.fixture(autouse=True)
