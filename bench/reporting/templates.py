@@ -21,7 +21,7 @@ from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.findings import REFERENCE_TITLES
 from bench.analysis.sentences.footnotes import ENCODING_SIGN
-from bench.analysis.sentences.mawe_formulas import explain_formulas, with_formula
+from bench.analysis.sentences.formulas import explain_formulas, with_formula
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
@@ -58,6 +58,8 @@ def create_environment(*, autoescape: bool, **options: Any) -> Environment:
         "with_formula": with_formula,
         "format_cost": formatting.format_cost,
         "format_cost_label": formatting.format_cost_label,
+        "format_counted_name": formatting.format_counted_name,
+        "add_count_label": formatting.add_count_label,
         "format_header": formatting.format_header,
         "format_model_name": formatting.format_model_name,
         "format_published": formatting.format_published,
@@ -156,7 +158,7 @@ def _list_significant_drifts(report: Report) -> dict[str, list[bool]]:
     return significance
 
 
-def format_mean_text(summary: Summary | None, row: TableRow, unit: str = "", decimals: int = 0) -> str:
+def format_mean_text(summary: Summary | None, row: TableRow, metric: str, unit: str = "") -> str:
     """Format a model's mean, followed by its confidence interval and video count."""
-    score = formatting.format_mean(summary or NO_SUMMARY, row.ok, unit, decimals)
+    score = formatting.format_mean(summary or NO_SUMMARY, row.ok, unit, row.decimals.get(metric, 0))
     return f"{score.number} {score.annotation}".strip()

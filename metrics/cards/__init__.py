@@ -120,6 +120,7 @@ class MetricCard:
         reproduces: The paper or benchmark whose numbers the metric exists to reproduce, if that is its purpose.
         onset: The break that starts at the metric's onset.
         large_loss: The loss that makes a regression gate inconclusive. See `metrics.api.MetricInfo`.
+        decimals: The fewest decimals with which tables print the score, if models differ only after the second one.
     """
 
     title: str
@@ -140,6 +141,7 @@ class MetricCard:
     reproduces: str = ""
     onset: Onset | None = None
     large_loss: float = 0.0
+    decimals: int = 0
 
     @property
     def display_title(self) -> str:

@@ -43,7 +43,7 @@ def test_the_first_screen_names_the_best_and_the_worst_model_and_when_it_fails(b
     assert texts(page, ".model .who") == ["Steady", "Garish", "Blurry"]
     assert texts(page, ".model [data-header=Failed]") == ["0/2", "2/2", "2/2"]
     assert texts(page, ".model [data-header^=Mean]") == ["≥ 12.0 s", "8.0 s", "4.5 s"]
-    assert texts(page, ".model .finding") == ["hardly changes 1/2", "oversaturation 2/2", "blur 2/2"]
+    assert texts(page, ".model .finding") == ["stagnant 1/2", "oversaturation 2/2", "blur 2/2"]
     assert page.execute_script("return document.querySelector('.lanes').getBoundingClientRect().bottom") < 550
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
 

@@ -43,8 +43,8 @@ def test_the_ends_of_an_interval_differ():
     assert "0.9980 [0.9979, 0.9981]" in write_formats(build_with_own_metric({"a": 0.998}))["table1.md"]
 
 
-def test_a_built_in_metric_keeps_its_digits():
-    report = build_with_own_metric({"a": 0.99812, "b": 0.99814}, replace(MINE, is_plugin=False))
+def test_a_built_in_metric_gets_no_digits_for_unmarked_means():
+    report = build_with_own_metric({"a": 0.99812, "b": 0.99814, "c": 2.0, "d": 3.0}, replace(MINE, is_plugin=False))
     assert "0.998" not in write_formats(report)["pipe"]
 
 
@@ -60,5 +60,5 @@ def test_different_values_are_printed_in_their_order_at_any_scale(scale):
 def test_compare_prints_the_digits_in_which_two_versions_differ():
     row = SimpleNamespace(metric="mine", title="Mine", better="higher", unit="", old=0.9981, new=0.9987)
     vars(row).update(dict.fromkeys(("interval", "difference", "p_adjusted", "smallest", "inconclusive", "verdict")))
-    vars(row).update(old_is_lower_bound=False, new_is_lower_bound=False)
+    vars(row).update(old_is_lower_bound=False, new_is_lower_bound=False, margin_kept=None)
     assert format_comparison_row(row)[1:3] == ("0.9981", "0.9987")

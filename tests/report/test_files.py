@@ -147,7 +147,9 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
     assert result.returncode == 0, result.stdout[-2000:]
     assert "Overfull" not in result.stdout, result.stdout
     labels = re.findall(r"newlabel\{tab:(.+?)\}", (tmp_path / "all.aux").read_text())
-    assert labels == ["table1", "scores", "costs", "costs-playback", "protocol"]
+    assert len(labels) == len({*labels})
+    first_parts = [label for label in labels if not re.search(r"-\d$", label)]
+    assert first_parts == ["table1", "scores", "costs", "costs-playback", "protocol"]
 
 
 def test_latex_omits_a_metric_without_any_value(data: Report) -> None:

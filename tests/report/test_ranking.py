@@ -603,4 +603,6 @@ def test_every_format_names_a_substitute_clip_model(settings: dict[str, str], sa
 def test_videos_without_any_value_are_not_called_unscored() -> None:
     data = report_from_scores({"a": [1.0, 2.0]})
     records = [replace(r, scores={"mawe": StoredScore(None, reason="nothing moves")}) for r in data.results.records]
-    assert make_report(data.info, records).scorecard.notes == ("No model has a score for MAWE: nothing moves.",)
+    assert make_report(data.info, records).scorecard.notes == (
+        "No model in this table has a score for MAWE: nothing moves.",
+    )

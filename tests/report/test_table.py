@@ -182,7 +182,7 @@ def test_times_that_include_loading_are_labeled(known: dict[str, float | None], 
         made = zip(PROMPTS, costs, strict=False)
         records = [record("a", prompt, 1.0, cost=cost, release=release) for prompt, cost in made]
         names.append(format_cost_label(make_report(info, records).rows[0]))
-    assert names == ["A (with loading)", "A"]
+    assert names == ["A (2/3 videos, with loading)", "A (2/3 videos)"]
 
 
 def test_costs_get_one_table_per_hardware(tmp_path: Path) -> None:

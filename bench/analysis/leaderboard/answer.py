@@ -1,7 +1,8 @@
-"""The sentence under Table 1. It names the model with the best mean rank, which a reader can check from the table."""
+"""The answer of Table 1. It names the model with the best mean rank, which a reader can check from the table."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from statistics import median
 
 import numpy as np
 
@@ -21,6 +22,11 @@ from metrics.stability import STAGNATION
 
 FAR_LESS_MOTION = 0.5
 """The sentence warns of a leader that has at most this fraction of the motion of the other competing models."""
+
+MIN_SURPLUS_FRACTION, MIN_SURPLUS_VIDEOS = 0.25, 2
+"""It warns of a leader whose stagnant videos exceed the others' median by this fraction, and by this many videos."""
+
+STAGNANT = "stagnant"
 
 CERTAINTY = {
     True: "the lead survives resampling the prompts",
@@ -105,7 +111,9 @@ def _describe_gaps(models: Sequence[TableRow], columns: Sequence[Places]) -> Ite
 def _name_leaders(leaders: Sequence[TableRow], columns: Sequence[Places], mean_rank: float) -> str:
     """Return the leader with its places, or tied leaders with their mean rank."""
     if len(leaders) > 1:
-        return f"{join_words([leader.title for leader in leaders])} tie (at {mean_rank:.3g})"
+        titles = join_words([places.column.title for places in columns])
+        names = join_words([leader.title for leader in leaders])
+        return f"{names} tie with a mean rank of {mean_rank:.3g} in {titles}"
     (leader,) = leaders
     return f"{leader.title} ({', '.join(places.format_place(leader.method) for places in columns)})"
 
@@ -133,19 +141,31 @@ def _qualify_leaders(
     motions = {method: row.motion for method, row in by_method.items() if row.motion is not None}
     if not motions.keys() >= methods:
         motions = compare_flow(results.records, methods) or motions
+    useless = {model.method: _count_useless_videos(by_method[model.method], results) for model in models}
+    stagnation = {model.method: useless[model.method][STAGNANT] / model.ok for model in models}
     clauses = []
     for leader in leaders:
         caveats = []
         if leader.lacks_videos:
             caveats.append(f"only {leader.ok}/{leader.expected} videos")
-        for kind, count in sorted(_count_useless_videos(by_method[leader.method], results).items()):
-            caveats.append(f"{count}/{leader.ok} {kind} videos")
+        usual_fraction = median(fraction for method, fraction in stagnation.items() if method != leader.method)
+        for kind, count in sorted(useless[leader.method].items()):
+            if kind != STAGNANT or _is_remarkable_stagnation(count, leader.ok, usual_fraction):
+                caveats.append(f"{count}/{leader.ok} {kind} videos")
         motion = compare_with_others(motions, leader.method, methods)
         if motion is not None and motion <= FAR_LESS_MOTION:
             caveats.append(f"{1 - motion:.0%} less motion than the others")
         if caveats:
             clauses.append(f"{leader.title} has {join_words(caveats)}")
     return [f"But {'; '.join(clauses)}."] if clauses else []
+
+
+def _is_remarkable_stagnation(count: int, num_videos: int, usual_fraction: float) -> bool:
+    """Return whether most of a model's videos are stagnant, or clearly more than is usual for these prompts."""
+    is_majority = 2 * count > num_videos
+    surplus = round(count - usual_fraction * num_videos, 6)
+    is_unusual = surplus >= max(MIN_SURPLUS_VIDEOS, MIN_SURPLUS_FRACTION * num_videos)
+    return is_majority or is_unusual
 
 
 def _count_useless_videos(row: ScorecardRow, results: Results) -> Counter[str]:
@@ -160,5 +180,5 @@ def _count_useless_videos(row: ScorecardRow, results: Results) -> Counter[str]:
         elif detect_static(record) or record.key in static_keys:
             counts["static or looping"] += 1
         elif stagnation is not None and stagnation.parts.get("onset_frame") is not None:
-            counts["stagnant"] += 1
+            counts[STAGNANT] += 1
     return counts

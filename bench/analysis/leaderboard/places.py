@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 import pandas as pd
 
 from bench.analysis.ranking.marks import rank_models
-from bench.analysis.ranking.precision import format_value
+from bench.analysis.ranking.precision import round_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.names import format_ordinal
 from metrics.api import MetricInfo
@@ -49,7 +49,7 @@ def round_as_printed(row: TableRow, columns: Sequence[MetricInfo]) -> TableRow:
     for column in columns:
         summary = scores[column.name]
         if summary.mean is not None:
-            scores[column.name] = replace(summary, mean=float(format_value(summary.mean, column.unit)))
+            scores[column.name] = replace(summary, mean=round_value(summary.mean, row.decimals.get(column.name, 0)))
     return replace(row, scores=scores)
 
 

@@ -15,10 +15,12 @@ from msgspec.structs import replace
 
 from bench._system.console import count_noun
 from bench.analysis.broken import penalize_broken
+from bench.analysis.metric_names import MAWE
 from bench.analysis.protocols.deviations import find_deviations, has_dimension_tags
 from bench.analysis.protocols.imports import ImportedResults, is_measured
 from bench.analysis.protocols.result_files import MAX_RATING
 from bench.analysis.ranking.rows import TableRow
+from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.config.profile import load_profile
@@ -29,6 +31,7 @@ from metrics.aggregation.drift import DRIFTS
 from metrics.aggregation.helios import THRESHOLDS, rating
 from metrics.aggregation.totals import totals
 from metrics.api import MetricInfo
+from metrics.motion.mawe_formulas import Formula
 from metrics.vbench.totals import DIMENSIONS
 
 MOVING = "moving"
@@ -49,6 +52,8 @@ class ProtocolRow:
         missing: For each total without a value, the columns that it lacks.
         imported: The columns that were imported instead of measured.
         source: The publication of the values, or `MEASURED`.
+        count_label: See `TableRow.count_label`.
+        mawe_formula: The formula with which its metric `mawe` was measured, if there is exactly one.
     """
 
     title: str
@@ -56,6 +61,8 @@ class ProtocolRow:
     missing: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     imported: tuple[str, ...] = ()
     source: str = MEASURED
+    count_label: str = ""
+    mawe_formula: Formula | None = None
 
 
 @dataclass(frozen=True)
@@ -204,7 +211,8 @@ def protocol_row(protocol: Protocol, results: Results, row: TableRow) -> Protoco
             values[name] = total.value
         if total.missing:
             missing[name] = total.missing
-    return ProtocolRow(row.title, values, missing, tuple(imported))
+    formula = find_formula(results.finished(row.method), MAWE)
+    return ProtocolRow(row.title, values, missing, tuple(imported), count_label=row.count_label, mawe_formula=formula)
 
 
 def _scale_imported_means(protocol: Protocol, imported: ImportedResults | None, method: str) -> dict[str, float]:

@@ -27,6 +27,7 @@ from bench.analysis.leaderboard.main_columns import (
     omit_diagnostics,
 )
 from bench.analysis.leaderboard.options import ReportOptions, find_sort_column
+from bench.analysis.leaderboard.printed_marks import match_marks_and_digits
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
 from bench.analysis.leaderboard.table_1 import Table1, build_table_1
 from bench.analysis.metric_names import (
@@ -71,7 +72,7 @@ from bench.analysis.sentences.footnotes import (
     select_notes,
     write_footnotes,
 )
-from bench.analysis.sentences.mawe_formulas import explain_formulas
+from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list
 from bench.analysis.temporal.derived_scores import describe_context
@@ -184,7 +185,7 @@ class Report:
     def ordered_rows(self) -> tuple[TableRow, ...]:
         """The rows as people read them: the longest-lasting first, unless the user or a paper gives the order."""
         if self.has_row_order:
-            return self.rows
+            return tuple(sorted(self.rows, key=lambda row: (BLOCKS.index(row.block), row.is_variant_below_rule)))
         if self.has_table_1:
             return tuple(sorted(self.rows, key=lambda row: (BLOCKS.index(row.block), row.method in self.variants)))
         if not self.leads_with_stability:
@@ -293,7 +294,7 @@ class Report:
                 columns_by_reason.setdefault(reason, []).append(column)
         notes = []
         for reason, unscored in columns_by_reason.items():
-            note = f"No model has a score for {format_metric_list(unscored)}"
+            note = f"No model in this table has a score for {format_metric_list(unscored)}"
             notes.append(f"{note}: {reason}." if reason else f"{note}.")
         return notes
 
@@ -446,19 +447,20 @@ def build_short_report(
         has_row_order=bool(sort) or num_checkpoints > 1,
         hidden_formulas=hidden_formulas,
     )
-    return replace(report, rows=tuple(replace(row, is_in_table_1=report.has_table_1) for row in rows))
+    rows = [replace(row, is_in_table_1=report.has_table_1) for row in rows]
+    return replace(report, rows=match_marks_and_digits(rows, report.data_columns, comparisons))
 
 
-def set_variants_apart(report: Report, variants: frozenset[str]) -> Report:
+def set_variants_apart(report: Report, variants: frozenset[str], *, are_chosen: bool = False) -> Report:
     """Move the variants below the rule of Table 1, and give their marks to the models above it.
 
-    They stay in place if the user chose the order of the rows, or if fewer than two ranked models would be left, as in
+    They stay in place if the models `are_chosen` by the user, or if fewer than two ranked models would be left, as in
     an ablation. The tests in `comparisons` still cover all ranked models.
     """
     report = replace(report, variants=variants)
     others = [row for row in report.rows if row.method not in variants]
     num_contenders = sum(row.ranked and row.ok > 0 for row in others)
-    if not report.has_table_1 or report.has_row_order or num_contenders < 2 or len(others) == len(report.rows):
+    if not report.has_table_1 or are_chosen or num_contenders < 2 or len(others) == len(report.rows):
         return report
     marked = mark_best(others, report.data_columns, report.comparisons)
     marked = withhold_unearned_leads(marked, summarize_stability(report.results, marked))
@@ -466,7 +468,7 @@ def set_variants_apart(report: Report, variants: frozenset[str]) -> Report:
     rows = []
     for row in report.rows:
         rows.append(replace(row, marks=marks.get(row.method, {}), is_variant_below_rule=row.method in variants))
-    return replace(report, rows=tuple(rows))
+    return replace(report, rows=match_marks_and_digits(rows, report.data_columns, report.comparisons))
 
 
 def _shows_stability(results: Results) -> bool:
@@ -545,7 +547,7 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
     reading = options.drift or options.scale or VIDEO
     report = build_short_report(results, reading, options.sort, all_results=all_results, named=named)
     report = _apply_user_order(report, options)
-    report = set_variants_apart(report, find_variants(catalog))
+    report = set_variants_apart(report, find_variants(catalog), are_chosen=bool(options.methods))
     if common.note:
         uncut_results = Results(replace(whole_results.sources, info=results.info), classes, method_infos)
         report = replace(report, duration_note=common.note, uncut_results=uncut_results)

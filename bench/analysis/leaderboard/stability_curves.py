@@ -106,9 +106,9 @@ class StabilityCurves:
         num_videos = median_low([row.ok for row in select_curve_rows(self.rows)] or [1])
         num_windows = max(count for fewest, count in WINDOWS_BY_VIDEOS.items() if num_videos >= fewest)
         edges = choose_window_edges(self.results, num_windows * WINDOW_FACTORS.get(name, 1))
-        if not edges or name not in self.results.classes:
+        metric = next((metric for metric in self.results.info.metrics if metric.name == name), None)
+        if not edges or metric is None or name not in self.results.classes:
             return None
-        metric = next(metric for metric in self.results.info.metrics if metric.name == name)
         try:
             windows = score_in_windows(self.results, metric, edges)
         except PluginError:  # `Results.series_errors` puts this error into the report's notes.

@@ -15,11 +15,11 @@ from bench.analysis.results import Results
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.scorecard.notes import describe_baseline_wins, find_baseline_wins
 from bench.analysis.scorecard.verdict import describe_scope
-from bench.analysis.sentences.mawe_formulas import explain_formulas
+from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.scope import describe_toys
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
-from metrics.motion.mawe_formulas import APPENDIX, FORMULAS, Formula, name_formula
+from metrics.motion.mawe_formulas import APPENDIX, FORMULAS, Formula, get_formula_by_metric, name_formula
 
 
 @dataclass(frozen=True)
@@ -74,10 +74,9 @@ class Table1:
 
     @property
     def formula_legend(self) -> str:
-        """The sentences on the formula of any column whose header lacks it, and on the formula that is ranked."""
+        """The sentences on the formula of any column whose header lacks it."""
         others = [column for column in self.columns if column not in self.formulas.values()]
-        ranked = f"Ranks use {self.formulas[APPENDIX].title}." if self.formulas else ""
-        return f"{explain_formulas(others, self.curves.results.records)} {ranked}".strip()
+        return explain_formulas(others, self.curves.results.records)
 
     @property
     def drift_legend(self) -> str:
@@ -111,7 +110,7 @@ def build_table_1(
     formulas = _list_formulas(mawe, results)
     columns = _insert_formulas(scorecard.columns, formulas)
     paper_columns = _insert_formulas(paper_metrics, formulas)
-    ranked_mawe = replace(formulas.get(APPENDIX, mawe), title=mawe.title)
+    ranked_mawe = _name_for_sentence(formulas.get(APPENDIX, mawe), results)
     ranked_columns = [ranked_mawe, *other_metrics]
 
     models = [row.model for row in scorecard.rows]
@@ -147,6 +146,15 @@ def build_table_1(
         baseline_wins=baseline_wins,
         curves=StabilityCurves(results, models, [column.name for column in ranked_columns]),
     )
+
+
+def _name_for_sentence(mawe: MetricInfo, results: Results) -> MetricInfo:
+    """Return a column of MAWE with a title that names its formula without brackets, such as "appendix MAWE"."""
+    formula = get_formula_by_metric(mawe.name) or find_formula(results.records, MAWE)
+    if formula is None:
+        return mawe
+    title = mawe.title.removesuffix(name_formula("", formula))
+    return replace(mawe, title=f"{formula.name} {title}")
 
 
 def _list_formulas(mawe: MetricInfo, results: Results) -> dict[Formula, MetricInfo]:

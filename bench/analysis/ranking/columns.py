@@ -43,7 +43,8 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
             continue
         better = "neither" if metric.name in excused else DRIFTS[reading].better
         title = f"{metric.title}, {reading}"
-        columns.append(MetricInfo(column_name(metric.name, reading), title, metric.unit, better, metric.version))
+        name = column_name(metric.name, reading)
+        columns.append(MetricInfo(name, title, metric.unit, better, metric.version, is_plugin=metric.is_plugin))
     return tuple(columns)
 
 

@@ -1,9 +1,4 @@
-"""Rank the models on each metric, and mark the leaders. Models that cannot be told apart share the lead.
-
-Example:
-    >>> is_same_mean(0.1 + 0.2, 0.3), is_same_mean(0.3, 0.31)
-    (True, False)
-"""
+"""Rank the models on each metric, and mark the leaders. Models that cannot be told apart share the lead."""
 
 import math
 from collections import defaultdict
@@ -15,6 +10,7 @@ import pandas as pd
 
 from bench.analysis.dataframes.comparisons import count_fewest_prompts, significant_pairs
 from bench.analysis.metric_names import GUARD_METRICS, is_survival_time
+from bench.analysis.ranking.precision import is_same_mean
 from bench.analysis.ranking.rows import BLOCKS, TableRow
 from metrics.api import MetricInfo
 
@@ -176,11 +172,6 @@ def mark_best(rows: Sequence[TableRow], columns: Sequence[MetricInfo], compariso
         replace(row, leads=frozenset(leads[row.method]), marks=marks[row.method], tied=frozenset(tied[row.method]))
         for row in rows
     ]
-
-
-def is_same_mean(first: float, second: float) -> bool:
-    """Return whether two means are equal up to floating-point rounding."""
-    return math.isclose(first, second, rel_tol=1e-9, abs_tol=1e-12)
 
 
 def sort_rows(rows: Sequence[TableRow], column: MetricInfo) -> list[TableRow]:

@@ -5,13 +5,14 @@ from dataclasses import dataclass, field, replace
 from statistics import median_high
 from typing import Literal
 
+from bench._system.console import count_noun
 from bench.analysis.dataframes.breaks import are_most_cuts_from_encoding
 from bench.analysis.dataframes.costs import summarize_costs
 from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.ranking.flags import Flag, FlagKind, collect_flags
 from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
-from bench.analysis.ranking.precision import count_decimals
+from bench.analysis.ranking.precision import choose_decimals, get_usual_decimals
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.temporal.windows import column_metric, column_reading
@@ -62,7 +63,9 @@ class TableRow:
         lower_bounds: Columns whose mean is only a lower bound, because some videos end before they fail.
         has_other_duration: True if its videos last longer or shorter than most models' videos of the same prompt.
         usual_count: The median number of finished videos among the models that have any.
-        decimals: The fewest decimals that tell the models apart, by column. Only a user's metrics have an entry.
+        largest_count: The largest number of finished videos of any model.
+        decimals: The fewest decimals to print, by column and by metric. See `bench.analysis.ranking.precision`.
+        first_places: Columns in which its printed mean has or shares the first place of Table 1.
         is_in_table_1: True if the report opens with StreamingT2V's Table 1.
         is_variant_below_rule: True for a variant that Table 1 shows below its horizontal rule. It has no `marks`.
         has_encoding_cuts: True if most of the cuts that SCuts counts are keyframes or repeated frames.
@@ -93,7 +96,9 @@ class TableRow:
     lower_bounds: frozenset[str] = frozenset()
     has_other_duration: bool = False
     usual_count: int = 0
+    largest_count: int = 0
     decimals: Mapping[str, int] = field(default_factory=dict)
+    first_places: frozenset[str] = frozenset()
     is_in_table_1: bool = False
     is_variant_below_rule: bool = False
     has_encoding_cuts: bool = False
@@ -165,6 +170,13 @@ class TableRow:
         """True if the means leave out videos that raised an error, were skipped, are pending or were never planned."""
         return self.ok < self.expected
 
+    @property
+    def count_label(self) -> str:
+        """A label such as "6/12 videos" if it lacks videos, or "6 videos" if another model has more. Otherwise ""."""
+        if self.lacks_videos:
+            return f"{self.ok}/{self.expected} videos"
+        return count_noun(self.ok, "video") if self.ok < self.largest_count else ""
+
 
 def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow]:
     """Return one row per model: those of StreamingT2V's Table 1 in its order, other models, then the baselines."""
@@ -214,19 +226,18 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
             )
         )
     usual_count = median_high([row.ok for row in rows if row.ok] or [0])
-    plugins = {metric.name for metric in info.metrics if not metric.is_built_in}
-    decimals = {
-        column.name: _choose_decimals(rows, column) for column in columns if column_metric(column.name) in plugins
-    }
-    rows = [replace(row, usual_count=usual_count, decimals=decimals) for row in rows]
+    largest_count = max((row.ok for row in rows if row.is_model), default=0)
+    decimals = {metric.name: get_usual_decimals(metric) for metric in info.metrics}
+    decimals |= {column.name: _choose_column_decimals(rows, column) for column in columns}
+    rows = [replace(row, usual_count=usual_count, largest_count=largest_count, decimals=decimals) for row in rows]
     return sorted(rows, key=lambda row: (BLOCKS.index(row.block), find_published_row(row.method).position))
 
 
-def _choose_decimals(rows: Sequence[TableRow], column: MetricInfo) -> int:
-    """Return the decimals at which different means, and the two ends of each interval, are printed differently."""
+def _choose_column_decimals(rows: Sequence[TableRow], column: MetricInfo) -> int:
+    """Return the decimals of a column. Those of a user's metric also separate the two ends of each interval."""
     summaries = [row.scores[column.name] for row in rows]
-    for_means = count_decimals(summary.mean for summary in summaries)
-    for_intervals = [count_decimals([summary.low, summary.high]) for summary in summaries]
+    for_means = choose_decimals(column, [summary.mean for summary in summaries])
+    for_intervals = [choose_decimals(column, [summary.low, summary.high]) for summary in summaries]
     return max([for_means, *for_intervals])
 
 

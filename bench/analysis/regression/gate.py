@@ -50,7 +50,7 @@ from bench.analysis.regression.overview import Overview, build_overview
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
-from bench.analysis.sentences.mawe_formulas import explain_formulas
+from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError

@@ -12,7 +12,7 @@ from bench.analysis.records.formula_scores import with_formula_scores
 from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, Margin, choose_metrics
 from bench.analysis.results import Results
-from bench.analysis.sentences.mawe_formulas import explain_formulas
+from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.stats.intervals import DECIBELS, DECIBELS_PER_RELATIVE_ERROR, db_to_mse
 from bench.analysis.stats.joint_test import count_equivalent_tests, is_degradation
 from bench.analysis.stats.significance import prompts_needed

@@ -22,7 +22,7 @@ from bench.analysis.sentences.detector import (
     describe_checks,
     describe_detector,
 )
-from bench.analysis.sentences.mawe_formulas import explain_formulas
+from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.scope import describe_toys
 from bench.analysis.titles import with_display_title

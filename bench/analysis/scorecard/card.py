@@ -97,7 +97,7 @@ class Scorecard:
         reviewed_rows: The failures and the time of each model in a blind review, by method. Empty without one.
         review_sentences: The result of that review, and its agreement with the automatic checks.
         brief_review: These sentences in one short line, for a full screen.
-        formula_legend: The sentence on the formula of MAWE, if that is one of the columns.
+        formula_legend: The sentences on the formulas of MAWE and of the dynamic degree, if these are columns.
     """
 
     verdict: str

@@ -211,8 +211,8 @@ def _find_lack_of_motion(model: ModelStability, *, is_slow: bool) -> Iterator[Fi
     if model.mostly_stagnates:
         checked = [video for video in model.videos.values() if video.has_stagnation_score]
         count = sum(video.stagnation_onset is not None for video in checked)
-        text = f"hardly changes {count}/{len(checked)}"
-        yield _count_fault(text, "stagnates", count, len(checked), "videos that hardly change")
+        text = f"stagnant {count}/{len(checked)}"
+        yield _count_fault(text, "stagnant", count, len(checked), "videos that hardly change")
     elif is_slow:
         meaning = f"Little motion: at most {VERY_LITTLE_MOTION:.0%} of the other models' motion."
         yield Finding("very little motion", "little motion", meaning, is_widespread=True)

@@ -119,7 +119,7 @@ def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
 def _explain_lost_lead(row: ScorecardRow, among: str) -> str:
     """Say why a model is not the winner, although it is significantly better than the other models."""
     if row.stability is not None and row.stability.moving_rivals:
-        return f"{row.model.title} lasts longest{among}, but hardly changes"
+        return f"{row.model.title} lasts longest{among}, but is stagnant"
     if row.stability is not None and not row.stability.can_win:
         return f"not all failures of {row.model.title} are counted"
     return "the models differ in their prompts or durations"
@@ -147,7 +147,7 @@ def _describe_motion(tied: Sequence[ScorecardRow], results: Results) -> str:
     """Return a clause on the one of some tied models that moves clearly more than the others, or that stagnates."""
     stagnant = [row.model.title for row in tied if row.stability is not None and row.stability.moving_rivals]
     if stagnant:
-        return f", but {format_model_list(stagnant)} hardly {pluralize(len(stagnant), 'changes', 'change')}"
+        return f", but {format_model_list(stagnant)} {pluralize(len(stagnant), 'is', 'are')} stagnant"
     fastest, *others = sorted(tied, key=lambda row: row.motion or 0.0, reverse=True)
     videos = results.finished(fastest.model.method)
     if not all(moves_clearly_more(videos, results.finished(other.model.method)) for other in others):

@@ -47,8 +47,8 @@ def describe_video(video: VideoStability, model: str = "") -> str:
     if video.stagnation_onset is None:
         return f"{finding}."
     if video.stagnation_onset == 0:
-        return f"{finding}, {conjunction} hardly changes from the start."
-    return f"{finding}, {conjunction} hardly changes after {video.stagnation_onset:.1f} s."
+        return f"{finding}, {conjunction} is stagnant from the start."
+    return f"{finding}, {conjunction} is stagnant after {video.stagnation_onset:.1f} s."
 
 
 def name_cause(video: VideoStability) -> str:

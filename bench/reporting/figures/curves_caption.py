@@ -9,7 +9,7 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds, select_curve_rows
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.footnotes import LEGEND, OWN_START
-from bench.analysis.sentences.mawe_formulas import with_formula
+from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
 from bench.reporting.tables.tex_source import escape_latex

@@ -12,7 +12,7 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.rows import has_any_mean
-from bench.analysis.sentences.mawe_formulas import with_formula
+from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.titles import display_unit, with_display_title
 from bench.reporting.figures.curves import (
     ModelCurves,
@@ -165,7 +165,7 @@ def _draw_training_curves(report: Report) -> Figure:
         axes.plot(list(steps), mean, marker="o", markersize=3, linewidth=1.1, color=COLORS[0])
         if not any(score.mean for score in scores):  # All zero: avoid an axis that is half negative.
             axes.set_ylim(0, 1)
-        axes.set_title(escape_label(format_header(with_formula(column, report.results))))
+        axes.set_title(escape_label(format_header(with_formula(with_display_title(column), report.results))))
         axes.set_ylabel(escape_label(display_unit(column)))
     figure.supxlabel("training step")
     return figure

@@ -15,7 +15,7 @@ from bench.analysis.leaderboard.stability_curves import CUT_METRIC, find_shared_
 from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.leaderboard.timelines import choose_axis_end, list_durations
 from bench.analysis.ranking.precision import format_value
-from bench.analysis.sentences.mawe_formulas import with_formula
+from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.titles import with_display_title
 from bench.reporting.figures.curves import (
     ModelCurves,

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import find_common_switches
 from bench.analysis.leaderboard.timelines import list_durations
-from bench.analysis.sentences.mawe_formulas import with_formula
+from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.titles import display_unit
 from bench.reporting.figures.curves import (
     ModelCurves,

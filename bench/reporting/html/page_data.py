@@ -13,7 +13,7 @@ from typing import Any
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.precision import is_identical
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.sentences.mawe_formulas import with_formula
+from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.temporal.windows import SLIDING_FRAMES
 from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt

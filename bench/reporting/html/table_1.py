@@ -7,6 +7,7 @@ from markupsafe import Markup
 
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.stability_curves import select_curve_rows
+from bench.analysis.metric_names import MAWE_APPENDIX
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.analysis.ranking.rows import TableRow
@@ -36,7 +37,8 @@ def describe_table_1(report: Report) -> dict[str, object]:
     return {
         "table_1": table,
         "table_1_marks": Markup(marks),  # noqa: S704 (it has no text of the user)
-        "table_1_legend": [*signs, table.drift_legend, *table.finding_legend],
+        "table_1_signs": signs,
+        "table_1_legend": [table.drift_legend, *table.finding_legend],
         "table_1_flags": _select_flags(report.rows),
         "table_1_intervals": describe_intervals(report.rows, report.results.records),
         "format_unranked_sign": format_unranked_sign,
@@ -67,7 +69,8 @@ def _list_points(heights: Sequence[float]) -> str:
 
 def omit_repeated_figures(figures: Mapping[str, SavedFigure]) -> dict[str, SavedFigure]:
     """Return the figures that add something to Table 1's curves. The files of the others are still written."""
-    repeated = {WINDOWS_FIGURE, CUMULATIVE_FIGURE, "breaks", *(f"window-{metric}" for metric in TABLE_1)}
+    windows = [f"window-{metric}" for metric in (*TABLE_1, MAWE_APPENDIX)]
+    repeated = {WINDOWS_FIGURE, CUMULATIVE_FIGURE, "breaks", *windows}
     return {name: figure for name, figure in figures.items() if name not in repeated and not name.startswith("curve-")}
 
 

@@ -11,13 +11,14 @@ from typing import Any
 from xml.etree import ElementTree
 
 from bench._system.console import escape_text
-from bench.analysis.ranking.precision import count_decimals, format_value
+from bench.analysis.ranking.precision import choose_decimals, format_value, get_usual_decimals, widen_decimals
 from bench.analysis.regression.gate import Margin, VersionComparison
 from bench.analysis.regression.power import PowerAnalysis
 from bench.analysis.sentences.footnotes import LOWER_BOUND
-from bench.analysis.sentences.mawe_formulas import METRICS_WITH_MODE
+from bench.analysis.sentences.formulas import METRICS_WITH_MODE
 from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS
 from bench.reporting.tables.comparison_text import (
+    apply_display_titles,
     describe_new_failures,
     format_title,
     list_comparison_notes,
@@ -27,6 +28,7 @@ from bench.reporting.tables.formatting import ARROWS, format_header
 from bench.reporting.templates import escape_markdown
 from bench.reporting.terminal.scorecard import format_card
 from bench.reporting.terminal.screen import PIPE, Screen
+from metrics.api import MetricInfo
 from metrics.registry import BUILT_IN
 
 COLUMN_HEADERS = (
@@ -50,6 +52,7 @@ MAX_LISTED_FAILURES = 50
 
 def format_comparison_markdown(comparison: VersionComparison, gate: bool = False) -> str:
     """Return the comparison as Markdown, for a pull request or a CI job summary."""
+    comparison = apply_display_titles(comparison)
     opening = (summarize_comparison(comparison, gate), describe_new_failures(comparison, MAX_LISTED_FAILURES))
     lines = [f"### {escape_markdown(format_title(comparison))}", ""]
     for sentence in filter(None, opening):
@@ -101,28 +104,39 @@ def format_comparison_junit(comparison: VersionComparison) -> str:
 
 def format_comparison_row(row: Any) -> tuple[str, ...]:
     """Return the table cells of one metric, in the order of `COLUMN_HEADERS`."""
+    metric = MetricInfo(row.metric, row.title, row.unit, row.better, version="", is_plugin=row.metric not in BUILT_IN)
+    decimals = choose_decimals(metric, [row.old, row.new])
+    if claims_difference(row):
+        decimals = widen_decimals(decimals, [(row.old, row.new)])
+    usual = get_usual_decimals(metric)
     interval = "–"
     if row.interval == "sign-flip":
-        interval = f"[{format_difference(row.low, row.unit)}, {format_difference(row.high, row.unit)}]"
-    decimals = 0 if row.metric in BUILT_IN else count_decimals([row.old, row.new])
+        interval = f"[{format_difference(row.low, row.unit, usual)}, {format_difference(row.high, row.unit, usual)}]"
     return (
         f"{row.title} {ARROWS[row.better]}",
         _format_mean(row.old, row.unit, decimals, is_lower_bound=row.old_is_lower_bound),
         _format_mean(row.new, row.unit, decimals, is_lower_bound=row.new_is_lower_bound),
-        format_difference(row.difference, row.unit),
+        format_difference(row.difference, row.unit, usual),
         interval,
         "–" if row.p_adjusted is None else f"{row.p_adjusted:.2g}",
-        format_value(row.smallest, row.unit),
+        format_value(row.smallest, row.unit, usual),
         "inconclusive" if row.inconclusive else row.verdict,
     )
 
 
-def format_difference(value: float | None, unit: str = "") -> str:
+def claims_difference(row: Any) -> bool:
+    """Return whether the output calls a new mean worse or better. It must then not look equal to the old one."""
+    if row.old is None or row.new is None:
+        return False
+    return row.verdict in ("worse", "better") or bool(row.inconclusive) or row.margin_kept is False
+
+
+def format_difference(value: float | None, unit: str = "", decimals: int = 0) -> str:
     """Format a difference with its sign. Floating-point noise is rounded to zero."""
     if value is None:
         return format_value(None, unit)
     value = round(value, 9)
-    text = format_value(value, unit)
+    text = format_value(value, unit, decimals)
     return f"+{text}" if value > 0 else text
 
 
@@ -132,7 +146,8 @@ def format_power_table(old: str, estimates: Sequence[PowerAnalysis], screen: Scr
     rows = [("metric", old, *(f"worse by {size}" for size in sizes))]
     for estimate in estimates:
         counts = [_format_prompts_needed(estimate, size) for size in sizes]
-        rows.append((format_header(estimate.metric), format_value(estimate.mean, estimate.metric.unit), *counts))
+        mean = format_value(estimate.mean, estimate.metric.unit, get_usual_decimals(estimate.metric))
+        rows.append((format_header(estimate.metric), mean, *counts))
     lines = [
         "These numbers are for assumed losses. For the actual difference, score the new version on a few prompts and "
         "pass it to `compare` too.",

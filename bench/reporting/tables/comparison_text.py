@@ -2,15 +2,18 @@
 
 import re
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from bench._system.console import abbreviate, count_noun, join_words
-from bench.analysis.metric_names import TIME_TO_FAILURE
+from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.stats.joint_test import MIN_PROMPTS
 from bench.analysis.stats.sample_size import format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
+from bench.analysis.titles import display_title
+from metrics.api import MetricInfo
 from metrics.stability import DEGRADATION
 
 MAX_NAMED_METRICS = 3
@@ -22,6 +25,17 @@ def name_versions(comparison: VersionComparison) -> tuple[str, str]:
     while len(old) > 1 and len(new) > 1 and old[0] == new[0]:
         del old[0], new[0]
     return "".join(old), "".join(new)
+
+
+def apply_display_titles(comparison: VersionComparison) -> VersionComparison:
+    """Return the comparison with the titles that `report` displays. Titles that name a detector are kept."""
+    titles = []
+    for row in comparison.rows:
+        if row.metric in STABILITY_METRICS:
+            titles.append(row.title)
+        else:
+            titles.append(display_title(MetricInfo(row.metric, row.title, row.unit, row.better, version="")))
+    return replace(comparison, table=comparison.table.assign(title=titles))
 
 
 def format_title(comparison: VersionComparison) -> str:

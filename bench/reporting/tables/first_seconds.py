@@ -26,4 +26,6 @@ def build_first_seconds_table(report: Report) -> list[tuple[str, ...]]:
             format_value(values.get((row.method, name, start)), metric.unit, row.decimals.get(name, 0)) for row in rows
         ]
         columns.append([f"{display_title(metric)} {start:g}–{stop:g} s", *cells])
+    if any(row.count_label for row in rows):
+        columns.append(["videos", *(f"{row.ok}/{row.expected}" for row in rows)])
     return list(zip(*columns, strict=True))

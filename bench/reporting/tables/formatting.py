@@ -106,7 +106,8 @@ def is_bold(row: TableRow, column: MetricInfo) -> bool:
     A report with Table 1 follows the paper, and marks the best mean. Other reports mark the significant leads.
     """
     if row.is_in_table_1:
-        return row.marks.get(column.name) == "best" and column.name not in GUARD_METRICS
+        is_best = row.marks.get(column.name) == "best" or column.name in row.first_places
+        return is_best and column.name not in GUARD_METRICS
     return column.name in row.leads
 
 
@@ -125,8 +126,8 @@ def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
 
 
 def format_video_count(row: TableRow) -> str:
-    """Return "finished/planned", followed by the numbers of errors, and of skipped and pending videos."""
-    count = f"{row.ok}/{row.planned}"
+    """Return "finished/expected", followed by the numbers of errors, and of skipped and pending videos."""
+    count = f"{row.ok}/{row.expected}"
     unfinished = {pluralize(row.failed, "error"): row.failed, "skipped": row.skipped, "pending": row.pending}
     details = [f"{number} {status}" for status, number in unfinished.items() if number]
     if not details:
@@ -153,8 +154,12 @@ def format_model_name(row: TableRow) -> str:
 
 def format_counted_name(row: TableRow) -> str:
     """Return `format_model_name` for a table or legend without a column of counts, such as "Ours (6/12 videos)"."""
-    name = format_model_name(row)
-    return f"{name} ({row.ok}/{row.expected} videos)" if row.lacks_videos else name
+    return add_count_label(format_model_name(row), row.count_label)
+
+
+def add_count_label(name: str, label: str) -> str:
+    """Return a model's name with its `TableRow.count_label`, if it has one."""
+    return f"{name} ({label})" if label else name
 
 
 def list_medians(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> str:
@@ -177,8 +182,8 @@ def explain_best_means(rows: Sequence[TableRow]) -> str:
 
 def format_cost_label(row: TableRow) -> str:
     """Return a model's name for a cost table, noting if its times include loading the weights."""
-    name = format_model_name(row)
-    return f"{name} (with loading)" if row.with_loading else name
+    labels = [row.count_label, "with loading" if row.with_loading else ""]
+    return add_count_label(format_model_name(row), ", ".join(filter(None, labels)))
 
 
 def group_by_block(rows: Sequence[TableRow]) -> Iterator[tuple[Block, list[TableRow]]]:

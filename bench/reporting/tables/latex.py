@@ -33,7 +33,7 @@ from bench.analysis.sentences.footnotes import (
     name_encoding_cuts,
     select_notes,
 )
-from bench.analysis.sentences.mawe_formulas import explain_formulas
+from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.temporal.windows import column_metric
 from bench.reporting.tables.display import arrange_for_display, find_shared_flags, select_scored_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
@@ -53,7 +53,8 @@ from bench.reporting.tables.formatting import (
     select_cost_headers,
 )
 from bench.reporting.tables.review import build_review_tables
-from bench.reporting.tables.tex_source import SmallPrint, TexRow, TexTable, escape_latex, render_tex_tables
+from bench.reporting.tables.tex_layout import SmallPrint, TexRow, TexTable
+from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
 from metrics.api import MetricInfo
 from metrics.stability import ONSET_METRICS
 
@@ -101,7 +102,8 @@ def format_results_latex(report: Report) -> str:
     if report.has_table_1:
         pointer = f"This table has all metrics. For the three columns of the paper's Table 1, use {TABLE_1_FILE}."
         table = replace(table, notes=[pointer, *table.notes])
-    return render_tex_tables([table, *_build_first_seconds_tables(report, "table1")])
+    tables = [table, *_build_first_seconds_tables(report, "table1")]
+    return render_tex_tables([replace(table, keeps_layout=True) for table in tables])
 
 
 def format_scores_latex(report: Report) -> str:
@@ -147,7 +149,8 @@ def build_score_table(report: Report, label: str, *, with_units: bool = False) -
         *_explain_marks(report, layout),
     ]
     comments = list_comments(report, columns, _list_printed_scores(report, layout))
-    return TexTable(" ".join(sentences), headers, groups, comments, label, units if with_units else ())
+    table = TexTable(" ".join(sentences), headers, groups, comments, label, units if with_units else ())
+    return replace(table, repeats_last_column=layout.show_counts)
 
 
 def _choose_layout(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> _ScoreLayout:

@@ -17,8 +17,17 @@ from bench.analysis.sentences.footnotes import (
 from bench.reporting.tables.formatting import format_score, format_unranked_sign, list_medians
 from metrics.api import MetricInfo
 
+BRIEF_LEGEND = {
+    OWN_START: f"{OWN_START} Own first frames.",
+    NOT_COMPARED: f"{NOT_COMPARED} Not compared.",
+    ENCODING_SIGN: f"{ENCODING_SIGN} Most cuts come from the encoding.",
+}
+"""Shorter explanations of some signs, for a short screen."""
 
-def explain_marks(rows: Sequence[TableRow], columns: Sequence[MetricInfo], *, best: str, second: str) -> str:
+
+def explain_marks(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], *, best: str, second: str, brief: bool = False
+) -> str:
     """Return the sentence on the best and second-best means of Table 1, or "" if no mean is marked.
 
     Args:
@@ -26,6 +35,7 @@ def explain_marks(rows: Sequence[TableRow], columns: Sequence[MetricInfo], *, be
         columns: Its columns.
         best: The template that sets a word like a best mean, such as "<b>{}</b>".
         second: The template for a second-best mean.
+        brief: Whether to leave out that the rows below the divider do not compete.
     """
     marks = {row.marks.get(column.name) for row in rows for column in columns}
     if "best" not in marks:
@@ -37,7 +47,7 @@ def explain_marks(rows: Sequence[TableRow], columns: Sequence[MetricInfo], *, be
     above_rule = [row for row in rows if not row.is_below_rule]
     if any(_passes_over_better_mean(above_rule, column) for column in columns):
         words.append("of the ranked models")
-    if len(above_rule) < len(rows):
+    if len(above_rule) < len(rows) and not brief:
         words.append("above the divider")
     return " ".join(words) + "."
 
@@ -60,7 +70,7 @@ def explain_signs(
     *,
     is_table_1: bool = False,
     median_sign: str = "",
-    lists_medians: bool = True,
+    brief: bool = False,
 ) -> list[str]:
     """Return a sentence on each sign that occurs in a table.
 
@@ -69,7 +79,7 @@ def explain_signs(
         columns: Its columns.
         is_table_1: Whether the table is Table 1. Only that table has a sign for unranked models.
         median_sign: The sign that replaces a median, which the legend then gives. Empty if the cells have the medians.
-        lists_medians: False explains that sign without giving the medians.
+        brief: Whether to explain each sign in a few words, and without the medians.
     """
     cells = [format_score(row, column) for row in rows for column in columns]
     occurs = {
@@ -79,8 +89,9 @@ def explain_signs(
         ENCODING_SIGN: any(ENCODING_SIGN in cell.sign for cell in cells),
         LOWER_BOUND: any(cell.bound for cell in cells),
     }
-    sentences = [sentence for sign, sentence in LEGEND.items() if occurs[sign]]
+    legend = LEGEND | BRIEF_LEGEND if brief else LEGEND
+    sentences = [sentence for sign, sentence in legend.items() if occurs[sign]]
     if medians := list_medians(rows, columns):
-        values = f"; {medians}" if lists_medians else ""
-        sentences.append(f"{median_sign} {OUTLIERS}{values}." if median_sign else MEDIAN_NOTE)
+        meaning = "Outliers dominate" if brief else f"{OUTLIERS}; {medians}"
+        sentences.append(f"{median_sign} {meaning}." if median_sign else MEDIAN_NOTE)
     return sentences

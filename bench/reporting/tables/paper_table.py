@@ -20,7 +20,7 @@ from bench.analysis.sentences.footnotes import (
     UNRANKED_SIGN,
     explain_excused_degradation,
 )
-from bench.analysis.sentences.mawe_formulas import explain_formulas
+from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.outcomes import count_first_failures
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
@@ -41,13 +41,19 @@ from bench.reporting.tables.latex import explain_bold, format_marked_mean, has_d
 from bench.reporting.tables.legend import explain_marks, explain_signs
 from bench.reporting.tables.review import describe_review, format_mean_time
 from bench.reporting.tables.table_1_text import list_means, split_header
-from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, render_tex_tables
+from bench.reporting.tables.tex_layout import TexRow, TexTable
+from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
 from metrics.api import MetricInfo
+from metrics.motion.motion_amplitude import MotionAmplitude
+from metrics.vbench.dynamic_degree import DynamicDegree
 
 PAPER_TABLE_FILE = "paper-table.tex"
 
 SHORT_UNITS = ("s", "%", "dB")
 """A header names its unit if the unit starts with one of these words."""
+
+FULL_UNITS = (DynamicDegree.info.unit, MotionAmplitude.info.unit)
+"""A header names these units in full, because papers print other quantities under the same titles."""
 
 UNRANKED = "Not ranked"
 VARIANTS = "Variants"
@@ -196,10 +202,12 @@ def _group_rows(rows: Sequence[TableRow], columns: Sequence[_Column]) -> list[tu
 
 
 def _format_unit(column: MetricInfo) -> str:
-    """Return the second line of a header: the unit if it is short, and the arrow."""
+    """Return the second line of a header: the unit if it is short or essential, and the arrow."""
     unit = column.unit.partition(" ")[0].removesuffix(";")
     arrow = ARROWS[column.better]
-    if unit not in SHORT_UNITS:
+    if column.unit in FULL_UNITS:
+        unit = column.unit
+    elif unit not in SHORT_UNITS:
         return arrow
     return f"({unit}) {arrow}".strip()
 

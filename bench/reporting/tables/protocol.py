@@ -17,11 +17,14 @@ import pandas as pd
 
 from bench._system.console import count_noun, join_words
 from bench.analysis.leaderboard.protocol_table import MEASURED, ProtocolRow, ProtocolTable
+from bench.analysis.metric_names import MAWE
 from bench.analysis.scorecard.card import NO_VALUE
-from bench.reporting.tables.formatting import ARROWS
-from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex, render_tex_tables
+from bench.reporting.tables.formatting import ARROWS, add_count_label
+from bench.reporting.tables.tex_layout import TexRow, TexTable
+from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
 from bench.reporting.templates import load_markdown_template
 from bench.reporting.terminal.screen import PIPE, Screen
+from metrics.motion.mawe_formulas import get_formula_by_mode
 
 MAX_TERMINAL_COLUMNS = 7
 """Maximum number of score columns in a terminal. The files have all columns."""
@@ -71,10 +74,10 @@ def format_protocol_text(table: ProtocolTable, screen: Screen = PIPE) -> str:
     """Format the table for a terminal, with at most `MAX_TERMINAL_COLUMNS` score columns."""
     names = list(table.columns)[:MAX_TERMINAL_COLUMNS]
     headers = format_protocol_headers(table)
-    rows = [("model", *(headers[name] for name in names), "source")]
+    rows = [("model", *(headers[name] for name in names), "source", "")]
     for line in table.lines:
         values = [format_protocol_value(table, line, name) for name in names]
-        rows.append((line.title, *values, _shorten_source(line.source)))
+        rows.append((line.title, *values, _shorten_source(line.source), line.count_label))
     parts = [screen.wrap(table.protocol.title), screen.format_table(rows)]
     num_hidden = len(table.columns) - len(names)
     if num_hidden:
@@ -103,12 +106,21 @@ def format_protocol_markdown(table: ProtocolTable) -> str:
 
 
 def tabulate_protocol(table: ProtocolTable) -> pd.DataFrame:
-    """Return `protocol.csv`: one row per model, with the source of its scores and its imported columns."""
+    """Return `protocol.csv`: one row per model, with the source of its scores and its imported columns.
+
+    With MAWE, a last column names the formula of the column `mawe`, or else of the first column with that metric.
+    """
     rows = []
     for line in table.lines:
         values = [line.values.get(name) for name in table.columns]
         rows.append([line.title, line.source, *values, " ".join(line.imported)])
-    return pd.DataFrame(rows, columns=["system", "source", *table.columns, "imported"], dtype=object)
+    frame = pd.DataFrame(rows, columns=["system", "source", *table.columns, "imported"], dtype=object)
+    mawe_columns = [column for column in table.columns.values() if column.metric == MAWE]
+    if mawe_columns and "mawe_formula" not in frame:
+        column = table.columns.get(MAWE, mawe_columns[0])
+        formulas = [get_formula_by_mode(column.part) if column.part else line.mawe_formula for line in table.lines]
+        frame["mawe_formula"] = [formula.name if formula else "" for formula in formulas]
+    return frame
 
 
 def format_protocol_latex(table: ProtocolTable) -> str:
@@ -124,7 +136,7 @@ def format_protocol_latex(table: ProtocolTable) -> str:
 
 def _format_latex_row(table: ProtocolTable, line: ProtocolRow) -> TexRow:
     values = [format_protocol_value(table, line, name) for name in table.columns]
-    return [escape_latex(text) for text in (line.title, *values)]
+    return [escape_latex(text) for text in (add_count_label(line.title, line.count_label), *values)]
 
 
 def _write_caption(table: ProtocolTable) -> str:

@@ -7,7 +7,8 @@ from bench.analysis.scorecard.card import NO_VALUE, ScorecardRow
 from bench.analysis.scorecard.review import COMBINATION_RULE, ReviewSummary
 from bench.analysis.sentences.footnotes import LEGEND, LOWER_BOUND
 from bench.reporting.tables.formatting import format_model_name, format_score
-from bench.reporting.tables.tex_source import TexRow, TexTable, escape_latex
+from bench.reporting.tables.tex_layout import TexRow, TexTable
+from bench.reporting.tables.tex_source import escape_latex
 
 
 def build_review_tables(report: Report, main_label: str) -> list[TexTable]:

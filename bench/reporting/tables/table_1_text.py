@@ -29,12 +29,12 @@ def list_means(table: Table1, column: MetricInfo) -> str:
     return f"{column.title}: {'; '.join(entries)}."
 
 
-def describe_formulas(table: Table1) -> str:
-    """Say which formula is ranked, and list the means of the one that has no column. Empty if there is only one."""
+def _list_other_formula(table: Table1) -> str:
+    """List the means of the formula that has no column. Empty if there is only one formula."""
     if not table.formulas:
         return ""
     (other,) = [column for column in table.formulas.values() if column.name != MAWE]
-    return f"{table.formula_legend} {list_means(table, other)}"
+    return list_means(table, other)
 
 
 def add_table_1_answer(report: Report) -> Scorecard:
@@ -42,5 +42,5 @@ def add_table_1_answer(report: Report) -> Scorecard:
     scorecard, table = report.scorecard, report.table_1
     if table is None:
         return scorecard
-    sentences = [scorecard.verdict or table.answer, table.baseline_note, describe_formulas(table)]
+    sentences = [scorecard.verdict or table.answer, table.baseline_note, _list_other_formula(table)]
     return replace(scorecard, verdict="\n".join(filter(None, sentences)))

@@ -12,29 +12,15 @@ Example:
     ...
 """
 
-import re
-import textwrap
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from itertools import zip_longest
 
 from bench._system.console import escape_text, to_one_line
 from bench.analysis.sentences.footnotes import ENCODING_SIGN, LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
 from bench.reporting.tables.formatting import FEWER_VIDEOS, HAS_MEDIAN
+from bench.reporting.tables.tex_layout import SmallPrint, TexRow, TexTable, fit_to_page, fits_one_column, is_tall
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
-
-HEADER_WIDTH, UNIT_WIDTH = 11, 15
-"""Characters per line of a wrapped header and of a wrapped unit."""
-
-COLUMN_CHARACTERS = 72
-"""Characters of a plain table that fit into one column of a paper in Times, if it shrinks by a tenth."""
-
-PLAIN_GAP = 1.5
-"""The space between two columns of a plain table, in characters."""
-
-_MARKUP_PATTERN = re.compile(r"\\[A-Za-z]+|[\\{}$]")
-"""Commands and delimiters, which take no space in print."""
 
 _LATEX_ESCAPES = str.maketrans(
     {
@@ -70,40 +56,6 @@ _LATEX_ESCAPES = str.maketrans(
     }
 )
 
-TexRow = Sequence[str]
-"""The cells of a table row, as LaTeX source."""
-
-
-class SmallPrint(tuple[str, ...]):
-    """A table row that annotates the row above it, and is therefore set closer to it."""
-
-    __slots__ = ()
-
-
-@dataclass(frozen=True)
-class TexTable:
-    """A LaTeX table. It is scaled down if it is too wide.
-
-    Attributes:
-        caption: The caption, as LaTeX source.
-        headers: The headers of all columns but the first, as plain text. They may have several lines.
-        groups: The title and the rows of each group. An empty title is omitted.
-        notes: Sentences to write as comments above the table.
-        label: The label for references, without the prefix `tab:`.
-        units: A second row of headers, as plain text. If there is one, long headers and units are wrapped.
-        is_plain: Whether to set the table tightly, and in one column if it fits. Other tables span both columns.
-        legend: The notes to print below the table, as LaTeX source.
-    """
-
-    caption: str
-    headers: Sequence[str]
-    groups: Sequence[tuple[str, Sequence[TexRow]]]
-    notes: Sequence[str] = ()
-    label: str = ""
-    units: Sequence[str] = ()
-    is_plain: bool = False
-    legend: str = ""
-
 
 def escape_latex(text: str) -> str:
     """Escape text so that LaTeX prints it literally."""
@@ -112,15 +64,16 @@ def escape_latex(text: str) -> str:
 
 def render_tex_tables(tables: Sequence[TexTable]) -> str:
     """Render tables as LaTeX source."""
-    sources = ["\n".join(_write_table(table)) for table in tables]
+    sources = ["\n".join(_write_table(part)) for table in tables for part in fit_to_page(table)]
     return PREAMBLE + "\n" + "\n".join(f"{source}\n" for source in sources)
 
 
 def _write_table(table: TexTable) -> Iterator[str]:
     """Yield the lines of a table's source."""
-    fits_one_column = table.is_plain and _estimate_width(table) <= COLUMN_CHARACTERS
-    if fits_one_column:
+    if fits_one_column(table):
         environment, font, gap = "table", r"\footnotesize", "3pt"
+    elif is_tall(table):
+        environment, font, gap = "table*", r"\footnotesize", "5pt"
     else:
         environment, font, gap = "table*", r"\small", "5pt"
     alignments = "l" + "r" * len(table.headers)
@@ -166,22 +119,13 @@ def _choose_row_spacing(row: TexRow, row_below: TexRow | None) -> str:
 
 def _list_header_rows(table: TexTable) -> list[TexRow]:
     """Return the row of headers, followed by the row of units if the table has units."""
+    anchor = "b" if table.units else "t"
+    headers = [_stack(header.split("\n"), anchor) for header in table.headers]
     if not table.units:
-        return [["Method", *(_stack(header.split("\n"), "t") for header in table.headers)]]
-    headers = [_stack(_wrap(header, HEADER_WIDTH), "b") for header in table.headers]
-    units = [_stack(_wrap(unit, UNIT_WIDTH), "t") for unit in table.units]
+        return [["Method", *headers]]
+    units = [_stack(unit.split("\n"), "t") for unit in table.units]
     small_units = [rf"{{\scriptsize {unit}}}" for unit in units]
     return [["Method", *headers], ["", *small_units]]
-
-
-def _wrap(header: str, width: int) -> list[str]:
-    """Split a header into lines to keep its column narrow. An arrow stays with the last word."""
-    words, arrow = header, ""
-    if header.endswith((" ↑", " ↓")):
-        words, arrow = header[:-2], header[-2:]
-    lines = textwrap.wrap(words, width, break_long_words=False) or [""]
-    lines[-1] += arrow
-    return lines
 
 
 def _stack(lines: Sequence[str], anchor: str) -> str:
@@ -190,14 +134,3 @@ def _stack(lines: Sequence[str], anchor: str) -> str:
     if len(lines) == 1:
         return stacked
     return rf"\begin{{tabular}}[{anchor}]{{@{{}}r@{{}}}}{stacked}\end{{tabular}}"
-
-
-def _estimate_width(table: TexTable) -> float:
-    """Return the approximate width of a plain table in characters."""
-    longest_header_lines = [max(_wrap(header, HEADER_WIDTH), key=len) for header in table.headers]
-    printed_rows = [["Method", *longest_header_lines]]
-    for _, rows in table.groups:
-        for row in rows:
-            printed_rows.append([_MARKUP_PATTERN.sub("", cell) for cell in row])
-    widths = [max(map(len, column)) for column in zip(*printed_rows, strict=True)]
-    return sum(widths) + PLAIN_GAP * len(widths)

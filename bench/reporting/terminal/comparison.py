@@ -1,19 +1,23 @@
 """Lay out the comparison of two versions for the terminal and for notebooks, in the form of a scorecard."""
 
-from dataclasses import replace
 from typing import Any
 
 from bench._system.console import count_noun
 from bench._system.shortening import shorten_titles
-from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
+from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.scorecard.card import MAX_NOTES, format_seconds, write_legend
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.temporal.paired_qualities import MOTION
-from bench.analysis.titles import display_title
-from bench.reporting.tables.comparison import COLUMN_HEADERS, MAX_LISTED_FAILURES, format_comparison_row
+from bench.reporting.tables.comparison import (
+    COLUMN_HEADERS,
+    MAX_LISTED_FAILURES,
+    claims_difference,
+    format_comparison_row,
+)
 from bench.reporting.tables.comparison_text import (
+    apply_display_titles,
     describe_new_failures,
     list_comparison_notes,
     name_versions,
@@ -21,7 +25,6 @@ from bench.reporting.tables.comparison_text import (
 )
 from bench.reporting.terminal.scorecard import align_right, format_card
 from bench.reporting.terminal.screen import PIPE, Screen, Table
-from metrics.api import MetricInfo
 
 MAX_ROWS = 7
 """Maximum number of rows in the scorecard, below its header."""
@@ -51,7 +54,7 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
         gate: If true, also state whether the regression gate passes.
         screen: Where the text is printed. Notes are left out if they would push the verdict off the screen.
     """
-    comparison = _apply_display_titles(comparison)
+    comparison = apply_display_titles(comparison)
     verdict = summarize_comparison(comparison, gate)
     table, shown_metrics = _tabulate(comparison)
     has_bound = any(LOWER_BOUND in cell for row in table[1:] for cell in row)
@@ -92,9 +95,15 @@ def _tabulate(comparison: VersionComparison) -> tuple[Table, set[str]]:
         rows.append(("failed videos", *counts, overview.main_cause and f"main cause: {overview.main_cause}"))
         old = format_seconds(time.old, is_lower_bound=time.old_is_lower_bound)
         new = format_seconds(time.new, is_lower_bound=time.new_is_lower_bound)
+        if round(time.old, 1) == round(time.new, 1) and claims_difference(time):
+            old, new = (f"{mean} s" for mean in _format_values(time)[1:])
         rows.append(("mean time to failure", old, new, _format_verdict(time)))
     if overview.motion is not None and MOTION.name in metrics and metrics[MOTION.name].videos:
-        rows.append((MOTION_ROW, "1.0×", f"{overview.motion:.1f}×", _format_verdict(metrics.pop(MOTION.name))))
+        motion = metrics.pop(MOTION.name)
+        if round(overview.motion, 1) == 1 and claims_difference(motion):
+            rows.append((*_format_values(motion), _format_verdict(motion)))
+        else:
+            rows.append((MOTION_ROW, "1.0×", f"{overview.motion:.1f}×", _format_verdict(motion)))
 
     others = sorted(metrics.values(), key=_rank_by_importance)
     if rows and len(rows) + len(others) > MAX_ROWS:
@@ -131,14 +140,3 @@ def _format_verdict(row: Any) -> str:
     if row.verdict not in ("worse", "better", "not compared"):
         return ""
     return str(row.verdict) if row.p_adjusted is None else f"{row.verdict} (p = {row.p_adjusted:.2g})"
-
-
-def _apply_display_titles(comparison: VersionComparison) -> VersionComparison:
-    """Return the comparison with the titles that `report` displays. Titles that name a detector are kept."""
-    titles = []
-    for row in comparison.rows:
-        if row.metric in STABILITY_METRICS:
-            titles.append(row.title)
-        else:
-            titles.append(display_title(MetricInfo(row.metric, row.title, row.unit, row.better, version="")))
-    return replace(comparison, table=comparison.table.assign(title=titles))

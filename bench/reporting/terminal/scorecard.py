@@ -1,12 +1,14 @@
 """Lay out a scorecard for the terminal."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from rich.cells import cell_len
 
 from bench._system.console import count_noun
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.sentences.footnotes import ENCODING_SIGN
+from bench.reporting.tables.formatting import add_count_label
 from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard, without_signs
 from bench.reporting.terminal.screen import Screen, Table, shorten
 
@@ -25,12 +27,16 @@ def format_scorecard(scorecard: Scorecard, screen: Screen, *, has_details_option
 
     Without details, notes are left out if they would push the verdict off the screen.
     """
-    if screen.width is None:
+    if screen.width is None:  # Programs read the cells, so a sentence replaces the labels.
         scorecard = without_signs(scorecard)
+        legend = f"{scorecard.legend} {_describe_fewer_videos(scorecard.rows)}".strip()
+    else:
+        scorecard = replace(scorecard, rows=tuple(map(_with_count_label, scorecard.rows)))
+        legend = scorecard.legend
     table = tabulate_with_findings(scorecard, screen)
     review = scorecard.review_sentences
     if screen.details:
-        card = format_card(scorecard.verdict, table, (*review, *scorecard.notes), screen, scorecard.legend)
+        card = format_card(scorecard.verdict, table, (*review, *scorecard.notes), screen, legend)
         further_notes = screen.wrap("\n".join(scorecard.further_notes))
         return f"{further_notes}\n\n{card}" if further_notes else card
 
@@ -42,8 +48,18 @@ def format_scorecard(scorecard: Scorecard, screen: Screen, *, has_details_option
         notes = [*review_lines, *scorecard.notes[:count]]
         if has_details_option:
             notes.append(_point_to_details(len(scorecard.all_notes) - count))
-        cards.append(format_card(scorecard.verdict, table, notes, screen, scorecard.legend))
+        cards.append(format_card(scorecard.verdict, table, notes, screen, legend))
     return next((card for card in cards if screen.has_room(card, RESERVED_LINES)), cards[0])
+
+
+def _with_count_label(row: ScorecardRow) -> ScorecardRow:
+    title = add_count_label(row.model.title, row.model.count_label)
+    return replace(row, model=replace(row.model, title=title))
+
+
+def _describe_fewer_videos(rows: Sequence[ScorecardRow]) -> str:
+    names = [add_count_label(row.model.title, row.model.count_label) for row in rows if row.model.count_label]
+    return f"Means over fewer videos: {', '.join(names)}." if names else ""
 
 
 def tabulate_with_findings(scorecard: Scorecard, screen: Screen) -> Table:

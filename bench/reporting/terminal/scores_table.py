@@ -17,7 +17,7 @@ from bench._system.portability import make_relative
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken
 from bench.analysis.dataframes.summary import summarize_records
 from bench.analysis.metric_names import is_survival_time, is_time_to_failure
-from bench.analysis.ranking.precision import count_decimals, format_significant, is_identical
+from bench.analysis.ranking.precision import choose_decimals, format_significant, format_value, is_identical
 from bench.analysis.records.common_duration import with_capped_times
 from bench.analysis.records.time_to_failure import add_time_to_failure
 from bench.analysis.sentences.footnotes import LOWER_BOUND
@@ -95,13 +95,13 @@ def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo],
 
 
 def _choose_decimals(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> dict[str, int]:
-    """Return the fewest decimals that tell the models' means apart, by metric. A built-in metric needs none."""
+    """Return the fewest decimals by metric. Only those of a user's metric depend on the models' means."""
     plugins = [metric for metric in metrics if not metric.is_built_in]
     means: dict[str, list[float | None]] = {metric.name: [] for metric in metrics}
     summaries = summarize_records(records, plugins) if plugins else {}
     for (name, _), summary in summaries.items():
         means[name].append(summary.mean)
-    return {name: count_decimals(values) for name, values in means.items()}
+    return {metric.name: choose_decimals(metric, means[metric.name]) for metric in metrics}
 
 
 def _select_columns(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[MetricInfo]:
@@ -302,4 +302,6 @@ def _format_score(value: float | None, metric: MetricInfo, records: Sequence[Rec
     scores = [record.scores[metric.name] for record in records if metric.name in record.scores]
     is_lower_bound = is_survival_time(metric) and any(score.parts.get("capped") for score in scores)
     number = format_significant(value, SIGNIFICANT_DIGITS, decimals)
+    if decimals:  # Significant digits omit final zeros, as in 0.9810.
+        number = max(number, format_value(value, decimals=decimals), key=len)
     return f"{LOWER_BOUND}{number}" if is_lower_bound else number

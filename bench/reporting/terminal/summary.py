@@ -28,7 +28,7 @@ from bench.reporting.tables.scorecard import (
     tabulate_scorecard,
     without_signs,
 )
-from bench.reporting.tables.table_1_text import describe_formulas, list_means
+from bench.reporting.tables.table_1_text import list_means
 from bench.reporting.terminal.scorecard import format_scorecard, tabulate_with_findings
 from bench.reporting.terminal.screen import PIPE, Screen
 from bench.reporting.terminal.table_1 import format_table_1, tabulate_means
@@ -157,7 +157,7 @@ def _list_piped_table_1_paragraphs(table: Table1, report: Report, requested: Col
     yield _format_scores(report, metrics, num_hidden, PIPE, with_failures=scorecard.shows_failures)
     failing = [row.stability for row in scorecard.rows if row.stability is not None and row.stability.main_cause]
     legend = " ".join(dict.fromkeys(map(explain_main_cause, failing)))
-    notes = [table.baseline_note, describe_formulas(table), scorecard.verdict, legend]
+    notes = [table.baseline_note, scorecard.verdict, legend]
     notes += [*scorecard.review_sentences, *scorecard.warnings]
     notes += [*scorecard.qualifications, *scorecard.notes_on_checks, *scorecard.notes_on_events]
     yield "\n".join([f"Table 1 {table.subtitle}", table.answer, *filter(None, notes)])
@@ -233,12 +233,12 @@ def _format_segments(report: Report, screen: Screen) -> str:
     if not tables:
         return ""
     table = tables[0]
-    rows = [(f"{display_title(table.metric)} per prompt", *table.headers)]
+    rows = [(f"{display_title(table.metric)} per prompt", *table.headers, "")]
     for row in report.ordered_rows:
         if row.ok:
             decimals = row.decimals.get(table.metric.name, 0)
             means = [format_value(summary.mean, table.metric.unit, decimals) for summary in table.means[row.method]]
-            rows.append((row.title, *means))
+            rows.append((row.title, *means, row.count_label))
     return screen.format_table(rows)
 
 

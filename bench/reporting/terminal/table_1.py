@@ -42,27 +42,26 @@ RESERVED_LINES = 4
 def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
     """Return the title, the table, the answer, the legend and the notes.
 
-    A short screen drops the optional notes, and then the variants, the other rows below the rule, the faults and the
-    medians. The answer, the warnings, the rows that they name, errors and missing videos always stay.
+    A short screen drops the optional notes and shortens the legend. Then it drops the variants, the other rows below
+    the rule, and the faults. The answer, the warnings, the rows that they name, errors and missing videos always stay.
     """
     title = screen.wrap(f"Table 1 {table.subtitle}")
     baseline_note = describe_baseline_wins(table.baseline_wins, brief=not screen.details)
-    answer = f"{table.answer} {baseline_note}".rstrip()
 
     def lay_out(
         shown: Table1,
         optional_notes: Sequence[str],
         separator: str = "\n",
         *,
-        medians: bool = True,
-        as_one_paragraph: bool = False,
+        brief: bool = False,
+        joins_notes: bool = False,
     ) -> str:
         rows = _format_rows(shown, screen, num_hidden=len(table.rows) - len(shown.rows))
-        legend = _write_legend(table, shown, medians=medians)
+        legend = _write_legend(table, shown, brief=brief)
         notes = [legend, scorecard.brief_review, *scorecard.warnings, *optional_notes]
-        paragraphs = [answer, "\n".join(filter(None, notes))]
-        if as_one_paragraph:
-            paragraphs = [" ".join(filter(None, [answer, *notes]))]
+        paragraphs = [f"{table.answer}\n{baseline_note}".rstrip(), "\n".join(filter(None, notes))]
+        if joins_notes:
+            paragraphs = [table.answer, " ".join(filter(None, [baseline_note, *notes]))]
         return separator.join(filter(None, (title, rows, *map(screen.wrap, paragraphs))))
 
     header, *_ = _tabulate(table, screen)
@@ -72,10 +71,9 @@ def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
     layouts += [lay_out(table, notes[:count]) for count in reversed(range(len(notes) + 1))]
     if not screen.details:
         optional = _list_optional_rows(table, " ".join([baseline_note, scorecard.brief_review, *scorecard.warnings]))
-        for medians in (True, False):
-            layouts += [lay_out(shown, (), medians=medians) for shown in _shorten_stepwise(table, optional)]
-        *_, shortest = _shorten_stepwise(table, optional)
-        layouts.append(lay_out(shortest, (), medians=False, as_one_paragraph=True))
+        versions = list(_shorten_stepwise(table, optional))
+        layouts += [lay_out(shown, (), brief=True) for shown in versions]
+        layouts.append(lay_out(versions[-1], (), brief=True, joins_notes=True))
     # If only the first lines must scroll away, most rows are still visible beside the answer.
     fallback = layouts[-1] if screen.has_room(layouts[-1], 0) and not screen.details else layouts[0]
     return next((layout for layout in layouts if screen.has_room(layout, RESERVED_LINES)), fallback)
@@ -123,12 +121,13 @@ def _beats_best(table: Table1, model: TableRow, column: MetricInfo) -> bool:
     return mean is not None and best_mean is not None and is_better_mean(column, mean, best_mean)
 
 
-def _write_legend(table: Table1, shown: Table1, *, medians: bool) -> str:
+def _write_legend(table: Table1, shown: Table1, *, brief: bool) -> str:
     """Return a paragraph on the marks, signs and findings of the shown rows. Hidden rows still count for the marks."""
+    best, second = f"{MARKS['best']} {{}}", f"{MARKS['second']} {{}}"
     sentences = [
         table.formula_legend,
-        explain_marks(table.models, table.columns, best=f"{MARKS['best']} {{}}", second=f"{MARKS['second']} {{}}"),
-        *explain_signs(shown.models, table.columns, is_table_1=True, median_sign=MEDIAN_SIGN, lists_medians=medians),
+        explain_marks(table.models, table.columns, best=best, second=second, brief=brief),
+        *explain_signs(shown.models, table.columns, is_table_1=True, median_sign=MEDIAN_SIGN, brief=brief),
         *shown.finding_legend,
     ]
     return " ".join(filter(None, sentences))

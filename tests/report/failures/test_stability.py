@@ -51,7 +51,7 @@ def with_stillness(videos, values, stability=True):
 def test_the_most_frequent_kind_is_the_main_finding_and_stagnation_is_not_left_out():
     videos = [stability_scores(3.0, kind, stagnation=6.0) for kind in ("blur", "noise,washing_out", "washing_out")]
     report = stability_report({"a": videos, "b": [HOLDS] * 3})
-    assert report.scorecard.rows[1].findings == ("washing out 2/3", "hardly changes 3/3")
+    assert report.scorecard.rows[1].findings == ("washing out 2/3", "stagnant 3/3")
 
 
 def with_parts(scores, value=None, **parts):
@@ -120,9 +120,9 @@ def test_undefined_stagnation_is_explained_once_and_does_not_count_as_moving():
     short = HOLDS | {"stagnation": replace(HOLDS["stagnation"], value=None, parts={}, reason="the clip is too short")}
     text = format_summary(stability_report({"a": [short] * 2, "b": [short] * 2}))
     assert text.count("Stagnation") == 1
-    assert "No model has a score for Stagnation: the clip is too short." in text
+    assert "No model in this table has a score for Stagnation: the clip is too short." in text
     mixed = stability_report({"a": [short, short, short, STAGNATES]})
-    assert mixed.scorecard.rows[0].findings == ("hardly changes 1/1",)
+    assert mixed.scorecard.rows[0].findings == ("stagnant 1/1",)
 
 
 def test_models_that_cannot_be_compared_are_described_but_not_ranked():
@@ -330,7 +330,7 @@ def test_a_metric_without_any_score_is_named_below_the_table_instead_of_filling_
     table, _, below = write_report(store).read_text().partition('id="table-1"')[2].partition("</table>")
     assert "Stagnation" in table
     assert "Frozen frames" not in table
-    assert "No model has a score for Frozen frames" in below
+    assert "No model in this table has a score for Frozen frames" in below
 
 
 def test_caveats_give_advice_once_and_a_reason_only_for_the_models_that_it_applies_to():

@@ -121,7 +121,7 @@ def test_a_plugin_keeps_the_name():
 
 def test_a_model_that_stagnates_where_another_moves_is_not_the_winner():
     report = stability_report({"idle": [STAGNATES] * 10, "moving": [BLURS] * 10})
-    assert report.scorecard.verdict.startswith("No clear winner: Idle lasts longest, but hardly changes")
+    assert report.scorecard.verdict.startswith("No clear winner: Idle lasts longest, but is stagnant")
     assert not report.has_winner("time_to_failure")
 
 

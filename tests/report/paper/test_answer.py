@@ -27,8 +27,9 @@ from tests.support.table_1 import (
 SURVIVES = "the lead survives resampling the prompts"
 FRAGILE = "the lead does not survive resampling the prompts"
 TOO_FEW = "too few prompts to tell if the lead holds"
-SEINE_LEADS = "Best mean rank: Seine (1st in MAWE, 1st in SCuts, 1st in CLIP)"
-A_LEADS = "Best mean rank: A (1st in MAWE, joint 1st in SCuts, joint 1st in CLIP)"
+TIE = "tie with a mean rank of {} in script MAWE, SCuts and CLIP"
+SEINE_LEADS = "Best mean rank: Seine (1st in script MAWE, 1st in SCuts, 1st in CLIP)"
+A_LEADS = "Best mean rank: A (1st in script MAWE, joint 1st in SCuts, joint 1st in CLIP)"
 NO_MEAN_RANK = "has no mean rank: too few comparable scores for a place in"
 GOOD, POOR = (1.0, 1.0, 0.0, 31.0), (9.0, 9.0, 1.0, 30.0)
 WORSE = [value + 10 for value in STEADY]
@@ -46,16 +47,18 @@ def change_row(report, method, **changes):
         pytest.param(
             {"a": (10, 5, 30.1, 5), "b": (10.1, 6, 30, 5), "c": (30, 1, 10, 1), "still": (1, 1, 99, 1)},
             12,
-            f"Best mean rank: A (1st in MAWE, 2nd in SCuts, 1st in CLIP); {FRAGILE}.",
+            f"Best mean rank: A (1st in script MAWE, 2nd in SCuts, 1st in CLIP); {FRAGILE}.",
             id="neither a baseline nor a hidden column counts",
         ),
         pytest.param(
             {"b": (20, 5.001, 31, 5), "a": (10, 5, 30, 5)},
             12,
-            "Best mean rank: A and B tie (at 1.5).",
+            f"Best mean rank: A and B {TIE.format(1.5)}.",
             id="means that are printed alike share a place",
         ),
-        pytest.param(dict.fromkeys("abc", (5, 5, 5, 5)), 6, "Best mean rank: A, B and C tie (at 2).", id="all equal"),
+        pytest.param(
+            dict.fromkeys("abc", (5, 5, 5, 5)), 6, f"Best mean rank: A, B and C {TIE.format(2)}.", id="all equal"
+        ),
         pytest.param({"a": (5, 5, 5, 5)}, 2, "No best model: there is nothing to compare A with.", id="one model"),
         pytest.param({"still": (5, 5, 5, 5)}, 2, "No best model: there are no models to compare.", id="no model"),
     ],
@@ -74,27 +77,28 @@ def test_every_format_has_the_same_answer_once_although_latex_renames_toy_models
 
 def test_a_model_is_not_best_because_it_has_too_few_videos_to_lose():
     report = build_from_values({"a": STEADY, "b": WORSE, "few": [1.0, 1.0, *[None] * 10]})
-    assert report.table_1.answer == f"{A_LEADS}; {SURVIVES}. Few {NO_MEAN_RANK} MAWE, SCuts or CLIP."
+    assert report.table_1.answer == f"{A_LEADS}; {SURVIVES}. Few {NO_MEAN_RANK} script MAWE, SCuts or CLIP."
 
 
 def test_a_model_is_not_best_because_it_lacks_a_score():
     report = build_from_values({"a": STEADY, "b": WORSE, "c": WORSE})
     report = change_row(report, "a", scores={**report.rows[0].scores, "clip": NO_SUMMARY})
-    assert report.table_1.answer == f"Best mean rank: B and C tie (at 2). A {NO_MEAN_RANK} CLIP."
+    assert report.table_1.answer == f"Best mean rank: B and C {TIE.format(2)}. A {NO_MEAN_RANK} CLIP."
 
 
 def test_a_model_without_a_mean_rank_keeps_its_places_and_is_no_rival():
     videos = make_scored_videos("a", GOOD) + make_scored_videos("b", POOR)
     videos += make_scored_videos("c", (None, None, 5.0, 40.0))
     assert build_from_videos(videos).table_1.answer == (
-        f"Best mean rank: A (1st in MAWE, 1st in SCuts, 2nd in CLIP); {SURVIVES}. C {NO_MEAN_RANK} MAWE."
+        f"Best mean rank: A (1st in appendix MAWE, 1st in SCuts, 2nd in CLIP); {SURVIVES}. "
+        f"C {NO_MEAN_RANK} appendix MAWE."
     )
 
 
 def test_a_column_whose_best_mean_comes_from_easier_prompts_has_no_mark_and_does_not_count():
     videos = make_scored_videos("a", (2.0, 2.0, 1.0, 20.0), range(8)) + make_scored_videos("b", GOOD, range(8))
     table = build_from_videos(videos + make_scored_videos("b", POOR, range(8, 12))).table_1
-    assert table.answer.startswith("Best mean rank: B (1st in SCuts, 1st in CLIP), not counting MAWE (no comparable")
+    assert table.answer.startswith("Best mean rank: B (1st in SCuts, 1st in CLIP), not counting appendix MAWE (no ")
     assert not any("mawe_appendix" in model.marks for model in table.models)
 
 
@@ -186,7 +190,7 @@ def test_no_competitor_betters_a_leader_in_every_column_and_no_order_changes_the
     table = build_from_videos(videos).table_1
     assert build_from_videos([*rng.permutation(videos)]).table_1.answer == table.answer
 
-    leaders = re.findall(r"[A-D]", re.match(r"Best mean rank: (.*?) \(", table.answer)[1])
+    leaders = re.findall(r"[A-D]", re.match(r"Best mean rank: (.*?) (\(|tie)", table.answer)[1])
     uncounted = " ".join(re.findall(r"([^.]*) no mean rank", table.answer))
     losses = {}
     for model in table.models:
@@ -196,6 +200,24 @@ def test_no_competitor_betters_a_leader_in_every_column_and_no_order_changes_the
     assert leaders
     for leader in leaders:
         assert not any((other < losses[leader]).all() for other in losses.values())
+
+
+@pytest.mark.parametrize(
+    ("num_videos", "counts", "is_named"),
+    [
+        (12, (2, 4, 5), False),
+        (12, (6, 4, 4), False),
+        (12, (6, 2, 4), True),
+        (12, (7, 9, 9), True),
+        (4, (1, 0, 0), False),
+    ],
+)
+def test_stagnation_is_named_only_if_it_is_remarkable(num_videos, counts, is_named):
+    videos = {}
+    for model, count in zip("abc", counts, strict=True):
+        videos[model] = [stability_scores(stagnation=1.0)] * count + [stability_scores()] * (num_videos - count)
+    answer = build_checked_report(videos, mawe={"a": 1.0}).table_1.answer
+    assert (f"But A has {counts[0]}/{num_videos} stagnant videos." in answer) == is_named
 
 
 def test_the_order_of_the_prompts_does_not_decide_a_borderline_lead():

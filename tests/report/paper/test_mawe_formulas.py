@@ -54,7 +54,7 @@ def test_each_formula_has_its_name_and_marks_and_the_answer_ranks_the_appendix(m
     formats = write_formats(build_from_videos(videos))
     for name in ("terminal", "page", "mawe-scuts-clip.tex"):
         assert re.search(r"appendix.*script", formats[name])
-        assert "Best mean rank: Lively (1st in MAWE" in formats[name]
+        assert "Best mean rank: Lively (1st in appendix MAWE" in formats[name]
     assert find_row(formats["terminal"], "Lively").split()[1:3] == ["20.00*", "8.00+"]
     assert r"Slow & \underline{90.00} & \textbf{4.00}" in formats["mawe-scuts-clip.tex"]
     assert re.search(r"20.00 +\[19.\d+, 20.\d+\] +8.00", find_row(formats["page"], "Lively"))

@@ -18,7 +18,7 @@ from bench.reporting.terminal.summary import format_summary
 from tests.report.stable_runs import stability_scores
 from tests.support.table_1 import TERMINAL, build_from_videos, make_scored_video
 
-RANKED_COLUMNS = {"MAWE": (0, 1), "SCuts": (2, 1), "CLIP": (3, -1)}
+RANKED_COLUMNS = {"appendix MAWE": (0, 1), "SCuts": (2, 1), "CLIP": (3, -1)}
 """The position of each column that the sentence ranks, and the factor that makes lower better."""
 
 
@@ -38,14 +38,14 @@ def make_random_run(rng):
             fault = "none"
         steps = rng.integers(0, 4, 4) - (model == "still")
         means = np.array([20, 5, 1, 30]) + steps + rng.choice([0, 0.001], 4)  # Only hidden digits break some ties.
-        stagnant[model.title()] = 0
+        stagnant[model.title()] = []
         for number in range(2 if fault == "few" else num_prompts):
             values = means.tolist()
             if fault == "undefined" or (fault == "gap" and number == 0):
                 values[:2] = None, None
             video = make_scored_video(model, number, values, flag="frozen" * (fault == "frozen"))
             stagnates = rng.random() < 0.4
-            stagnant[model.title()] += stagnates
+            stagnant[model.title()].append(stagnates)
             scores = stability_scores(stagnation=1.0 if stagnates else None) | video.scores
             if fault == "unscored":
                 del scores["clip"]
@@ -98,6 +98,12 @@ def list_losses(rows, sentences, title):
     return {name: loss for name, loss in losses.items() if name not in without_place and not np.isnan(loss)}
 
 
+def is_remarkable(stagnant, name, rivals):
+    share = np.mean(stagnant[name])
+    surplus = share - np.median([np.mean(stagnant[rival]) for rival in rivals])
+    return share > 0.5 or surplus + 1e-9 >= max(0.25, 2 / len(stagnant[name]))
+
+
 @pytest.mark.parametrize("seed", range(20))
 def test_the_sentence_follows_from_the_printed_table(seed):
     report, stagnant = make_random_run(np.random.default_rng(seed))
@@ -119,8 +125,12 @@ def test_the_sentence_follows_from_the_printed_table(seed):
         mean_ranks = {name: np.mean(own) for name, own in ranks.items() if len(own) == len(RANKED_COLUMNS)}
         assert {"M0", "M1"} <= mean_ranks.keys()
         leaders = [name for name, rank in mean_ranks.items() if rank == min(mean_ranks.values())]
-        names, claim = re.match(r": (.*?) \((.*?)\)", sentences).groups()
+        names, claim = re.match(r": (.*?) (\(.*?\)|tie with a mean rank of \S+)", sentences).groups()
         assert re.findall(r"M\d", names) == leaders
-        assert claim == (", ".join(places[leaders[0]]) if len(leaders) == 1 else f"at {mean_ranks[leaders[0]]:.3g}")
+        if len(leaders) == 1:
+            assert claim == f"({', '.join(places[leaders[0]])})"
+        else:
+            assert claim == f"tie with a mean rank of {mean_ranks[leaders[0]]:.3g}"
         counts = re.findall(r"(M\d) has [^;.]*?(\d+)/\d+ stagnant", sentences)
-        assert counts == [(name, str(stagnant[name])) for name in leaders if stagnant[name]]
+        remarkable = [name for name in leaders if is_remarkable(stagnant, name, mean_ranks.keys() - {name})]
+        assert counts == [(name, str(sum(stagnant[name]))) for name in remarkable]

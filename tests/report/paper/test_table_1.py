@@ -72,9 +72,9 @@ def test_the_terminal_orders_and_marks_the_rows_like_the_paper():
         "Variant  40.00    20.00   10.00",
         "Still     1.00     1.00   50.00   trivial baseline",
         "",
-        "Best mean rank: Mine (3rd in MAWE, 1st in SCuts, 1st in CLIP); the lead does not",
-        "survive resampling the prompts. Baseline Still beats every model on MAWE, SCuts",
-        "and CLIP.",
+        "Best mean rank: Mine (3rd in script MAWE, 1st in SCuts, 1st in CLIP); the lead",
+        "does not survive resampling the prompts.",
+        "Baseline Still beats every model on MAWE, SCuts and CLIP.",
         "",
         "MAWE uses the formula of the authors' script. * Best and + second-best mean",
         "above the divider.",
@@ -110,7 +110,7 @@ def test_a_requested_metric_becomes_a_column_of_table_1(screen):
     assert re.findall(r"^model.*", text, re.MULTILINE) == ["model  MAWE ↓  SCuts ↓  CLIP ↑  Jump at seams ↓"]
 
 
-@pytest.mark.parametrize(("num_models", "num_hidden"), [(9, 0), (10, 1), (12, 3)])
+@pytest.mark.parametrize(("num_models", "num_hidden"), [(9, 0), (10, 0), (11, 1), (13, 3)])
 def test_a_full_screen_keeps_its_warnings_and_leaves_room_for_the_paths(num_models, num_hidden):
     means = {f"model_{index}": (index, index, index, 1) for index in range(num_models)}
     report = build_report(means | dict.fromkeys(TRIVIAL_BASELINES, (50, 50, 0, 1)))
@@ -119,6 +119,7 @@ def test_a_full_screen_keeps_its_warnings_and_leaves_room_for_the_paths(num_mode
     lines = [*text.splitlines(), *format_paths("page/index.html", files, None, TERMINAL).splitlines()]
     assert len(lines) < 24
     assert "A warning." in lines
+    assert ("above the divider" in text) == (num_models == 9)  # The legend shrinks before a row is hidden.
     assert re.findall(r"─ (\d) more rows?: --details", text) == ([str(num_hidden)] if num_hidden else [])
     assert sum(line.lower().startswith(TRIVIAL_BASELINES) for line in lines) == len(TRIVIAL_BASELINES) - num_hidden
     assert [line.split()[-1] for line in lines[-3:]] == [f"page/{name}" for name in ("index.html", *files)]
@@ -134,7 +135,7 @@ def test_a_full_screen_keeps_the_baseline_that_beats_the_models_and_any_row_that
 
 
 def test_a_full_screen_drops_a_variant_before_a_baseline():
-    means = {f"model_{index}": (index + 5, index + 5, index, 1) for index in range(12)}
+    means = {f"model_{index}": (index + 5, index + 5, index, 1) for index in range(13)}
     report = build_report(means | {"variant": (1, 50, 0, 1), "naive": (50, 50, 0, 1)})
     text = format_summary(set_variants_apart(report, frozenset({"variant"})), TERMINAL)
     assert re.findall(r"(?m)^(Variant|Naive) ", text) == ["Naive"]

@@ -87,10 +87,10 @@ def test_a_variant_below_the_rule_takes_no_mark_and_no_lead():
     assert "not counting variants" in report.table_1.answer
 
 
-@pytest.mark.parametrize(("others", "has_row_order"), [("a", False), ("ab", True)], ids=["ablation", "user's order"])
-def test_a_variant_competes_where_no_rule_sets_it_apart(others, has_row_order):
+@pytest.mark.parametrize(("others", "are_chosen"), [("a", False), ("ab", True)], ids=["ablation", "user's choice"])
+def test_a_variant_competes_where_no_rule_sets_it_apart(others, are_chosen):
     report = build_report({"variant": (5, 5, 5, 5)} | dict.fromkeys(others, (10, 5, 5, 5)))
-    report = set_variants_apart(replace(report, has_row_order=has_row_order), VARIANT)
+    report = set_variants_apart(report, VARIANT, are_chosen=are_chosen)
     assert list_marks(report)["variant"] == "best"
     assert "─" not in format_summary(report, TERMINAL)
 
@@ -162,8 +162,8 @@ def test_a_screen_without_room_for_the_legend_of_a_fault_drops_the_fault_but_no_
     report = build_checked_report({"weak": [stability_scores(2.0)] * 4, "sound": [stability_scores()] * 4})
     weak, sound = report.rows
     report = replace(report, rows=(replace(weak, planned=6, failed=2), sound))
-    lines = format_summary(report, replace(TERMINAL, height=10)).splitlines()
-    assert len(lines) == 6
+    lines = format_summary(report, replace(TERMINAL, height=11)).splitlines()
+    assert len(lines) == 7
     assert lines[2].endswith("2 errors")
 
 

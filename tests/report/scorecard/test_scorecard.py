@@ -50,15 +50,15 @@ def list_cells(scorecard):
             "4 of 8 videos fail; too few prompts to rank the models (4 prompts, 12 s).",
         ),
         ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, "No failure found (3 prompts, 12 s)."),
-        ({"a": [HOLDS] * 2, "b": [STAGNATES] * 2}, "No failure found, but B hardly changes (2 prompts, 12 s)."),
+        ({"a": [HOLDS] * 2, "b": [STAGNATES] * 2}, "No failure found, but B is stagnant (2 prompts, 12 s)."),
         (
             {"a": [STAGNATES] * 10, "b": [LATE] * 10},
-            "No clear winner: A lasts longest, but hardly changes (10 prompts, 12 s).",
+            "No clear winner: A lasts longest, but is stagnant (10 prompts, 12 s).",
         ),
         ({"a": [HOLDS] * 2}, "No failure found in any video of A (2 prompts, 12 s)."),
         ({"a": [EARLY, EARLY, HOLDS]}, "2 of 3 videos of A fail; main finding: blur 2/3 (3 prompts, 12 s)."),
         ({"a": [stability_scores(3.5, "blur,color_cast")]}, "A degrades after 3.5 s of 12 s (blur, color cast)."),
-        ({"a": [STAGNATES]}, "No failure found in 12 s of A, though it hardly changes after 4.0 s."),
+        ({"a": [STAGNATES]}, "No failure found in 12 s of A, though it is stagnant after 4.0 s."),
     ],
 )
 def test_verdict(videos, verdict):

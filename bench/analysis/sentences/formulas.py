@@ -1,4 +1,4 @@
-"""Say which of MAWE's two formulas a column has: in its title or, where programs read the title, in a legend."""
+"""Say which formula a column has, if its name stands for several: MAWE, and the dynamic degree."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -7,9 +7,11 @@ from bench.analysis.metric_names import MAWE
 from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import column_metric
+from bench.analysis.titles import display_title
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.motion.mawe_formulas import name_formula
+from metrics.vbench.dynamic_degree import DynamicDegree
 
 METRICS_WITH_MODE = (MAWE, "mawe_fast", "mawe_within_shots")
 """The metrics whose setting `mode` selects the formula."""
@@ -24,18 +26,23 @@ def with_formula(column: MetricInfo, results: Results) -> MetricInfo:
 
 
 def explain_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
-    """Return a sentence on each column of MAWE whose title does not name its formula. Empty without such a column."""
+    """Return a sentence on each column whose title does not name its formula. Empty without such a column."""
     sentences = []
     for column in columns:
         if _has_mode(column, records):
             formula = find_formula(records, column_metric(column.name))
             used = f"the formula of {formula.source}" if formula else "mixed formulas"
             sentences.append(f"{column.title} uses {used}.")
+        elif column.unit == DynamicDegree.info.unit and _has_scores(column, records):
+            title = display_title(column)
+            sentences.append(f"{title} is in multiples of VBench's threshold, not the percentage of moving videos.")
     return " ".join(sentences)
 
 
 def _has_mode(column: MetricInfo, records: Sequence[Record]) -> bool:
+    return column_metric(column.name) in METRICS_WITH_MODE and column.is_built_in and _has_scores(column, records)
+
+
+def _has_scores(column: MetricInfo, records: Sequence[Record]) -> bool:
     metric = column_metric(column.name)
-    if metric not in METRICS_WITH_MODE or not column.is_built_in:
-        return False
     return any(record.scores[metric].status == "ok" for record in records if metric in record.scores)

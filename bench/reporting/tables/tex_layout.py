@@ -1,0 +1,162 @@
+"""Describe a LaTeX table, and make it narrow enough to read in a paper with two columns."""
+
+import math
+import re
+import textwrap
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from itertools import pairwise
+from string import ascii_uppercase
+
+HEADER_WIDTH, UNIT_WIDTH = 11, 15
+"""Characters per line of a wrapped header and of a wrapped unit."""
+
+COLUMN_WIDTH, PAGE_WIDTH = 58, 107
+"""The digits that fit into one column of a paper (3.25 in, Times at 8 pt) and across both (6.875 in, at 9 pt)."""
+
+MIN_COLUMN_SCALE, MIN_PAGE_SCALE = 0.85, 0.8
+"""A table that would shrink further spans both columns, or is split. Its numbers then keep about 7 pt."""
+
+MAX_ROWS = 40
+"""The rows, including small print, that fit on a page at 9 pt."""
+
+COLUMN_GAP, PAGE_GAP = 1.5, 2.2
+"""The space between two columns of a table in either layout, in digits."""
+
+SMALL_PRINT_SCALE, UNIT_SCALE = 0.75, 0.85
+"""The width of the small print and of the units, relative to the other text."""
+
+CHARACTER_WIDTHS = {
+    **dict.fromkeys(" .,[]fijl", 0.55),
+    **dict.fromkeys("()-cerst", 0.8),
+    **dict.fromkeys(ascii_uppercase + "mw%", 1.5),
+}
+"""The width in digits of the characters that are narrower or wider than a digit."""
+
+_MARKUP_PATTERN = re.compile(r"\\[A-Za-z]+|[\\{}$]")
+"""Commands and delimiters, which take no space in print."""
+
+TexRow = Sequence[str]
+"""The cells of a table row, as LaTeX source."""
+
+
+class SmallPrint(tuple[str, ...]):
+    """A table row that annotates the row above it, and is therefore set closer to it."""
+
+    __slots__ = ()
+
+
+@dataclass(frozen=True)
+class TexTable:
+    """A LaTeX table. If it is too wide, its headers are wrapped, it is scaled down a little, and finally it is split.
+
+    Attributes:
+        caption: The caption, as LaTeX source.
+        headers: The headers of all columns but the first, as plain text. They may have several lines.
+        groups: The title and the rows of each group. An empty title is omitted.
+        notes: Sentences to write as comments above the table.
+        label: The label for references, without the prefix `tab:`.
+        units: A second row of headers, as plain text. If there is one, long headers and units are wrapped.
+        is_plain: Whether to set the table tightly, and in one column if it fits. Other tables span both columns.
+        legend: The notes to print below the table, as LaTeX source.
+        repeats_last_column: Whether every part of a split table ends with the last column.
+        keeps_layout: Whether the table is only scaled, because programs read it.
+    """
+
+    caption: str
+    headers: Sequence[str]
+    groups: Sequence[tuple[str, Sequence[TexRow]]]
+    notes: Sequence[str] = ()
+    label: str = ""
+    units: Sequence[str] = ()
+    is_plain: bool = False
+    legend: str = ""
+    repeats_last_column: bool = False
+    keeps_layout: bool = False
+
+
+def fit_to_page(table: TexTable) -> list[TexTable]:
+    """Return a table in a readable layout, in several parts if necessary."""
+    return [table] if table.keeps_layout else _split_table(_wrap_headers(table))
+
+
+def fits_one_column(table: TexTable) -> bool:
+    """Return whether a table is set in one column of a paper, rather than across both."""
+    return table.is_plain and _estimate_width(table, COLUMN_GAP) <= COLUMN_WIDTH / MIN_COLUMN_SCALE
+
+
+def is_tall(table: TexTable) -> bool:
+    """Return whether a table needs a smaller font to fit the height of a page with its caption."""
+    return sum(len(rows) for _, rows in table.groups) > MAX_ROWS
+
+
+def _wrap_headers(table: TexTable) -> TexTable:
+    """Wrap the headers of a table that has units, or that would have to shrink."""
+    room, gap = (COLUMN_WIDTH, COLUMN_GAP) if table.is_plain else (PAGE_WIDTH, PAGE_GAP)
+    if not table.units and _estimate_width(table, gap) <= room:
+        return table
+    headers = [_wrap(header, HEADER_WIDTH) for header in table.headers]
+    return replace(table, headers=headers, units=[_wrap(unit, UNIT_WIDTH) for unit in table.units])
+
+
+def _wrap(header: str, width: int) -> str:
+    """Break a header into lines, unless it already has several. An arrow stays with the last word."""
+    if "\n" in header:
+        return header
+    words, arrow = header, ""
+    if header.endswith((" ↑", " ↓")):
+        words, arrow = header[:-2], header[-2:]
+    return textwrap.fill(words, width, break_long_words=False) + arrow
+
+
+def _split_table(table: TexTable) -> list[TexTable]:
+    """Divide the columns evenly among the fewest tables that are readable. Each table repeats the names."""
+    columns = list(range(len(table.headers)))
+    repeated = [columns.pop()] if table.repeats_last_column else []
+    parts = [table]
+    for num_parts in range(2, len(columns) + 1):
+        if all(_estimate_width(part, PAGE_GAP) <= PAGE_WIDTH / MIN_PAGE_SCALE for part in parts):
+            break
+        edges = [math.ceil(len(columns) * number / num_parts) for number in range(num_parts + 1)]
+        parts = [_select_columns(table, columns[start:stop] + repeated) for start, stop in pairwise(edges)]
+    if len(parts) == 1:
+        return parts
+    # LaTeX can reorder floats of different widths, so every part spans both columns.
+    first, *others = (replace(part, is_plain=False) for part in parts)
+    captioned = [replace(first, caption=rf"{table.caption} Continued in Table~\ref{{tab:{table.label}-2}}.")]
+    for number, part in enumerate(others, 2):
+        caption = rf"Further columns of Table~\ref{{tab:{table.label}}}."
+        captioned.append(replace(part, caption=caption, label=f"{table.label}-{number}", notes=()))
+    return captioned
+
+
+def _select_columns(table: TexTable, columns: Sequence[int]) -> TexTable:
+    """Return a table with the names, and with the columns at these indices of `headers`."""
+    groups = []
+    for title, rows in table.groups:
+        selected: list[TexRow] = []
+        for row in rows:
+            cells = [row[0], *(row[1 + column] for column in columns)]
+            if any(cells):
+                selected.append(SmallPrint(cells) if isinstance(row, SmallPrint) else cells)
+        groups.append((title, selected))
+    units = [table.units[column] for column in columns] if table.units else []
+    return replace(table, headers=[table.headers[column] for column in columns], units=units, groups=groups)
+
+
+def _estimate_width(table: TexTable, gap: float) -> float:
+    """Return the approximate width of a table in digits."""
+    widths = [[_measure(header) for header in ("Method", *table.headers)]]
+    if table.units:
+        widths.append([UNIT_SCALE * _measure(unit) for unit in ("", *table.units)])
+    for _, rows in table.groups:
+        for row in rows:
+            scale = SMALL_PRINT_SCALE if isinstance(row, SmallPrint) else 1.0
+            widths.append([scale * _measure(_MARKUP_PATTERN.sub("", cell)) for cell in row])
+    column_widths: list[float] = [max(column) for column in zip(*widths, strict=True)]
+    return sum(column_widths) + gap * len(column_widths)
+
+
+def _measure(text: str) -> float:
+    """Return the approximate width of the longest line of a text, in digits."""
+    return max(sum(CHARACTER_WIDTHS.get(character, 1.0) for character in line) for line in text.split("\n"))

@@ -1,0 +1,86 @@
+"""The LaTeX tables keep every column, and at least 6 pt, on a page that is 6.875 in wide."""
+
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.records.sources import gather
+from bench.config.profile import load_profile, packaged_profiles
+from bench.reporting.tables.tex_layout import SmallPrint, TexTable, fit_to_page
+from bench.reporting.write import build_text_files
+from tests.support.scored_runs import BUILT_IN_METRICS, write_scored_run
+
+DOCUMENT = r"""
+\documentclass[twocolumn,10pt]{article}
+\usepackage[textwidth=6.875in,textheight=8.875in,columnsep=0.375in]{geometry}
+\usepackage{booktabs,graphicx}
+\makeatletter
+\let\originalresizebox\resizebox
+\def\resizebox#1#2#3{\sbox0{#3}\typeout{SIZE \f@size\space\the\wd0 \space\the\linewidth}\originalresizebox{#1}{#2}{#3}}
+\makeatother
+\begin{document}
+TABLES
+\end{document}
+"""
+"""It logs the font size, the width and the room of each table. Its font, Computer Modern, is wider than Times."""
+
+MODELS = ("causvid", "longlive", "self_forcing", "reward_forcing_without_ema")
+
+needs_tex = pytest.mark.skipif(shutil.which("pdflatex") is None, reason="no pdflatex (tests/report/install-tex)")
+
+
+def measure_font_sizes(folder, metrics, settings=None, models=MODELS):
+    means = {model: dict.fromkeys(metrics, 10.95 + rank) for rank, model in enumerate(models)}
+    store = write_scored_run(folder / "run", means, counts={"longlive": 9}, settings=settings)
+    files = build_text_files(build_full_report(gather([store]), ReportOptions()))
+    tables = "".join(text for name, text in files.items() if name.endswith(".tex") and name != "table1.tex")
+    (folder / "all.tex").write_text(DOCUMENT.replace("TABLES", tables))
+    command = ["pdflatex", "-interaction=nonstopmode", "-halt-on-error", "-no-shell-escape", "-draftmode", "all.tex"]
+    environment = {**os.environ, "TEXMFVAR": str(folder.parent), "HOME": str(folder.parent)}
+    result = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout[-2000:]
+    assert "Float too large" not in result.stdout
+    measured = re.findall(r"SIZE (\S+) (\S+)pt (\S+)pt", result.stdout)
+    assert len(measured) == tables.count(r"\toprule")
+    return [float(size) * min(1, float(room) / float(width)) for size, width, room in measured]
+
+
+@pytest.mark.slow
+@needs_tex
+@pytest.mark.parametrize("name", packaged_profiles())
+def test_the_tables_of_every_profile_are_readable(name, tmp_path):
+    profile = load_profile(name)
+    settings = {"table": profile.table, "published": profile.published}
+    assert min(measure_font_sizes(tmp_path, profile.run.metrics, settings)) >= 6
+
+
+@pytest.mark.slow
+@needs_tex
+@pytest.mark.parametrize("num_metrics", [3, 4, 5, 9, len(BUILT_IN_METRICS)])
+def test_the_tables_are_readable_with_any_number_of_metrics(num_metrics, tmp_path):
+    assert min(measure_font_sizes(tmp_path, [*BUILT_IN_METRICS][:num_metrics])) >= 6
+
+
+@pytest.mark.slow
+@needs_tex
+def test_a_split_table_of_many_models_fits_the_height_of_a_page(tmp_path):
+    models = [*MODELS, *(f"model_{number}" for number in range(20))]
+    assert min(measure_font_sizes(tmp_path, load_profile("mini").run.metrics, models=models)) >= 6
+
+
+def test_a_split_table_keeps_every_cell_under_its_header_and_repeats_the_names_and_counts():
+    headers = [f"column{number}" for number in range(40)]
+    rows = [["ours", *headers, "4/6"], SmallPrint(["", *headers, ""])]
+    table = TexTable("Caption.", [*headers, "n"], [("", rows)], label="wide", repeats_last_column=True)
+    parts = fit_to_page(table)
+    assert [part.label for part in parts[:2]] == ["wide", "wide-2"]
+    assert [header for part in parts for header in part.headers[:-1]] == headers
+    for part in parts:
+        ((_, (means, small_print)),) = part.groups
+        assert means == ["ours", *part.headers[:-1], "4/6"]
+        assert isinstance(small_print, SmallPrint)
