@@ -18,6 +18,7 @@ jobs:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash tests/browser/install
+      - run: bash tests/report/install-tex
       - run: pip install -c constraints.txt tox-uv
       # On the workspace's mount, uv links packages from its cache. Copying them would fill the runner's disk.
       - run: UV_CACHE_DIR="$GITHUB_WORKSPACE/.tox/uv-cache" tox -e py
