@@ -28,7 +28,11 @@ STANDARD_OUTPUT = "-"
 @click.argument("old")
 @click.argument("new", required=False)
 @click.option(
-    "--metrics", default="", metavar="A,B", help="Metrics to compare. Default: all metrics in OLD that rank models."
+    "--metrics",
+    default="",
+    metavar="A,B",
+    help="Metrics to compare. Default: all metrics in OLD that rank models, except mawe_appendix, "
+    "the formula that Table 1 ranks.",
 )
 @click.option(
     "--fail-if-worse",

@@ -16,7 +16,8 @@ COMMAND_LINE = "command line"
 """The object of Click's context if `main` has started the command, and not a Python program through Click."""
 
 METRICS_HELP = (
-    "Names from `list metrics`, or a group: table1, drift, vbench, vbench-long, all. Default: from the profile."
+    "Names from `list metrics`, or a group: table1, drift, vbench, vbench-long, all. Default: from the profile. "
+    "`score` also keeps the results folder's metrics."
 )
 SEAMS_HELP = "The frame indices at which a new chunk starts, such as 16,24,32."
 WEIGHTS_DIR_HELP = "A directory with pretrained weights in OWNER/NAME subdirectories. Default: the Hugging Face cache."

@@ -51,7 +51,12 @@ from bench.cli.options import (
 @click.option(
     "--scale", type=click.Choice(["vbench"]), callback=none_to_empty, help="Normalize scores as VBench's totals do."
 )
-@click.option("--sort", default="", metavar="METRIC", help="Sort models by this metric. Default: time_to_failure.")
+@click.option(
+    "--sort",
+    default="",
+    metavar="METRIC",
+    help="Order the rows by this metric. Default: the paper's order in Table 1, and otherwise the time to failure.",
+)
 @click.option(
     "--frames",
     type=click.IntRange(min=2),

@@ -51,7 +51,7 @@ from bench.store.bundles import open_records
 from bench.store.ffv1 import pick_frames
 from bench.store.store import Store
 from metrics.api import MetricInfo
-from metrics.motion.mawe_formulas import SCRIPT
+from metrics.motion.mawe_formulas import SCRIPT, name_formula
 
 PAGE = Path("docs/studies/toy-benchmark.md")
 README = Path("README.md")
@@ -60,7 +60,7 @@ CURVES = Path("docs/assets/curves.svg")
 FRAMES = Path("docs/assets/frames.png")
 TERMINAL = Path("docs/assets/terminal.svg")
 
-TERMINAL_LINES, TERMINAL_COLUMNS = 24, 80
+TERMINAL_LINES, TERMINAL_COLUMNS = 40, 80
 
 TERMINAL_SVG = """<svg viewBox="0 0 {width} {height}" width="720" xmlns="http://www.w3.org/2000/svg">
 <style>text {{ font-family: monospace; font-size: {char_height}px }} {styles}</style>
@@ -126,7 +126,7 @@ def format_readme_table_1(table: Table1) -> str:
     legend = " ".join(
         [marks, "*Italic*: trivial baselines, which do not compete.", *explain_signs(rows, table.columns)]
     )
-    return f"{lines}\n{legend}\n"
+    return f"**{table.answer}**\n\n{lines}\n{legend}\n"
 
 
 def _format_name(row: TableRow) -> str:
@@ -163,6 +163,7 @@ def short_table(markdown: str) -> str:
     rows = [[cell.strip() for cell in line.strip("|").split(" | ")] for line in lines]
     columns = [0, *(rows[0].index(name) for name in COLUMNS)]
     header, alignment, *body = ([INTERVAL.sub("", row[column]) for column in columns] for row in rows)
+    header = [title.replace("MAWE", name_formula("MAWE", SCRIPT)) for title in header]
 
     blocks = {f"*{title}*": block for block, title in BLOCK_TITLES.items()}
     block = "systems"

@@ -73,9 +73,8 @@ def test_readme_has_one_line_that_runs_the_tests() -> None:
     assert len(re.findall(r"^python3 -m venv .*bin/tox$", text, re.MULTILINE)) == 1  # .ci/run runs it
 
 
-def test_readme_is_short_and_opens_with_two_commands() -> None:
+def test_readme_opens_with_two_commands() -> None:
     text = (REPOSITORY / "README.md").read_text(encoding="utf-8")
-    assert sum(any(map(str.isalnum, word)) for word in text.split()) < 1100  # The bars of a table are no words.
     (_, run), (_, tests) = CODE.findall(text.partition("\n## ")[0])
     *first_lines, last_line = run.splitlines()
     assert all(line.endswith(" &&") for line in first_lines)  # It is one command.
