@@ -155,7 +155,9 @@ class PretrainedPlan:
         if offloaded == resident:
             return f"at least {offloaded:.0f} GB with these settings"
         if not all(map(self._is_simulated, self.new)):
-            return f"at least {offloaded:.0f} GB with automatic offloading, or {resident:.0f} GB with these settings"
+            largest = max(self.new, key=lambda name: self._gpu_gb(name, offload=False))
+            configured = f"{resident:.0f} GB for {largest} with these settings"
+            return f"at least {offloaded:.0f} GB with automatic offloading, or {configured}"
         return f"about {offloaded:.0f} GB with automatic offloading, or {resident:.0f} GB at full speed (simulated)"
 
     def _describe_time(self) -> str:
