@@ -302,6 +302,6 @@ def _format_score(value: float | None, metric: MetricInfo, records: Sequence[Rec
     scores = [record.scores[metric.name] for record in records if metric.name in record.scores]
     is_lower_bound = is_survival_time(metric) and any(score.parts.get("capped") for score in scores)
     number = format_significant(value, SIGNIFICANT_DIGITS, decimals)
-    if decimals:  # Significant digits omit final zeros, as in 0.9810.
+    if decimals or not float(value).is_integer():  # Significant digits omit final zeros, as in 0.9810.
         number = max(number, format_value(value, decimals=decimals), key=len)
     return f"{LOWER_BOUND}{number}" if is_lower_bound else number

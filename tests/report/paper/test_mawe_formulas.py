@@ -223,6 +223,12 @@ def test_score_prints_both_formulas(store, capsys):
 
 
 @pytest.mark.slow
+def test_the_three_columns_of_the_paper_have_their_curves(store):
+    report = build_full_report(gather([store]), ReportOptions(metrics="mawe_appendix,scuts,clip"))
+    assert {*report.table_1.curves.points["metric"]} == {"mawe_appendix", "scuts", "clip"}
+
+
+@pytest.mark.slow
 def test_a_report_builds_table_1_once_and_every_curve_names_its_formula(store, monkeypatch):
     for name in ("build_table_1", "build_scorecard"):
         monkeypatch.setattr(report_module, name, Mock(wraps=getattr(report_module, name)))
