@@ -280,8 +280,9 @@ def move_to_device(pipeline: Any, settings: PipelineSettings) -> None:
     if settings.offload == "model":
         pipeline.enable_model_cpu_offload(device=settings.device)
     elif settings.offload == "sequential":
-        resident = [name for name, part in pipeline.components.items() if _bypasses_offload_hooks(part)]
-        pipeline._exclude_from_cpu_offload = [*pipeline._exclude_from_cpu_offload, *resident]
+        components = getattr(pipeline, "components", {})  # A user's pipeline need not come from diffusers.
+        if resident := [name for name, part in components.items() if _bypasses_offload_hooks(part)]:
+            pipeline._exclude_from_cpu_offload = [*getattr(pipeline, "_exclude_from_cpu_offload", ()), *resident]
         pipeline.enable_sequential_cpu_offload(device=settings.device)
     else:
         pipeline.to(settings.device)
