@@ -503,7 +503,7 @@ def _log_and_load(store: Store, summary: RunSummary) -> Scores:
 
     for line in summary.remarks():
         log_message(line)
-    return load_scores([str(store)])
+    return load_scores([str(store)], failures=summary.unsaved_failures)
 
 
 def _check_paths(paths: str | Path | Iterable[str | Path]) -> list[str]:

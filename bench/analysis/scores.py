@@ -48,7 +48,7 @@ from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
 from bench.planning.grid import content_key
 from bench.store.bundles import open_records
-from bench.store.records import Record, StoredScore, read_record
+from bench.store.records import Record, StoredScore, read_record, with_unsaved_failures
 from metrics.failures.time_to_failure import read_checks
 
 if TYPE_CHECKING:
@@ -249,7 +249,12 @@ def _find_reviewed_videos(sources: Sources) -> dict[str, ReviewedVideo]:
 
 
 def load_scores(
-    folders: Sequence[str | Path], methods: str = "", *, warns: bool = False, all_runs: bool = False
+    folders: Sequence[str | Path],
+    methods: str = "",
+    *,
+    warns: bool = False,
+    all_runs: bool = False,
+    failures: Sequence[Record] = (),
 ) -> Scores:
     """Load the scores of one or more runs, for the same videos that their report shows.
 
@@ -258,6 +263,7 @@ def load_scores(
         methods: Comma-separated names of the models to load. Empty for all.
         warns: Whether to report hidden videos, and models or metrics that occur with different versions of their files.
         all_runs: Whether to include the hidden videos of earlier commands.
+        failures: Failed videos that a command did not store in the first folder, and that get rows too.
 
     Raises:
         ConfigError: A model is not in any of the runs.
@@ -272,6 +278,9 @@ def load_scores(
         log_message(f"warning: {warning}")
     for note in list_limiting_scores(sources):
         log_message(f"warning: {note}")
+    if failures:
+        places = {failure.key: (stores[0], failure) for failure in failures} | dict(sources.places)
+        sources = replace(sources, records=tuple(with_unsaved_failures(sources.records, failures)), places=places)
     table = build_tidy_scores(sources)
     table._stores = stores
     table._methods = methods

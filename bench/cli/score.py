@@ -263,6 +263,7 @@ def _finish(
     from bench.cli.progress import format_last_line
     from bench.reporting.terminal import scores_table
     from bench.reporting.terminal.score_summary import print_score_summary
+    from bench.store.records import with_unsaved_failures
 
     for line in summary.remarks(retry_command=format_retry_command()):
         log_message(line)
@@ -273,14 +274,15 @@ def _finish(
         log_message(hint)
     for warning in scores_table.describe_corrupt_videos(records):
         log_message(f"warning: {warning}")
-    if not summary.is_blocked:
+    if not summary.unsaved_failures:
         print_score_summary(records, metrics, store, screen, requested)
         print_output(format_last_line(store, summary, screen))
     # The JSON files come last, so that the table is printed even if the disk is full.
     json_paths = [] if json_path is None else [json_path]
     legacy_path = Path(store.location, "scores.json")  # Release 0.1.0 wrote this file. It must not keep stale scores.
-    if legacy_path.is_file() and not summary.is_blocked:
+    if legacy_path.is_file() and not summary.unsaved_failures:
         json_paths.append(legacy_path)
     for path in json_paths:
-        scores_table.write_results(path, list(_read_records(grid, store)), metrics)
+        full_records = with_unsaved_failures(list(_read_records(grid, store)), summary.unsaved_failures)
+        scores_table.write_results(path, full_records, metrics)
     sys.exit(summary.exit_code or int(bool(grid.cells) and not scores_table.has_any_score(records)))

@@ -34,7 +34,7 @@ from bench.planning.devices import require_needed_devices
 from bench.planning.grid import Grid, run_info
 from bench.planning.prepare import PreparedWork
 from bench.planning.references import needs_reference
-from bench.planning.reuse.stored_grid import list_blocked_videos
+from bench.planning.reuse.stored_grid import find_blocked_videos
 from bench.planning.schedule import schedule_tasks
 from bench.planning.task import (
     Task,
@@ -44,7 +44,7 @@ from bench.planning.task import (
     update_records,
 )
 from bench.store.interim_saves import describe_interim_saves
-from bench.store.records import Record
+from bench.store.records import Record, StoredScore
 from bench.store.renaming import rename_models
 from bench.store.run_info import merge_run_info
 from bench.store.store import Store
@@ -73,7 +73,7 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     )
     info = run_info(work.grid, catalog, Path(str(store)).name)
     pending = find_pending_work(grid, catalog, store)
-    if reasons := list_blocked_videos(shard, [task.cell for task in pending.tasks], work.pairs, store):
+    if reasons := find_blocked_videos(shard, [task.cell for task in pending.tasks], work.pairs, store):
         return _summarize_blocked(shard, reasons)
     finished = _list_finished_videos(grid, store)
     working_methods = {record.method for record in finished}
@@ -130,8 +130,15 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     return summary
 
 
-def _summarize_blocked(grid: Grid, reasons: list[str]) -> RunSummary:
+def _summarize_blocked(grid: Grid, reasons: dict[str, str]) -> RunSummary:
     """Summarize a command that can score no video. It stores no failure, which would fail every later gate."""
+    failures = []
+    for cell in grid.cells:
+        if reason := reasons.get(cell.key):
+            scores = dict.fromkeys(grid.metrics, StoredScore(None, reason=reason, status="failed"))
+            title = grid.titles.get(cell.method, cell.method)
+            record = Record(cell.key, cell.method, title, cell.prompt, cell.seed, "failed", reason=reason)
+            failures.append(replace(record, scores=scores, source=cell.external.path if cell.external else ""))
     return RunSummary(
         planned=len(grid.cells),
         ok=len(grid.cells),
@@ -139,11 +146,11 @@ def _summarize_blocked(grid: Grid, reasons: list[str]) -> RunSummary:
         skipped=0,
         failed_scores=len(reasons),
         skipped_scores=0,
-        reasons=tuple(Counter(reasons).items()),
+        reasons=tuple(Counter(reasons.values()).items()),
         warnings=("no video can get new scores, so the results folder is unchanged",),
         incomplete=len(reasons),
         invalid_input=len(reasons),
-        is_blocked=True,
+        unsaved_failures=tuple(failures),
     )
 
 

@@ -63,7 +63,7 @@ class RunSummary:
         unfinished: See `Grid.num_unfinished`.
         logs: The files with the output of the processes that have failed.
         without_secrets: The metrics in `not_computed` that lack a setting, because the results folder hides it.
-        is_blocked: Whether the command stored nothing, because none of the videos to score is available.
+        unsaved_failures: The videos to score, if none of them is available. The command then stores nothing.
     """
 
     planned: int
@@ -95,7 +95,7 @@ class RunSummary:
     logs: tuple[str, ...] = ()
     without_secrets: tuple[str, ...] = ()
     unfinished: int = 0
-    is_blocked: bool = False
+    unsaved_failures: tuple[Record, ...] = ()
 
     @property
     def exit_code(self) -> int:

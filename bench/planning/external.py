@@ -46,7 +46,9 @@ def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
     """
     keys = {cell.key for cell in grid.cells}
     hashes = {cell.external.path: cell.external.sha256 for cell in grid.cells if cell.external}
-    hashes = {other: hashes[path] for path in hashes for other in store.relocation.list_counterparts(path)} | hashes
+    named_paths = {other: path for path in hashes for other in store.relocation.list_counterparts(path)}
+    named_paths |= {path: path for path in hashes}
+    hashes = {other: hashes[path] for other, path in named_paths.items()}
     superseded = [
         record for record in store.records_without_series() if record.source in hashes and record.key not in keys
     ]
@@ -57,7 +59,7 @@ def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
         for release, count in without_hash.items()
     ]
     changed = [
-        escape_text(record.source)
+        escape_text(named_paths[record.source])
         for record in superseded
         if record.method in grid.methods
         and record.video_sha256

@@ -6,7 +6,7 @@ that is named after its folder is replaced by a new model only if all of its vid
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain
 from pathlib import Path
 
@@ -63,12 +63,13 @@ def name_models(videos: Sequence[VideoEntry], options: ScoreOptions, store: Stor
         # The earlier names of renamed models still work, so other folders must not take them.
         former_names = set(chain(*run.former_names.values())) - set(run.methods)
         paths = _list_video_paths(store, former_names, videos)
-        unclaimed = {absolute_path(video.path) for video in videos}.difference(*paths.values())
-        for own in paths.values():  # In a copied project, the original's videos and the copy's are the same model.
-            own |= unclaimed & {Path(other) for path in own for other in store.relocation.list_counterparts(str(path))}
+        paths = _follow_copies(store, paths, {absolute_path(video.path) for video in videos})
     if run is not None and unnamed:
         folder_by_video = {absolute_path(videos[index].path): folders[index] for index in unnamed}
         stored_folders = _locate_stored_models(run, paths, folder_by_video)
+        if store.relocation.earlier:  # A model that keeps the original's videos gives up the copy's folder.
+            located = {name: str(folder.resolve()) for name, folder in stored_folders.items() if name in run.folders}
+            run = replace(run, folders={**run.folders, **located})
         renames = _rename_namesakes(run, stored_folders, folders, options.reference, taken=paths.keys())
         run = rename_in_run_info(run, renames)
         for rename in renames:
@@ -192,6 +193,34 @@ def _list_video_paths(store: Store, former_names: set[str], videos: Sequence[Vid
             if old_videos <= Counter(digests.values()) and all(map(_is_missing, own)):
                 paths[method].update(path for path, digest in digests.items() if digest in old_videos)
     return paths
+
+
+def _follow_copies(store: Store, paths: Mapping[str, set[Path]], named: set[Path]) -> dict[str, set[Path]]:
+    """Return each stored model's paths with those `named` videos that are its own in another copy of the project.
+
+    This project's videos are the model's even if they were regenerated, and the original's only if they are unchanged.
+    If a command names both, they are two models, and the stored model keeps the videos that it has scored.
+    """
+    relocation = store.relocation
+    if not relocation.earlier:
+        return dict(paths)
+    hashes = {Path(record.source): record.video_sha256 for record in store.records_without_series()}
+    unclaimed = named.difference(*paths.values())
+    followed = {}
+    for method, own in paths.items():
+        copies: dict[Path, Path] = {}  # Both map a named path to the stored one.
+        originals: dict[Path, Path] = {}
+        for path in own:
+            copies |= dict.fromkeys(unclaimed.intersection(map(Path, relocation.list_copies(str(path)))), path)
+            originals |= dict.fromkeys(unclaimed.intersection(map(Path, relocation.list_originals(str(path)))), path)
+        if named.intersection(copies.values()):  # Some records point to the original, because their copies differ.
+            followed[method] = own.difference(originals.values()).union(originals)
+            continue
+        followed[method] = own.union(copies)
+        are_unchanged = all(relocation.has_hash(str(other), hashes.get(path, "")) for other, path in originals.items())
+        if are_unchanged and not named.intersection(originals.values()):
+            followed[method].update(originals)
+    return followed
 
 
 def _stored_titles(run: RunInfo | None) -> dict[str, str]:

@@ -429,6 +429,15 @@ def write_record(path: Path, record: Record) -> None:
     write_text(path, append_checksum(serialize_record(content)))
 
 
+def with_unsaved_failures(records: Sequence[Record], failures: Sequence[Record]) -> list[Record]:
+    """Add the failures of a command that stored nothing, so that its caller sees them. Stored scores are kept."""
+    by_key = {record.key: record for record in records}
+    for failure in failures:
+        stored = by_key.get(failure.key, failure)
+        by_key[failure.key] = replace(stored, scores={**failure.scores, **stored.scores})
+    return list(by_key.values())
+
+
 def with_finished_scores(record: Record, earlier: Record) -> Record:
     """Return the record, with missing scores and chunk times filled in from an earlier record of the same video."""
     if record.video_sha256 != earlier.video_sha256:

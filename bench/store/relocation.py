@@ -29,19 +29,25 @@ class Relocation:
         folder: The absolute path of the results folder.
         index: The cache of the videos' hashes.
         earlier: The locations from which the folder has come with its videos.
+        is_settled: Whether a command has already stored the current paths. Any other path was then named on purpose.
     """
 
     folder: str
     index: Index
     earlier: tuple[str, ...] = ()
+    is_settled: bool = False
 
     def trace(self, locations: Sequence[str], samples: Sequence[Record]) -> "Relocation":
         """Return a copy with the folder's earlier locations. There are none if it has left its videos behind."""
         known = dict.fromkeys([*locations, *self._infer_locations(samples)])
         earlier = tuple(path for path in known if os.path.realpath(path) != os.path.realpath(self.folder))
-        moved = replace(self, earlier=earlier)
-        stayed = (moved.update_record(record) == record and _exists(record.source) for record in samples)
-        return self if self.folder not in locations and all(stayed) else moved
+        moved = replace(self, earlier=earlier, is_settled=self.folder in locations[-1:])
+        return moved if self.folder in locations or any(map(moved._has_followed, samples)) else self
+
+    def _has_followed(self, record: Record) -> bool:
+        """Return whether a video has moved with the results folder. Only its hash can show that."""
+        source = self.update_record(record).source
+        return source != record.source and self.has_hash(source, record.video_sha256)
 
     def update_record(self, record: Record) -> Record:
         """Return a record with the current path of its video. Without a stored hash, the path stays."""
@@ -60,23 +66,32 @@ class Relocation:
 
     def list_counterparts(self, path: str) -> list[str]:
         """Return a path, and then the same place in the project's other locations, whether or not it exists."""
-        moves = [move for old in self.earlier for move in ((old, self.folder), (self.folder, old))]
-        return [path, *(_move(path, start, end) for start, end in moves)]
+        return [path, *self.list_copies(path), *self.list_originals(path)]
+
+    def list_copies(self, path: str) -> list[str]:
+        """Return where a path of an earlier location would be now."""
+        return [_move(path, old, self.folder) for old in self.earlier]
+
+    def list_originals(self, path: str) -> list[str]:
+        """Return where a current path would have been in each earlier location."""
+        return [_move(path, self.folder, old) for old in self.earlier]
 
     def _locate(self, path: str, sha256: str) -> str:
-        """Return the current path of a video. A copy takes precedence, unless only the original has the right hash."""
+        """Return the current path of a video. If it exists in several locations, its hash decides."""
         if not (self.earlier and sha256 and parse_stored_path(path).is_absolute()):
             return path
         found = self._list_existing(path) or [path]
         if len(found) == 1:
             return found[0]
-        return next((candidate for candidate in found if self._has_hash(candidate, sha256)), found[0])
+        return next((candidate for candidate in found if self.has_hash(candidate, sha256)), found[0])
 
-    def _has_hash(self, path: str, sha256: str) -> bool:
+    def has_hash(self, path: str, sha256: str) -> bool:
+        """Return whether a video is readable and has this hash."""
         return self.index.hash_if_readable(Path(path), None).sha256 == sha256
 
     def _list_existing(self, path: str) -> list[str]:
-        candidates = [*(_move(path, old, self.folder) for old in reversed(self.earlier)), path]
+        copies = reversed(self.list_copies(path))
+        candidates = [path, *copies] if self.is_settled else [*copies, path]
         return list(filter(_exists, dict.fromkeys(candidates)))
 
     def _infer_locations(self, samples: Sequence[Record]) -> Iterator[str]:
@@ -91,7 +106,7 @@ class Relocation:
                     break
                 location = _move(self.folder, candidate, record.source)
                 is_unrelated_copy = _exists(record.source) and not os.path.exists(Path(location, "run.json"))
-                if not is_unrelated_copy and self._has_hash(candidate, record.video_sha256):
+                if not is_unrelated_copy and self.has_hash(candidate, record.video_sha256):
                     yield location
                     break
 

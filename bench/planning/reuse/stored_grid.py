@@ -131,24 +131,24 @@ def plan_stored(catalog: Catalog, profile: Profile, options: ScoreOptions, store
     return grid, notes
 
 
-def list_blocked_videos(grid: Grid, pending: Sequence[Cell], pairs: ReferencePairs, store: Store) -> list[str]:
-    """Return why each video that lacks a score cannot get it, or an empty list if any video can be scored."""
-    missing = [cell.external.path for cell in grid.cells if cell.external and not cell.external.sha256]
+def find_blocked_videos(grid: Grid, pending: Sequence[Cell], pairs: ReferencePairs, store: Store) -> dict[str, str]:
+    """Return why each video that lacks a score cannot get it, by key. Empty if any video can be scored."""
+    missing = {cell.key: cell.external.path for cell in grid.cells if cell.external and not cell.external.sha256}
     names_only_missing_files = len(missing) == len(grid.cells) and not grid.is_stored
     replaced = (record for record in store.records_without_series() if record.method in grid.methods)
     if names_only_missing_files and any(record.status == "ok" for record in replaced):
-        return [f"{escape_text(path)}: the file is missing or unreadable" for path in missing]
+        return {key: f"{escape_text(path)}: the file is missing or unreadable" for key, path in missing.items()}
     reasons = {cell.key: cell.unavailable for cell in pending}
     if not all(reasons.values()):
-        return []
+        return {}
     for cell in (cell for cell in grid.cells if cell.key in pairs.partners):
         reason = cell.unavailable or pairs.partners[cell.key].unavailable
         if not reason:
-            return []
+            return {}
         record = store.find_without_series(cell)
         if record is not None and grid.metrics.keys() - record.scores.keys():
             reasons[cell.key] = reason
-    return list(reasons.values())
+    return reasons
 
 
 def _restore_cell(record: Record, run: RunInfo, store: Store) -> Cell:

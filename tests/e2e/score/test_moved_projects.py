@@ -147,10 +147,33 @@ def test_a_copy_accepts_the_paths_of_the_original(relocate, capsys):
     assert {scores["stagnation"].stated_fps for scores in read_scores().values()} == {4}
 
 
-def test_results_that_move_alone_do_not_adopt_other_videos():
+@pytest.mark.parametrize("num_regenerated", [0, 1, 2])
+def test_the_videos_of_a_copy_and_of_its_original_are_two_models_if_a_command_names_both(relocate, num_regenerated):
+    score("videos/files", "videos/later", metrics="scuts")
+    original = relocate(shutil.copytree, "server")
+    for index in range(num_regenerated):
+        generate("files", index, seed=20 + index)
+    for _ in range(2):
+        scores = score(original / "videos/files", "videos/files")
+        assert scores["method"].value_counts().tolist() == [2, 2, 2]
+        assert len({(title, Path(source).parent) for title, source, _ in read_scores()}) == 3
+
+
+def test_the_original_does_not_replace_the_regenerated_videos_of_a_copy(relocate):
+    score("videos/files", metrics="scuts")
+    original = relocate(shutil.copytree, "server")
+    generate("files", 0, seed=20)
+    score("videos/files")
+    assert score(original / "videos/files")["method"].value_counts().tolist() == [2, 2]
+
+
+@pytest.mark.parametrize("keeps_videos", [True, False])
+def test_results_that_move_alone_do_not_adopt_other_videos(keeps_videos):
     score("videos/files", metrics="scuts")
     shutil.copytree("videos/later", "other/videos/files")
     shutil.move("results", "other")
+    if not keeps_videos:
+        shutil.rmtree("videos")
     assert score("other/videos/files", out=f"other/{OUT}")["method"].nunique() == 2
 
 
@@ -168,6 +191,9 @@ def test_a_command_that_can_score_no_video_changes_nothing(options):
     Path("list.csv").write_text("path,method\nvideos/files/0.mkv,files")
     before = read_files()
     assert call("score", *options.split(), "--out", OUT, "--json", "scores.json") == 1
+    assert '"failed"' in Path("scores.json").read_text()
+    for scores in (score(metrics="flickering"), score("list.csv")):
+        assert "failed" in {*scores["status"]}
     assert read_files() == before
     assert call("score", "--metrics", "scuts", "--out", OUT) == 0
 
