@@ -84,7 +84,7 @@ def test_the_filmstrips_follow_the_prompt_selector(browser, index):
     assert texts(page, "#prompt option") == ["Prompt number 0", "Prompt number 1"]
     assert texts(page, ".filmstrip .more") == ["no failure found", "oversaturation after 8.0 s", "blur after 3.0 s"]
     page.find_element("css selector", "#prompt option[value='1/0']").click()
-    assert texts(page, ".filmstrip .more")[::2] == ["stagnates after 4.0 s", "blur after 6.0 s"]
+    assert texts(page, ".filmstrip .more")[::2] == ["stagnant after 4.0 s", "blur after 6.0 s"]
 
 
 def test_the_table_is_sorted_by_time_to_failure_and_explains_its_columns(browser, index):

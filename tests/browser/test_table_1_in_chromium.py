@@ -36,7 +36,10 @@ def page_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_no_column_is_cut_off_and_the_curves_suit_the_width(browser, page_file, width, figure):
     page = open_page(browser, page_file, width=width)
     table = page.execute_script("return document.querySelector('.table-1').getBoundingClientRect()")
-    assert table["top"] < 200
+    answer = page.execute_script("return document.querySelector('#table-1 .answer').getBoundingClientRect()")
+    assert answer["top"] < 200
+    assert 0 <= table["top"] - answer["bottom"] < 20
+    assert "CLIP drift:" not in page.find_element("id", "table-1").text  # The legend is folded.
     assert table["right"] <= width
     visible = page.find_element("css selector", ".table-1").text
     assert "appendix" in visible

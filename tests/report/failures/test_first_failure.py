@@ -39,8 +39,8 @@ def render(report):
         (scores(freeze=4, onset=8), scores(), ["freeze after 4.0 s", "degradation after 8.0 s"]),
         (scores(freeze=8, onset=4), scores(), ["blur after 4.0 s", "freeze after 8.0 s"]),
         (scores(freeze=4), stability_scores(), ["freeze after 4.0 s (not counted)"]),
-        (scores(stagnation=0), scores(), ["stagnates from the start"]),
-        (scores(stagnation=0), scores(stagnation=0), ["no failure found", "stagnates from the start"]),
+        (scores(stagnation=0), scores(), ["stagnant from the start"]),
+        (scores(stagnation=0), scores(stagnation=0), ["no failure found", "stagnant from the start"]),
     ],
 )
 def test_a_filmstrip_names_the_first_failure_and_holds_up_only_without_one(own, other, verdicts):
