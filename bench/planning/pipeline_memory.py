@@ -17,7 +17,7 @@ BYTES_PER_PARAMETER = {"float32": 4, "float16": 2, "bfloat16": 2}
 """The size of one parameter, by dtype."""
 
 SMALLEST_VIDEO = VideoSettings(num_frames=1, height=1, width=1, fps=1.0)
-"""Stands in for an unknown format, so that an estimate stays a lower bound."""
+"""The default video format if the real one is unknown. It keeps an estimate a lower bound."""
 
 MIN_SPARE_GB = 1.0
 """If less memory than this is left with the strongest offloading, the estimate cannot tell whether a pipeline fits."""
@@ -96,11 +96,9 @@ class PipelineMemory:
     def _describe_outcome(self, gpu_gb: float) -> str:
         if not self.is_at_risk(gpu_gb):
             option = next(option for option in self.offloads if self.estimate_gb(option) <= gpu_gb)
-            return (
-                ""
-                if option == self.offloads[0]
-                else f'the run switches to "{option}" automatically if needed, which is slower'
-            )
+            if option == self.offloads[0]:
+                return ""
+            return f'the run switches to "{option}" automatically if needed, which is slower'
         outcome = "it does not fit" if self.smallest_gb > gpu_gb else "it may run out of memory"
         if self.tiled_gb < min(self.smallest_gb, gpu_gb):
             return f"{outcome}. Tiled decoding lowers that need to {self.tiled_gb:.1f} GB: {suggest_tiles(self.name)}"

@@ -362,9 +362,8 @@ def list_pipeline_memory(methods: Collection[str], grid: Grid) -> list[PipelineM
 def describe_tiling_remedy(name: str, settings: Settings, video: VideoSettings) -> str:
     """Suggest tiles for a pipeline that has run out of memory. Return "" if they are known not to help."""
     if memory := find_pipeline_memory(name, settings, video):
-        return (
-            f"decoding needs the most memory, so {suggest_tiles(name)}" if memory.tiled_gb < memory.smallest_gb else ""
-        )
+        tiles_help = memory.tiled_gb < memory.smallest_gb
+        return f"decoding needs the most memory, so {suggest_tiles(name)}" if tiles_help else ""
     if settings.get("vae_tiling") is False and not simulated_gpu_memory(name, settings):
         return f"if decoding failed and the autoencoder supports tiles, {suggest_tiles(name)}"
     return ""

@@ -9,13 +9,16 @@ place relative to the folder. As in a project that never moved, whoever reads it
 
 import os
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bench._system.portability import make_relative, parse_stored_path
+from bench.errors import CorruptFileError
+from bench.store.folder import Folder
 from bench.store.index import Index
 from bench.store.records import Record
-from bench.store.run_info import RunInfo
+from bench.store.run_info import RunInfo, external_methods, read_info
 
 SAMPLED_VIDEOS = 8
 """The number of videos per model that decide whether the videos have moved with their results folder."""
@@ -37,12 +40,28 @@ class Relocation:
     earlier: tuple[str, ...] = ()
     is_settled: bool = False
 
-    def trace(self, locations: Sequence[str], samples: Sequence[Record]) -> "Relocation":
+    def trace(self, files: Folder) -> "Relocation":
         """Return a copy with the folder's earlier locations. There are none if it has left its videos behind."""
+        try:
+            info = read_info(files.path / "run.json")
+        except CorruptFileError:  # The folder is new, or `Store.info` reports the error.
+            return self
+        locations = info.locations
+        samples = [] if self.folder in locations else self._sample_records(files, info)
         known = dict.fromkeys([*locations, *self._infer_locations(samples)])
         earlier = tuple(path for path in known if os.path.realpath(path) != os.path.realpath(self.folder))
         moved = replace(self, earlier=earlier, is_settled=self.folder in locations[-1:])
         return moved if self.folder in locations or any(map(moved._has_followed, samples)) else self
+
+    def _sample_records(self, files: Folder, info: RunInfo) -> list[Record]:
+        """Return the first records of each external model that have a hash, with their stored paths."""
+        samples = []
+        for method in sorted(external_methods(info.method_infos)):
+            cells = [cell for cell in info.cells if cell.startswith(f"{method}/")]
+            for cell in cells[:SAMPLED_VIDEOS]:
+                with suppress(CorruptFileError):  # `verify` reports corrupt records.
+                    samples.append(self.index.find_without_series(files, f"cells/{cell}.json"))
+        return [record for record in samples if record and record.video_sha256]
 
     def _has_followed(self, record: Record) -> bool:
         """Return whether a video has moved with the results folder. Only its hash can show that."""
@@ -118,7 +137,7 @@ def _join_endings(folder: Path, video: Path) -> Iterator[str]:
 
 
 def _move(path: str, start: str, end: str) -> str:
-    """Return the path that is to `end` what `path` is to `start`."""
+    """Make a path relative to the folder `start`, and resolve it from the folder `end`."""
     return os.path.normpath(Path(end, make_relative(path, start)))
 
 

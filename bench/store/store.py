@@ -43,7 +43,7 @@ from bench.store.folder import Folder, ObjectStorage
 from bench.store.index import INDEX_FILE, Index
 from bench.store.record_secrets import RecordRedactor
 from bench.store.records import Record, read_record, with_finished_scores, write_record
-from bench.store.relocation import SAMPLED_VIDEOS, Relocation
+from bench.store.relocation import Relocation
 from bench.store.run_info import RunInfo, external_methods, read_info, read_secrets, write_info
 from generators.api import Frames, InitialChunk
 from generators.supervision.redaction import find_secrets
@@ -171,18 +171,7 @@ class Store:
         unmoved = Relocation(str(absolute_path(self.path)), self._index)
         if "://" in self.location:
             return unmoved
-        try:
-            info = read_info(self.path / "run.json")
-        except CorruptFileError:  # The folder is new, or `info` reports the error.
-            return unmoved
-        is_new_location = unmoved.folder not in info.locations
-        samples = []
-        for method in sorted(external_methods(info.method_infos)) if is_new_location else ():
-            cells = [cell for cell in info.cells if cell.startswith(f"{method}/")]
-            for cell in cells[:SAMPLED_VIDEOS]:
-                with suppress(CorruptFileError):  # `verify` reports corrupt records.
-                    samples.append(self._index.find_without_series(self._files, f"cells/{cell}.json"))
-        return unmoved.trace(info.locations, [record for record in samples if record and record.video_sha256])
+        return unmoved.trace(self._files)
 
     def info(self) -> RunInfo:
         """Return the content of run.json."""

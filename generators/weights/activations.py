@@ -33,7 +33,7 @@ class Autoencoder(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class PipelineTrace(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What is known about the activations of one pipeline.
+    """The traced activation sizes of one pipeline.
 
     Attributes:
         autoencoder: a key of `ActivationTable.autoencoders`.
@@ -59,7 +59,7 @@ class ActivationTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     classes: dict[str, PipelineTrace]
 
     def find_trace(self, repositories: Sequence[str], class_name: str) -> PipelineTrace | None:
-        """Return the trace of one of these repositories, or else what the pipeline's class implies."""
+        """Return the trace of one of these repositories, or else the default trace of the pipeline's class."""
         traces = (self.repositories[name] for name in repositories if name in self.repositories)
         return next(traces, self.classes.get(class_name))
 
