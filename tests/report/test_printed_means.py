@@ -1,6 +1,7 @@
 """Every output prints the stored means with the metric's digits, and says what they cover."""
 
 import re
+from dataclasses import replace
 
 import pytest
 from bs4 import BeautifulSoup
@@ -102,6 +103,15 @@ def test_the_scale_of_vbench_has_four_decimals_and_the_gate_has_the_display_titl
     _, outputs = write_outputs(store, scale="vbench")
     assert [name for name in SCORE_TABLES if "0.6781" not in outputs[name]] == []
     assert "| Imaging quality ↑" in format_comparison_markdown(bench.compare(f"{tmp_path}:alpha", f"{tmp_path}:beta"))
+
+
+def test_the_scorecard_of_compare_shows_the_digits_of_a_worse_time_or_motion(tmp_path):
+    write_scored_run(tmp_path, {"alpha": {"clip": 42.93}, "beta": {"clip": 42.91}}, source="video.mp4")
+    comparison = bench.compare(f"{tmp_path}:alpha", f"{tmp_path}:beta", metrics="clip")
+    overview = replace(comparison.overview, checked=12, motion=0.999)
+    for metric in ("time_to_failure", "relative_motion"):
+        renamed = replace(comparison, table=comparison.table.assign(metric=metric), overview=overview)
+        assert re.search(r"42\.93( s)? +42\.91( s)? +worse", format_comparison_text(renamed, screen=TERMINAL)), metric
 
 
 def test_a_joint_winner_of_table_1_is_bold_in_every_table_but_the_data_file_marks_the_exact_best():
