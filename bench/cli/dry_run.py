@@ -51,7 +51,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     new = Counter(task.cell.method for task in pending.tasks if task.kind == "video")
     rescored = Counter(task.cell.method for task in pending.tasks if task.kind == "scores")
     num_tasks = new.total() + rescored.total()
-    if grid.profile.run.executor != "ray":  # A cluster's files are unknown here.
+    if not grid.profile.run.has_remote_workers:  # A cluster's files are unknown here.
         yield from _describe_unusable_weights(work, pending)
     plan = plan_work(work, pending.tasks)
     estimate = plan.estimate
@@ -75,7 +75,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     if explanation := pending.explain_rescoring():
         yield explanation
     without_torch = pending.skip_counts[NO_TORCH]
-    if not only_scores and grid.profile.run.executor != "ray":  # A cluster's hardware is unknown here.
+    if not only_scores and not grid.profile.run.has_remote_workers:
         machine = Machine.detect(grid.profile.run.device, Path(store.location))
         problems = [f"{name}: {reason}" for name in new for reason in describe_missing_hardware(name, grid, machine)]
         yield from problems

@@ -61,7 +61,7 @@ class PretrainedPlan:
         self._store = work.store
         run = self._grid.profile.run
         self._machine = None  # A cluster's hardware is unknown here.
-        if run.executor != "ray":
+        if not run.has_remote_workers:
             self._machine = Machine.detect(run.device, Path(self._store.location))
         unfinished = _list_unfinished_cells(work)
         pending_methods = dict.fromkeys(cell.method for cell in unfinished)

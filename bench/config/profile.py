@@ -101,6 +101,11 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
         if self.gpus_per_worker > 1 and not self.gpus_per_worker.is_integer():
             raise ValueError(f"gpus_per_worker must be an integer or a fraction below 1, got {self.gpus_per_worker}")
 
+    @property
+    def has_remote_workers(self) -> bool:
+        """Whether the workers may be on other machines, whose hardware and files this process cannot inspect."""
+        return self.executor == "ray"
+
 
 class Profile(Struct, frozen=True, forbid_unknown_fields=True):
     """All settings of a run. `bench.config.settings` validates the sections of methods and metrics.

@@ -62,7 +62,7 @@ def compare_with_reference(
     tasks = _plan_tasks(grid, pairs, planner, scorer, store)
     if tasks:
         note(f"comparing with the videos of {pairs.row}: {len(tasks)} to do")
-        if grid.profile.run.executor == "ray" or grid.placement.avoids_caller:
+        if grid.profile.run.has_remote_workers or grid.placement.avoids_caller:
             store_loss = partial(store_failure, grid=grid, planner=planner, store=store)
             with open_executor(grid, store, len(tasks)) as pool:
                 for _ in pool.run(tasks, note, store_failure=store_loss):

@@ -58,7 +58,7 @@ def apply_worker_options(profile: Profile, overrides: Overrides, *, generates: b
 
 def _explain_ignored_gpu_share(run: RunSettings, *, generates: bool) -> str:
     """Return where `gpus_per_worker` has no effect and the remedy, or "" if it is unset or has an effect."""
-    if not run.gpus_per_worker or run.executor == "ray" or run.device == "cuda":
+    if not run.gpus_per_worker or run.has_remote_workers or run.device == "cuda":
         return ""
     remedy = "--set run.device=cuda" if generates else "--device cuda"
     if get_device_type(run.device) != "cuda":
@@ -82,7 +82,7 @@ def list_network_devices(profile: Profile, catalog: Catalog) -> list[str]:
 def without_unusable_device(profile: Profile, catalog: Catalog) -> Profile:
     """Replace the device of a `score` command with the CPU, if it does not work and no metric runs a network on it."""
     device = profile.run.device
-    if device == "cpu" or profile.run.executor == "ray" or device in list_network_devices(profile, catalog):
+    if device == "cpu" or profile.run.has_remote_workers or device in list_network_devices(profile, catalog):
         return profile
     problem = describe_device_problem(device) if is_device_name(device) else "PyTorch has no such device"
     if not problem:
@@ -128,7 +128,7 @@ def list_needed_devices(grid: Grid, catalog: Catalog, store: Store, tasks: Seque
     Only those are needed on which something will compute. A profile that sets "cuda" can therefore run external
     programs without PyTorch.
     """
-    if grid.profile.run.executor == "ray":  # The workers are on other machines.
+    if grid.profile.run.has_remote_workers:
         return []
     configured = list_configured_devices(grid, catalog)
     if all(get_device_type(device) == "cpu" for device in configured):

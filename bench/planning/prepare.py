@@ -226,7 +226,7 @@ def check_scoring_device(options: ScoreOptions, cpu_option: str = SCORE_ON_CPU, 
     catalog = find_plugins(_absolute_paths(options.plugins))
     with muted_messages():  # `prepare_scoring` logs them.
         profile, _ = _choose_scoring_profile(options, catalog, open_store(options.out), use_fetched=use_fetched)
-    if profile.run.executor != "ray":
+    if not profile.run.has_remote_workers:
         require_devices(list_network_devices(profile, catalog), cpu_option)
 
 

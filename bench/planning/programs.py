@@ -65,7 +65,7 @@ def describe_interpreter(name: str, grid: Grid, catalog: Catalog) -> Iterator[st
 
 def _list_local_problems(grid: Grid, catalog: Catalog) -> Iterator[tuple[str, list[Problem]]]:
     """Yield the problems of each method. The workers of a Ray cluster may have files that this machine lacks."""
-    if grid.profile.run.executor != "ray":
+    if not grid.profile.run.has_remote_workers:
         yield from ((name, list_program_problems(name, grid, catalog)) for name in grid.methods)
 
 

@@ -325,7 +325,7 @@ def describe_unfused_attention(name: str, settings: Settings) -> str:
 
 def warn_of_unfused_attention(methods: Collection[str], grid: Grid) -> list[str]:
     """Return a warning for each of these methods, and their first chunk, that uses bfloat16 on an old GPU."""
-    if grid.profile.run.executor == "ray":  # A cluster's hardware is unknown here.
+    if grid.profile.run.has_remote_workers:  # A cluster's hardware is unknown here.
         return []
     models = _select_with_first_chunk(methods, grid)
     return [text for name, settings in models.items() if (text := describe_unfused_attention(name, settings))]

@@ -74,7 +74,7 @@ def with_usable_detector_device(profile: Profile, catalog: Catalog) -> Profile:
     chosen = catalog.choose_metrics(profile.run.metrics)
     names = [name for name in _select_built_in((*VARIANT_METRICS, *DINOV2_METRICS), catalog) if name in chosen]
     is_downloaded = any(_profile_model(profile, [name]) not in BUNDLED for name in names)
-    if not is_downloaded or device == "cpu" or profile.run.executor == "ray" or not is_device_name(device):
+    if not is_downloaded or device == "cpu" or profile.run.has_remote_workers or not is_device_name(device):
         return profile
     if not describe_device_problem(device):
         return profile

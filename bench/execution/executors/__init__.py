@@ -115,7 +115,7 @@ def describe_worker_ram(grid: Grid, methods: Collection[str] | None = None) -> s
     """Describe the result of `estimate_worker_bytes`, and compare it with this machine unless a cluster is used."""
     needed = estimate_worker_bytes(grid, methods)
     text = f"about {needed / GIGABYTE:.0f} GB of RAM per worker (estimated)"
-    if grid.profile.run.executor == "ray":
+    if grid.profile.run.has_remote_workers:
         return text
     available = available_memory()
     if available < needed:

@@ -85,7 +85,7 @@ class WorkPlan:
     def count_active_workers(self) -> int:
         """Return how many workers will work at the same time."""
         run = self.grid.profile.run
-        if run.executor == "ray":
+        if run.has_remote_workers:
             return run.workers or 1
         workers = len(self.list_slots())
         is_limited_by_cores = self.budget or run.device == "cpu"
@@ -95,7 +95,7 @@ class WorkPlan:
         """Return the predicted duration on an idle machine."""
         run = self.grid.profile.run
         workers = self.count_active_workers()
-        if run.executor == "ray":
+        if run.has_remote_workers:
             return self.estimate.compute_duration(workers, run.threads, gpus=workers)
         threads = max(1, min(run.threads, count_usable_cores() // workers))
         return self.estimate.compute_duration(workers, threads, gpus=len(set(self.list_slots())))
@@ -104,7 +104,7 @@ class WorkPlan:
         """Log the note and the duration, unless the job is short or runs on a cluster, whose hardware is unknown."""
         if self.note:
             log_message(f"note: {self.note}")
-        if self.grid.profile.run.executor == "ray":
+        if self.grid.profile.run.has_remote_workers:
             return
         if message := describe_estimate(self.estimate, self.predict_seconds()):
             log_message(message)
@@ -128,7 +128,7 @@ def plan_work(work: PreparedWork, tasks: Sequence[Task]) -> WorkPlan:
     grid = work.part
     run = grid.profile.run
     plan = WorkPlan(grid, estimate_time(grid, work.catalog, work.store, tasks), len(tasks))
-    if not tasks or not work.scale_workers or run.executor == "ray":
+    if not tasks or not work.scale_workers or run.has_remote_workers:
         return plan
     if run.gpus_per_worker and get_device_type(run.device) == "cuda":
         if not _can_start_processes():
