@@ -6,9 +6,13 @@
 | Built-in methods, and the adapter of an external program | The worker's |
 | Metrics | The worker's, which imports only those plugin files that define a selected metric |
 
-The command itself imports every plugin to read its settings, and an import may already patch a library. The serial
-executor then starts its worker in another process, too. A new process lacks the values that a calling Python program
-has set, so a plugin stays in the program if it is the call's only user method, or if `Identity.uses_program_state`.
+The *caller* is the process that plans the run: the command line, or a user's script that calls the Python API. The
+serial executor's worker normally runs in the caller. Two facts complicate this:
+
+- The caller imports every plugin to read its settings, and an import may already patch a library. The serial worker
+  then moves to another process.
+- A new process lacks the values that a script has set. A plugin therefore stays in the caller if it is the only user
+  method of a serial API call, or if it uses the script's modules (`Identity.uses_program_state`).
 """
 
 from __future__ import annotations
@@ -26,24 +30,28 @@ def place_plugins(grid: Grid, catalog: Catalog, *, is_command_line: bool) -> Pla
     if not grid.sources and not needs_supervision:  # All videos are external.
         return Placement()
     is_serial = grid.profile.run.executor == "serial"
-    is_in_program = is_serial and not is_command_line
+    is_serial_api_call = is_serial and not is_command_line
     methods, metrics = _identify_user_plugins(grid, catalog)
 
     # A user's method gets its own process, unless the caller keeps it.
-    uses_caller_state = _select_with_caller_state(methods, is_in_program) if is_serial else frozenset()
-    in_caller = frozenset(methods) if is_in_program and _is_only_user_method(methods, catalog) else uses_caller_state
+    uses_caller_state = _select_with_caller_state(methods, is_serial_api_call) if is_serial else frozenset()
+    in_caller = uses_caller_state
+    if is_serial_api_call and _is_only_user_method(methods, catalog):
+        in_caller = frozenset(methods)
     own_process = frozenset(name for name, source in grid.sources.items() if source.owner == "user") - in_caller
-    if is_in_program:
+    if is_serial_api_call:
         own_process -= {FIRST_CHUNK}  # It shares the worker, like the built-in model that it replaces.
 
     # The worker runs everything else. It can leave the caller only if none of that needs the caller.
     worker_origins = {catalog.metrics[name].origin for name in grid.metrics}
     worker_origins |= {catalog.methods[name].origin for name in in_caller}
     caller_may_be_patched = bool(_list_imported_origins(catalog) - worker_origins)
-    needs_caller = in_caller or _select_with_caller_state(metrics, is_in_program)
+    needs_caller = in_caller or _select_with_caller_state(metrics, is_serial_api_call)
     avoids_caller = not needs_caller and (caller_may_be_patched or needs_supervision)
 
-    warn_about_lost_values(methods, metrics, own_process, is_in_program=is_in_program, avoids_caller=avoids_caller)
+    warn_about_lost_values(
+        methods, metrics, own_process, is_serial_api_call=is_serial_api_call, avoids_caller=avoids_caller
+    )
     return Placement(
         own_process=own_process,
         uses_caller_state=uses_caller_state,
@@ -73,9 +81,11 @@ def _identify_user_plugins(grid: Grid, catalog: Catalog) -> tuple[Plugins, Plugi
     )
 
 
-def _select_with_caller_state(plugins: Plugins, is_in_program: bool) -> frozenset[str]:
-    """Return the plugins that may read values which only the calling process has."""
-    return frozenset(name for name, plugin in plugins.items() if plugin.uses_program_state(libraries=is_in_program))
+def _select_with_caller_state(plugins: Plugins, is_serial_api_call: bool) -> frozenset[str]:
+    """Return the plugins that may read values which only the caller has."""
+    return frozenset(
+        name for name, plugin in plugins.items() if plugin.uses_program_state(libraries=is_serial_api_call)
+    )
 
 
 def _is_only_user_method(methods: Plugins, catalog: Catalog) -> bool:

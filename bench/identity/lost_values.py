@@ -16,20 +16,20 @@ Plugins = Mapping[str, Identity]
 
 
 def warn_about_lost_values(
-    methods: Plugins, metrics: Plugins, own_process: Collection[str], *, is_in_program: bool, avoids_caller: bool
+    methods: Plugins, metrics: Plugins, own_process: Collection[str], *, is_serial_api_call: bool, avoids_caller: bool
 ) -> None:
     """Log the warnings on the processes in which the user's methods and metrics run.
 
     Args:
         methods, metrics: The user's plugins by name.
         own_process: The methods that have a process of their own.
-        is_in_program: Whether a Python program runs the serial executor, and therefore expects to share its values.
-        avoids_caller: Whether the metrics run outside that program.
+        is_serial_api_call: Whether a script runs the serial executor, and therefore expects to share its values.
+        avoids_caller: Whether the metrics run outside that script.
     """
     outside = {name: method for name, method in methods.items() if name in own_process}
     inside = {name: method for name, method in methods.items() if name not in own_process}
     warnings = list(_describe_shared_variables(outside, metrics))
-    if is_in_program:
+    if is_serial_api_call:
         warnings += _describe_lost_libraries({**outside, **metrics} if avoids_caller else outside)
         if len(methods) > 1:
             warnings += _describe_lost_isolation(inside)

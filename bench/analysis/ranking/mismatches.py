@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from bench.analysis.metric_names import DURATION_METRICS
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
-from bench.config.importing.file_versions import list_hashes
+from bench.config.importing.file_versions import get_best_hash
 from bench.config.profile import Settings
 from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
 from bench.identity.comparison import list_mixed_files
@@ -182,7 +182,7 @@ def _list_scores(records: Sequence[Record], metric: str) -> list[tuple[Record, S
 
 
 def _add_file_hashes(score: StoredScore, names: Sequence[str]) -> StoredScore:
-    hashes = {name: list_hashes(score.fingerprints[name])[-1] for name in names if name in score.fingerprints}
+    hashes = {name: get_best_hash(score.fingerprints[name]) for name in names if name in score.fingerprints}
     return replace(score, settings={**score.settings, **hashes})
 
 

@@ -144,22 +144,55 @@ def locate_cache_entry(folder: str, key: str) -> Path | None:
     return None if features is None else features.parent / folder / name
 
 
-def list_hashes(fingerprint: str) -> list[str]:
-    """Return the parts of a fingerprint that depend only on the content, the most reliable one last."""
-    return fingerprint.split("/")[::2]
+class Fingerprint(NamedTuple):
+    """The parts of a fingerprint.
+
+    Attributes:
+        quick_hash: The hash of a small file, or of the samples of a large one.
+        modified_ns: The modification time of a large file.
+        whole_hash: The hash of all of a large file, or "" if it was not computed.
+    """
+
+    quick_hash: str
+    modified_ns: int | None
+    whole_hash: str
+
+    @classmethod
+    def parse(cls, text: str) -> Fingerprint:
+        """Split a stored fingerprint."""
+        quick_hash, _, rest = text.partition("/")
+        modified, _, whole_hash = rest.partition("/")
+        return cls(quick_hash, int(modified) if modified.removeprefix("-").isdecimal() else None, whole_hash)
+
+    @property
+    def has_only_samples(self) -> bool:
+        """Whether the hashes could miss a change of the file."""
+        return self.modified_ns is not None and not self.whole_hash
+
+
+def get_best_hash(fingerprint: str) -> str:
+    """Return the most reliable part of a fingerprint that depends only on the content."""
+    parts = Fingerprint.parse(fingerprint)
+    return parts.whole_hash or parts.quick_hash
 
 
 def has_same_content(first: str, second: str) -> bool:
     """Return whether two fingerprints agree in all hashes that both have. A copy of a file always does."""
-    return all(own == other for own, other in zip(list_hashes(first), list_hashes(second), strict=False))
+    own, other = Fingerprint.parse(first), Fingerprint.parse(second)
+    if own.whole_hash and other.whole_hash and own.whole_hash != other.whole_hash:
+        return False
+    return own.quick_hash == other.quick_hash
 
 
 def is_unchanged(first: str, second: str) -> bool:
     """Return whether two fingerprints of one file agree. If one has only samples, the modification time counts too."""
     if not has_same_content(first, second):
         return False
-    parts = [first.split("/"), second.split("/")]
-    if min(map(len, parts)) != 2:
+    own, other = Fingerprint.parse(first), Fingerprint.parse(second)
+    if own.modified_ns is None or other.modified_ns is None or (own.whole_hash and other.whole_hash):
         return True
-    times = [int(own[1]) for own in parts if own[1].isdecimal()]
-    return any(max(times) - min(times) < step and time % step == 0 for step in TIME_RESOLUTIONS_NS for time in times)
+    return _may_round_to(own.modified_ns, other.modified_ns) or _may_round_to(other.modified_ns, own.modified_ns)
+
+
+def _may_round_to(exact_ns: int, rounded_ns: int) -> bool:
+    return any(rounded_ns % step == 0 and abs(exact_ns - rounded_ns) < step for step in TIME_RESOLUTIONS_NS)
