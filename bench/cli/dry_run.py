@@ -8,8 +8,9 @@ from statistics import fmean
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench.cli.pretrained_plan import PretrainedPlan, needs_pretrained_plan
 from bench.cli.progress import format_duration
-from bench.execution.executors import describe_workers, estimate_worker_bytes, note_idle_gpus
+from bench.execution.executors.budget import estimate_worker_bytes
 from bench.execution.executors.gpus import ASSUMED_GPU_BYTES
+from bench.execution.executors.local_workers import describe_workers, note_idle_gpus
 from bench.execution.executors.scaling import WorkPlan, plan_work
 from bench.execution.redo import resume_redo
 from bench.planning.devices import SCORE_ON_CPU, describe_unusable_device, list_needed_devices

@@ -10,7 +10,8 @@ from bench.config.catalog import Catalog
 from bench.config.profile import Overrides, Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
 from bench.errors import BenchError
-from bench.execution.executors import describe_worker_ram, estimate_worker_bytes
+from bench.execution.executors.budget import estimate_worker_bytes
+from bench.execution.executors.local_workers import describe_worker_ram
 from bench.planning.downloads import find_downloads
 from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
 from bench.planning.metric_weights import predict_missing_models

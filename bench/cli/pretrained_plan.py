@@ -12,7 +12,7 @@ from bench._system.console import count_noun, join_words
 from bench.config.catalog import Catalog
 from bench.config.profile import load_profile
 from bench.config.protocol import get_protocol, get_requirements
-from bench.execution.executors import describe_worker_ram
+from bench.execution.executors.local_workers import describe_worker_ram
 from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.inputs.prompt_lists import list_packaged_sets
 from bench.planning.downloads import Downloads, find_downloads

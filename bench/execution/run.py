@@ -20,7 +20,8 @@ from pathlib import Path
 
 from bench._system.console import log_message
 from bench.config.importing.scopes import get_plugin_variables
-from bench.execution.executors import note_idle_gpus, open_executor
+from bench.execution.executors import open_executor
+from bench.execution.executors.local_workers import note_idle_gpus
 from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import open_scaled_pool, plan_work
 from bench.execution.interruptions import describe_earlier_errors, describe_postponed, postpone_interrupted, tidy_marks

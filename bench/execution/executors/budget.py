@@ -1,9 +1,13 @@
-"""Count the workers that fit into the cores, the memory of the host, and the free memory of each GPU."""
+"""Estimate a worker's memory, and count the workers that fit into the cores, the RAM and each GPU's free memory."""
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import NamedTuple
+
+from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.readiness import GIGABYTE, estimate_gpu_gb, estimate_ram_gb
 
 BYTES_PER_PIXEL = 600
 """Memory for the chunks that a worker decodes and scores at one time, per pixel of one frame."""
@@ -120,3 +124,35 @@ class WorkerBudget:
 def count_fitting_workers(memory: int, worker_bytes: int) -> int:
     """Return how many workers of this size fit into the available memory of the host, at least one."""
     return max(1, int(USABLE_MEMORY * memory / worker_bytes))
+
+
+def estimate_generation_gpu_bytes(grid: Grid) -> float:
+    """Return the GPU memory with which every method of a grid can run, as far as it is known."""
+    sections = dict(grid.methods)
+    if any(cell.start_key for cell in grid.cells):
+        sections[FIRST_CHUNK] = grid.first_chunk
+    video = grid.profile.video
+    return GIGABYTE * max(estimate_gpu_gb(name, settings, video, offload=True) for name, settings in sections.items())
+
+
+def estimate_worker_bytes(grid: Grid, methods: Collection[str] | None = None) -> int:
+    """Return the RAM that a worker needs to generate the videos of some methods, by default of all.
+
+    A user's method and an external program run in a second process, which counts toward their worker.
+    """
+    sections = {name: settings for name, settings in grid.methods.items() if methods is None or name in methods}
+    if any(cell.start_key for cell in grid.cells if cell.method in sections):
+        sections[FIRST_CHUNK] = grid.first_chunk
+    process_bytes = GENERATING_WORKER_BYTES if grid.profile.run.device == "cpu" else GENERATING_GPU_WORKER_BYTES
+    resident_bytes = 0.0
+    largest_bytes = 0.0  # The methods that do not stay loaded take turns.
+    for name in sections.keys() & grid.sources.keys():
+        weights_bytes = GIGABYTE * estimate_ram_gb(name, sections[name])
+        if grid.sources[name].owner != "benchmark":
+            largest_bytes = max(largest_bytes, process_bytes + weights_bytes)
+        elif grid.together:
+            resident_bytes += weights_bytes
+        else:
+            largest_bytes = max(largest_bytes, weights_bytes)
+    video = grid.profile.video
+    return process_bytes + BYTES_PER_PIXEL * video.height * video.width + int(resident_bytes + largest_bytes)

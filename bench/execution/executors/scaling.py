@@ -23,15 +23,18 @@ from bench._system.resources import available_memory, count_usable_cores
 from bench.config.catalog import Catalog
 from bench.config.environment import sleeping_threads
 from bench.errors import ConfigError
-from bench.execution.executors import (
-    describe_processes,
-    describe_workers,
+from bench.execution.executors import open_executor
+from bench.execution.executors.budget import (
+    WITH_GPU,
+    WITH_TORCH,
+    WITHOUT_NETWORKS,
+    Footprint,
+    Gpu,
+    WorkerBudget,
     estimate_worker_bytes,
-    open_executor,
-    worker_slots,
 )
-from bench.execution.executors.budget import WITH_GPU, WITH_TORCH, WITHOUT_NETWORKS, Footprint, Gpu, WorkerBudget
 from bench.execution.executors.gpus import MIN_FREE_BYTES, find_free_gpus, visible_gpus
+from bench.execution.executors.local_workers import describe_processes, describe_workers, worker_slots
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.executors.processes import ProcessWorker
 from bench.planning.devices import may_use_device

@@ -74,8 +74,8 @@ def test_a_short_video_takes_at_least_one_chunk_and_has_no_first_pass(bench):
     ],
 )
 def test_the_workers_of_eight_gpus_fit_the_ram(bench, monkeypatch, selection, ram_gb, needed_gb, workers):
-    monkeypatch.setattr("bench.execution.executors.visible_gpus", lambda: tuple("01234567"))
-    monkeypatch.setattr("bench.execution.executors.available_memory", lambda: ram_gb * 10**9)
+    monkeypatch.setattr("bench.execution.executors.local_workers.visible_gpus", lambda: tuple("01234567"))
+    monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: ram_gb * 10**9)
     plan = bench(f"run {selection} --dry-run --executor processes")
     assert f"by {workers} on this machine" in plan
     for output in (plan, bench(f"doctor {selection.replace('--methods ', '')}")):

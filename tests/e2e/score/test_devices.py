@@ -50,7 +50,7 @@ def plan(monkeypatch):
     """Return a function that plans 64 videos of 30 s at 480p, on 32 cores with 128 GB and the GPUs that it is given."""
     monkeypatch.setattr(scaling, "count_usable_cores", lambda: 32)
     monkeypatch.setattr(scaling, "available_memory", lambda: 128 * 10**9)
-    monkeypatch.setattr("bench.execution.executors.available_memory", lambda: 128 * 10**9)
+    monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: 128 * 10**9)
     monkeypatch.setattr(time_estimate, "measure_cpu_speed", lambda: 80.0)
     monkeypatch.setattr(time_estimate, "sample_shapes", lambda *_: [VideoShape(480, 16.0, 832, 480, (480, 832))])
     monkeypatch.setattr(time_estimate, "lacks_network", lambda *_: False)

@@ -11,7 +11,7 @@ import pytest
 
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.profile import load_profile
-from bench.execution.executors import worker_slots
+from bench.execution.executors.local_workers import worker_slots
 
 
 @pytest.mark.parametrize(

@@ -16,8 +16,8 @@ from bench.config.profile import RunSettings, load_profile
 from bench.config.prompt import Prompt
 from bench.errors import BenchError, ConfigError, StoreError, TransientStorageError
 from bench.execution.cost import describe_machine
-from bench.execution.executors import _choose_slots, describe_workers, worker_slots
 from bench.execution.executors.gpus import VISIBLE_DEVICES_VARIABLE, assign_gpus, check_gpu_index, visible_gpus
+from bench.execution.executors.local_workers import choose_slots, describe_workers, worker_slots
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.worker import Worker
 from bench.planning.grid import Grid, empty_record, plan, run_info
@@ -30,7 +30,7 @@ from tests.support.fake_gpus import report_gpus
 
 @pytest.fixture(autouse=True)
 def ample_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bench.execution.executors.available_memory", lambda: 10**12)
+    monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: 10**12)
 
 
 def task(method: str, key: str = "key") -> Task:
@@ -200,7 +200,7 @@ def test_a_worker_that_fails_where_others_succeed_loses_no_video(full, grid, mon
 )
 def test_a_run_avoids_gpus_without_enough_free_memory(free_gb, options, slots, monkeypatch, capsys) -> None:
     report_gpus(monkeypatch, free_gb)
-    assert _choose_slots(plan(find_plugins(), load_profile("paper", options), methods="svd", prompts="1")) == slots
+    assert choose_slots(plan(find_plugins(), load_profile("paper", options), methods="svd", prompts="1")) == slots
     assert ("is not used, because" in capsys.readouterr().err) == (max(free_gb) > 2 * min(free_gb))
 
 
@@ -316,9 +316,9 @@ def run_of(*overrides: str) -> RunSettings:
 
 
 def test_a_run_fits_its_workers_into_the_available_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bench.execution.executors.count_usable_cores", lambda: 32)
+    monkeypatch.setattr("bench.execution.executors.local_workers.count_usable_cores", lambda: 32)
     assert describe_workers(run_of(), 64) == (32, "32 processes on this machine")
-    monkeypatch.setattr("bench.execution.executors.available_memory", lambda: 8 * 10**9)
+    monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: 8 * 10**9)
     assert describe_workers(run_of(), 64) == (
         5,
         "5 processes on this machine, as many as fit into the available memory",
