@@ -5,7 +5,7 @@ from collections.abc import Collection
 from bench.analysis.protocols.table_1 import TABLE_1
 
 PAPER_FILES = {
-    "mawe-scuts-clip.tex": "Table 1, with its three columns",
+    "mawe-scuts-clip.tex": "Table 1, with MAWE, SCuts and CLIP",
     "curves.pdf": "its stability curves, two columns wide",
     "curves-column.pdf": "the same curves, one column wide",
     "protocol.tex": "your results beside the published table",

@@ -18,6 +18,7 @@ from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.scores import build_tidy_scores
+from bench.analysis.sentences.scope import describe_shortening
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
 from bench.reporting.export import bundle, data_files, parquet, vbench_files, workbook
@@ -242,7 +243,8 @@ def build_text_files(report: Report) -> dict[str, str]:
         texts["stability.tex"] = latex.format_stability_latex(report)
     if report.protocol is not None:
         texts["protocol.md"] = protocol.format_protocol_markdown(report.protocol)
-        texts["protocol.tex"] = protocol.format_protocol_latex(report.protocol)
+        shortening_note = describe_shortening(report.rows, report.with_whole_videos.results.records)
+        texts["protocol.tex"] = protocol.format_protocol_latex(report.protocol, shortening_note)
     return texts
 
 

@@ -1,4 +1,11 @@
-"""Keep a marked mean from looking equal to the mean of a rival without that mark."""
+"""Keep a marked mean from looking equal to the mean of a rival without that mark.
+
+Three fields of `TableRow` can make a mean bold:
+
+- `leads`, in a report without Table 1: the model has or shares a significant lead.
+- `marks`, in a report with Table 1: its exact mean is the best.
+- `first_places`, in the columns of Table 1: its rounded mean is the best, or ties with the best.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -22,21 +29,29 @@ def match_marks_and_digits(
     The columns of Table 1 keep their decimals, because that table ranks the printed means. Instead, the other tables
     print all of its joint winners in bold.
     """
-    has_table_1 = any(row.is_in_table_1 for row in rows)
-    decimals, winners = {}, {}
+    table_1_columns = []
+    if any(row.is_in_table_1 for row in rows):
+        table_1_columns = [column for column in columns if column.name in TABLE_1 or is_derived_formula(column)]
+    other_columns = [column for column in columns if column not in table_1_columns]
+    return _add_first_places(_add_decimals(rows, other_columns), table_1_columns, comparisons)
+
+
+def _add_decimals(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[TableRow]:
+    marked = [column.name for column in columns if any(_get_printed_mark(row, column.name) for row in rows)]
+    decimals = {name: _separate_marks(rows, name) for name in marked}
+    return [replace(row, decimals={**row.decimals, **decimals}) for row in rows]
+
+
+def _add_first_places(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
+) -> tuple[TableRow, ...]:
+    first_places: dict[str, set[str]] = {row.method: set() for row in rows}
     for column in columns:
-        if not any(_get_printed_mark(row, column.name) for row in rows):
-            continue
-        if has_table_1 and (column.name in TABLE_1 or is_derived_formula(column)):
-            places = select_competitors(rows, column, comparisons)
-            winners[column.name] = {method for method in places.losses if places.get_place(method) == 1}
-        else:
-            decimals[column.name] = _separate_marks(rows, column.name)
-    matched = []
-    for row in rows:
-        first_places = frozenset(name for name, methods in winners.items() if row.method in methods)
-        matched.append(replace(row, decimals={**row.decimals, **decimals}, first_places=first_places))
-    return tuple(matched)
+        places = select_competitors(rows, column, comparisons)
+        for method in places.losses:
+            if places.get_place(method) == 1:
+                first_places[method].add(column.name)
+    return tuple(replace(row, first_places=frozenset(first_places[row.method])) for row in rows)
 
 
 def _separate_marks(rows: Sequence[TableRow], column: str) -> int:

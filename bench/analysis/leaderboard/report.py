@@ -29,6 +29,7 @@ from bench.analysis.leaderboard.main_columns import (
 from bench.analysis.leaderboard.options import ReportOptions, find_sort_column
 from bench.analysis.leaderboard.printed_marks import match_marks_and_digits
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
+from bench.analysis.leaderboard.stability_curves import select_curve_rows
 from bench.analysis.leaderboard.table_1 import Table1, build_table_1
 from bench.analysis.metric_names import (
     HEADLINE_METRICS,
@@ -75,6 +76,7 @@ from bench.analysis.sentences.footnotes import (
 from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list
+from bench.analysis.sentences.scope import describe_shortening
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
 from bench.config.catalog import Catalog
@@ -115,7 +117,7 @@ class Report:
         uncut_results: The results before that cut, or None if there was no cut.
         review: The result of the blind review, or None if there are no answers.
         variants: The built-in variants of the paper's models. See `set_variants_apart`.
-        hidden_formulas: The derived formulas of MAWE that the user did not name. Table 1 and the data files have them.
+        hidden_formulas: The derived formulas of MAWE that the user did not name. Table 1 and most files have them.
         original: The report that this one only reorders or retitles. Both share its scorecard and its Table 1.
         event_cache: `model_events` by results and models. Copies of a report share it, because pooling is slow.
     """
@@ -179,7 +181,7 @@ class Report:
         if not self.has_table_1:
             return None
         columns = find_table_1_columns(self.results, self.columns)
-        return build_table_1(self.results, self.scorecard, columns, self.comparisons)
+        return build_table_1(self.results, self.scorecard, columns, self.comparisons, self.highlight)
 
     @property
     def ordered_rows(self) -> tuple[TableRow, ...]:
@@ -193,6 +195,16 @@ class Report:
         positions = {model.row.method: position for position, model in enumerate(self.stability)}
         rows = sorted(self.rows, key=lambda row: (BLOCKS.index(row.block), positions.get(row.method, len(positions))))
         return tuple(rows)
+
+    @property
+    def curve_rows(self) -> list[TableRow]:
+        """The rows that the stability curves of Table 1 show."""
+        return select_curve_rows(self.ordered_rows, self.highlight)
+
+    @property
+    def shortening_note(self) -> str:
+        """The sentence for a caption if videos were shortened, whether by an option or to their common duration."""
+        return self.duration_note or describe_shortening(self.rows, self.results.records)
 
     @cached_property
     def scorecard(self) -> Scorecard:

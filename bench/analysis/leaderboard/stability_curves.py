@@ -40,10 +40,12 @@ WINDOW_FACTORS = {"clip": 2}
 MIN_WINDOW_FRAMES = 8
 
 
-def select_curve_rows(rows: Sequence[TableRow]) -> list[TableRow]:
-    """Return the rows that the stability curves show: the ranked models or, if there are none, every row."""
+def select_curve_rows(rows: Sequence[TableRow], highlight: str = "") -> list[TableRow]:
+    """Return the rows that get a curve: the ranked models and the highlighted one. If none is ranked, all do."""
     with_videos = [row for row in rows if row.ok]
-    return [row for row in with_videos if row.ranked] or with_videos
+    if not any(row.ranked for row in with_videos):
+        return with_videos
+    return [row for row in with_videos if row.ranked or row.method == highlight]
 
 
 @dataclass(frozen=True, eq=False)
@@ -54,17 +56,20 @@ class StabilityCurves:
         results: The records and their DataFrames.
         rows: The rows of the table.
         ranked_metrics: The metrics that the table ranks, and that its figures draw.
+        highlight: A method that gets a curve even if it is not ranked. It does not affect the windows.
     """
 
     results: Results
     rows: Sequence[TableRow]
     ranked_metrics: Sequence[str] = TABLE_1
+    highlight: str = ""
 
     @cached_property
     def points(self) -> pd.DataFrame:
         """`curves-over-time.csv`: the points of the figure and of the metric `mawe`, with the columns `COLUMNS`."""
         points = self.summarize()
-        positions = {row.method: position for position, row in enumerate(select_curve_rows(self.rows))}
+        rows = select_curve_rows(self.rows, self.highlight)
+        positions = {row.method: position for position, row in enumerate(rows)}
         drawn = points[points["method"].isin(positions)]
         return drawn.sort_values("method", key=lambda methods: methods.map(positions), kind="stable", ignore_index=True)
 

@@ -103,13 +103,17 @@ class Table1:
 
 
 def build_table_1(
-    results: Results, scorecard: Scorecard, paper_metrics: Sequence[MetricInfo], comparisons: pd.DataFrame
+    results: Results,
+    scorecard: Scorecard,
+    paper_metrics: Sequence[MetricInfo],
+    comparisons: pd.DataFrame,
+    highlight: str = "",
 ) -> Table1:
     """Return Table 1, given the scorecard with its rows, the columns MAWE, SCuts and CLIP, and the paired tests."""
     mawe, *other_metrics = map(with_display_title, paper_metrics)
     formulas = _list_formulas(mawe, results)
-    columns = _insert_formulas(scorecard.columns, formulas)
-    paper_columns = _insert_formulas(paper_metrics, formulas)
+    columns = insert_formulas(scorecard.columns, formulas)
+    paper_columns = insert_formulas(paper_metrics, formulas)
     ranked_mawe = _name_for_sentence(formulas.get(APPENDIX, mawe), results)
     ranked_columns = [ranked_mawe, *other_metrics]
 
@@ -144,7 +148,7 @@ def build_table_1(
         reference_rows=rows[len(main_rows) :],
         answer=write_answer(rows, ranked_places, results),
         baseline_wins=baseline_wins,
-        curves=StabilityCurves(results, models, [column.name for column in ranked_columns]),
+        curves=StabilityCurves(results, models, [column.name for column in ranked_columns], highlight),
     )
 
 
@@ -165,11 +169,12 @@ def _list_formulas(mawe: MetricInfo, results: Results) -> dict[Formula, MetricIn
     for formula in FORMULAS:
         if formula == own_formula or formula.metric in derived:
             name = MAWE if formula == own_formula else formula.metric
-            columns[formula] = replace(mawe, name=name, title=name_formula(mawe.title, formula))
+            column = replace(mawe, name=name, title=name_formula(mawe.title, formula), unit=formula.unit)
+            columns[formula] = with_display_title(column)
     return columns if mawe.name == MAWE and len(columns) == len(FORMULAS) else {}
 
 
-def _insert_formulas(metrics: Sequence[MetricInfo], formulas: Mapping[Formula, MetricInfo]) -> tuple[MetricInfo, ...]:
+def insert_formulas(metrics: Sequence[MetricInfo], formulas: Mapping[Formula, MetricInfo]) -> tuple[MetricInfo, ...]:
     """Return the columns with the formulas in place of MAWE, or first if only the other formula has values."""
     columns: list[MetricInfo] = []
     for metric in metrics:

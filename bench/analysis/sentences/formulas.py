@@ -3,18 +3,24 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench.analysis.metric_names import MAWE
+from bench.analysis.metric_names import MAWE, is_derived_formula
 from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
 from bench.store.records import Record
 from metrics.api import MetricInfo
-from metrics.motion.mawe_formulas import name_formula
+from metrics.motion.mawe_formulas import APPENDIX, SCRIPT, get_formula_by_metric, name_formula
 from metrics.vbench.dynamic_degree import DynamicDegree
 
 METRICS_WITH_MODE = (MAWE, "mawe_fast", "mawe_within_shots")
 """The metrics whose setting `mode` selects the formula."""
+
+CITATIONS = {
+    APPENDIX: "the StreamingT2V paper's appendix (arXiv:2403.14773)",
+    SCRIPT: "the StreamingT2V authors' script",
+}
+"""The source of each formula, for a caption in the user's paper. That paper has authors and an appendix of its own."""
 
 
 def with_formula(column: MetricInfo, results: Results) -> MetricInfo:
@@ -37,6 +43,21 @@ def explain_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -
             title = display_title(column)
             sentences.append(f"{title} is in multiples of VBench's threshold, not the percentage of moving videos.")
     return " ".join(sentences)
+
+
+def cite_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
+    """Return `explain_formulas` for a paper: each column of MAWE gets its source, even if its title has the formula."""
+    sentences = []
+    for column in columns:
+        metric = column_metric(column.name)
+        formula = get_formula_by_metric(metric) if is_derived_formula(column) else None
+        if _has_mode(column, records):
+            formula = find_formula(records, metric)
+        if formula is None:
+            sentences.append(explain_formulas([column], records))
+        else:
+            sentences.append(f"{column.title} uses the formula of {CITATIONS[formula]}.")
+    return " ".join(filter(None, sentences))
 
 
 def _has_mode(column: MetricInfo, records: Sequence[Record]) -> bool:

@@ -1,4 +1,4 @@
-"""Say what the scores of a run rest on: how many of its prompts, and whether its models and metrics are toys."""
+"""Say what the scores of a run rest on: how many prompts and frames, and whether its models and metrics are toys."""
 
 from collections.abc import Mapping, Sequence
 
@@ -6,10 +6,11 @@ from bench._system.console import count_noun, join_words
 from bench.analysis.ranking.mismatches import list_score_settings
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
 from bench.analysis.results import Results
-from bench.analysis.sentences.names import format_model_list
+from bench.analysis.sentences.names import format_model_list, format_range
 from bench.analysis.temporal.windows import column_metric
 from bench.config.profile import Settings
 from bench.inputs.prompt_lists import list_packaged_sets, read_prompts
+from bench.store.external_videos import truncation_flag
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, settings_of_runs
 from metrics.api import MetricInfo
@@ -34,6 +35,21 @@ def _count_listed_prompts(info: RunInfo) -> int:
             if texts <= listed:
                 return len(listed)
     return len(texts)
+
+
+def describe_shortening(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
+    """Return a sentence on these models' videos of which only the beginning was scored, or "" if all are whole."""
+    methods = {row.method for row in rows}
+    finished = [record for record in records if record.status == "ok" and record.method in methods]
+    shortened = [record for record in finished if truncation_flag(record.num_frames) in record.flags]
+    if not shortened:
+        return ""
+    videos = "All videos"
+    if len(shortened) < len(finished):
+        affected = {record.method for record in shortened}
+        videos = f"Longer videos of {format_model_list([row.title for row in rows if row.method in affected])}"
+    lengths = [record.num_frames for record in shortened]
+    return f"{videos} were shortened to their first {format_range(str(min(lengths)), str(max(lengths)))} frames."
 
 
 def describe_toys(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:

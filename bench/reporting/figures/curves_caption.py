@@ -6,19 +6,20 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.stability_curves import find_shared_seconds, select_curve_rows
+from bench.analysis.leaderboard.stability_curves import find_shared_seconds
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.footnotes import LEGEND, OWN_START
-from bench.analysis.sentences.formulas import with_formula
+from bench.analysis.sentences.formulas import cite_formulas, with_formula
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
+from bench.reporting.tables.legend import explain_unranked
 from bench.reporting.tables.tex_source import escape_latex
 from metrics.api import MetricInfo
 
 
 def write_windows_caption(report: Report, points: pd.DataFrame) -> str:
     """Return the caption of `curves.pdf` and `curves-column.pdf`, given the content of `curves-over-time.csv`."""
-    rows = select_curve_rows(report.ordered_rows)
+    rows = report.curve_rows
     metrics = [with_formula(metric, report.results) for metric in _list_drawn_metrics(report, points)]
     points = points[points["metric"].isin([metric.name for metric in metrics])]
     sentences = [_describe_means(report, metrics, "in consecutive time windows")]
@@ -32,13 +33,13 @@ def write_windows_caption(report: Report, points: pd.DataFrame) -> str:
         sentences.append(f"Bars: 95% confidence intervals{whose}, clipped to the axes.")
     if 1 < len(rows) <= MAX_INTERVALS:
         sentences.append("Models are offset within each window.")
-    return " ".join([*sentences, *_list_shared_sentences(report, points)])
+    return " ".join([*sentences, *_list_shared_sentences(report, metrics, points)])
 
 
 def write_cumulative_caption(report: Report, metrics: Sequence[MetricInfo], points: pd.DataFrame) -> str:
     """Return the caption of `curves-cumulative.pdf`, given its points with their `method`, `metric` and `videos`."""
     opening = _describe_means(report, metrics, "on the first n frames")
-    return " ".join([opening, *_list_shared_sentences(report, points)])
+    return " ".join([opening, *_list_shared_sentences(report, metrics, points)])
 
 
 def _list_drawn_metrics(report: Report, points: pd.DataFrame) -> list[MetricInfo]:
@@ -51,19 +52,19 @@ def _describe_means(report: Report, metrics: Sequence[MetricInfo], windows: str)
     return f"{titles} {windows}, as means over {describe_prompt_count(report.results)}."
 
 
-def _list_shared_sentences(report: Report, points: pd.DataFrame) -> list[str]:
-    rows = select_curve_rows(report.ordered_rows)
+def _list_shared_sentences(report: Report, metrics: Sequence[MetricInfo], points: pd.DataFrame) -> list[str]:
+    rows = report.curve_rows
     finished_videos = points["method"].astype(str).map({row.method: row.ok for row in rows})
-    sentences = []
+    sentences = [report.shortening_note, cite_formulas(metrics, report.results.records)]
     if (points["videos"] < finished_videos).any():
         sentences.append("Hollow markers: some videos have no value.")
     if any(row.broken for row in rows):
         sentences.append("A broken video counts as no better than the worst intact one.")
     if any(row.own_start for row in rows):
         sentences.append(LEGEND[OWN_START])
-    if toys := describe_toys(rows, _list_drawn_metrics(report, points), report.results.records):
-        sentences.append(toys)
-    return sentences
+    sentences.append(explain_unranked(rows))
+    sentences.append(describe_toys(rows, _list_drawn_metrics(report, points), report.results.records))
+    return list(filter(None, sentences))
 
 
 def format_caption_comment(caption: str) -> str:

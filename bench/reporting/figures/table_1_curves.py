@@ -1,4 +1,4 @@
-"""Draw the stability curves of Table 1: a panel per metric, a line per ranked model, and one legend below them."""
+"""Draw the stability curves of Table 1: a panel per metric, a line per model, and one legend below them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.stability_curves import CUT_METRIC, find_shared_seconds, select_curve_rows
+from bench.analysis.leaderboard.stability_curves import CUT_METRIC, find_shared_seconds
 from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.leaderboard.timelines import choose_axis_end, list_durations
 from bench.analysis.ranking.precision import format_value
@@ -49,7 +49,7 @@ from bench.reporting.figures.style import (
 )
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.drift import MIN_SPAN
-from bench.reporting.tables.formatting import format_counted_name, format_header
+from bench.reporting.tables.formatting import format_header, format_table_1_name
 from metrics.api import MetricInfo
 
 if TYPE_CHECKING:
@@ -145,7 +145,7 @@ def _list_window_panels(report: Report, points: pd.DataFrame, names: Sequence[st
     """Return the panels of the time windows. A point is in the middle of its window, unless all models have bars."""
     if points.empty:
         return []
-    methods = [row.method for row in select_curve_rows(report.ordered_rows)]
+    methods = [row.method for row in report.curve_rows]
     spread = SPREAD if len(methods) <= MAX_INTERVALS else 0.0
     places = {method: 0.5 + spread * ((index + 0.5) / len(methods) - 0.5) for index, method in enumerate(methods)}
     lengths = points["stop_seconds"] - points["start_seconds"]
@@ -177,7 +177,7 @@ def _list_window_panels(report: Report, points: pd.DataFrame, names: Sequence[st
 def _list_cumulative_panels(report: Report, names: Sequence[str]) -> list[_Panel]:
     """Return the panels of the first n frames."""
     curves_by_metric = select_curves(report, "prefix")
-    methods = [row.method for row in select_curve_rows(report.ordered_rows)]
+    methods = [row.method for row in report.curve_rows]
     panels = []
     for name in names:
         prefixes = {}
@@ -212,9 +212,9 @@ def _draw_figure(report: Report, panels: Sequence[_Panel], *, is_stacked: bool) 
     num_columns = 1 if is_stacked else len(panels)
     plot_width = width / num_columns - LEFT_MARGIN - RIGHT_MARGIN
     plot_height = STACKED_PLOT_HEIGHT if is_stacked else WIDE_PLOT_HEIGHT
-    rows = select_curve_rows(report.ordered_rows)
+    rows = report.curve_rows
     styles = {row.method: choose_line_style(report, row.method) for row in rows}
-    legend = Legend({row.method: format_counted_name(row) for row in rows}, width, report.highlight)
+    legend = Legend({row.method: format_table_1_name(row) for row in rows}, width, report.highlight)
 
     y_axes = [_fit_y_axis(panel) for panel in panels]
     notes = [_name_outliers(report, panel, y_axis, plot_width) for panel, y_axis in zip(panels, y_axes, strict=True)]
@@ -259,7 +259,7 @@ def _format_axes(axes: Axes, panel: _Panel, y_axis: _YAxis) -> None:
 def _draw_curves(axes: Axes, report: Report, panel: _Panel, styles: Mapping[str, LineStyle]) -> None:
     """Draw each model's line and bars. A point above the axis gets its marker on the upper edge."""
     _, top = axes.get_ylim()
-    rows = select_curve_rows(report.ordered_rows)
+    rows = report.curve_rows
     for turn, row in enumerate(rows):
         if row.method not in panel.curves:
             continue
@@ -280,7 +280,7 @@ def _draw_curves(axes: Axes, report: Report, panel: _Panel, styles: Mapping[str,
 def _name_outliers(report: Report, panel: _Panel, y_axis: _YAxis, width: float) -> str:
     """Return a line for each model that has a point above the axis, wrapped to `width` inches."""
     lines = []
-    for row in select_curve_rows(report.ordered_rows):
+    for row in report.curve_rows:
         if row.method not in panel.curves:
             continue
         highest = panel.curves[row.method]["mean"].max()

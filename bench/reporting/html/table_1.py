@@ -6,7 +6,6 @@ from dataclasses import replace
 from markupsafe import Markup
 
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.leaderboard.stability_curves import select_curve_rows
 from bench.analysis.metric_names import MAWE_APPENDIX
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag, FlagKind
@@ -31,7 +30,7 @@ def describe_table_1(report: Report) -> dict[str, object]:
     if table is None:
         return {"table_1": None}
     heights = scale_curves(table.curves.drifts)
-    drawn = {row.method for row in select_curve_rows(table.models)}
+    drawn = {row.method for row in report.curve_rows}
     marks = explain_marks(table.models, table.columns, best="<b>{}</b>", second="<u>{}</u>")
     signs = explain_signs(table.models, table.columns, is_table_1=True)
     return {

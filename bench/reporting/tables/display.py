@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.table_1 import insert_formulas
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import TableRow, has_any_mean
@@ -26,6 +27,14 @@ def arrange_for_display(report: Report) -> Report:
     methods = [row.method for row in rows]
     stability = sorted(report.stability, key=lambda model: methods.index(model.row.method))
     return replace(report, columns=tuple(columns), rows=rows, stability=tuple(stability), original=report)
+
+
+def arrange_for_paper(report: Report) -> Report:
+    """Return `arrange_for_display` with Table 1's columns of MAWE, so that a paper's tables mark the same models."""
+    displayed = arrange_for_display(report)
+    if report.table_1 is None:
+        return displayed
+    return replace(displayed, columns=insert_formulas(report.columns, report.table_1.formulas))
 
 
 def _get_column_position(column: MetricInfo) -> float:

@@ -24,7 +24,7 @@ HAS_MEDIAN = "ᵐ"
 """Marks a mean that a few videos dominate, in a table whose caption gives the median."""
 
 TABLE_1_FILE = "mawe-scuts-clip.tex"
-"""The file with the three columns of Table 1. `table1.tex` has all metrics."""
+"""The file with the three metrics of Table 1. `table1.tex` has all metrics."""
 
 BLOCK_TITLES = {"systems": "Models", "floors": "Trivial baselines", "ceiling": "Ground truth"}
 """The heading of each block of rows in the Markdown and LaTeX tables."""
@@ -143,7 +143,7 @@ def format_published(row: TableRow) -> str:
 
 
 def format_unranked_sign(row: TableRow) -> str:
-    """Return the sign that follows the name of a model of Table 1 that has videos but is not ranked, or ""."""
+    """Return the sign that follows the name of a model that has videos but is not ranked, or ""."""
     return UNRANKED_SIGN if row.ok and row.unranked else ""
 
 
@@ -155,6 +155,11 @@ def format_model_name(row: TableRow) -> str:
 def format_counted_name(row: TableRow) -> str:
     """Return `format_model_name` for a table or legend without a column of counts, such as "Ours (6/12 videos)"."""
     return add_count_label(format_model_name(row), row.count_label)
+
+
+def format_table_1_name(row: TableRow) -> str:
+    """Return a model's name with all of its signs, for Table 1 in LaTeX and for the legend of its curves."""
+    return f"{format_counted_name(row)} {format_unranked_sign(row)}".rstrip()
 
 
 def add_count_label(name: str, label: str) -> str:

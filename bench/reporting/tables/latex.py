@@ -13,12 +13,12 @@ comments above the table. The label of a table is `tab:` followed by the name of
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from bench._system.console import count_noun, pluralize
+from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS
 from bench.analysis.hardware import UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.metric_names import STABILITY_METRICS
-from bench.analysis.ranking.flags import Flag
+from bench.analysis.metric_names import GUARD_METRICS, STABILITY_METRICS
+from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.analysis.ranking.marks import rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.results_folder import STORED_LABELS
@@ -33,9 +33,14 @@ from bench.analysis.sentences.footnotes import (
     name_encoding_cuts,
     select_notes,
 )
-from bench.analysis.sentences.formulas import explain_formulas
+from bench.analysis.sentences.formulas import cite_formulas
 from bench.analysis.temporal.windows import column_metric
-from bench.reporting.tables.display import arrange_for_display, find_shared_flags, select_scored_columns
+from bench.reporting.tables.display import (
+    arrange_for_display,
+    arrange_for_paper,
+    find_shared_flags,
+    select_scored_columns,
+)
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.tables.formatting import (
     BLOCK_TITLES,
@@ -47,11 +52,13 @@ from bench.reporting.tables.formatting import (
     format_header,
     format_model_name,
     format_score,
+    format_unranked_sign,
     group_by_block,
     group_by_hardware,
     is_bold,
     select_cost_headers,
 )
+from bench.reporting.tables.legend import explain_unranked
 from bench.reporting.tables.review import build_review_tables
 from bench.reporting.tables.tex_layout import SmallPrint, TexRow, TexTable
 from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
@@ -84,19 +91,21 @@ class _ScoreLayout:
         show_counts: Whether a last column gives each model's number of videos.
         show_intervals: Whether the small print includes confidence intervals and medians.
         shared_flags: The flags of every model. The caption states them, so the rows do not.
+        mark_unranked: Whether the name of an unranked model gets a sign. The caption names the model in any case.
     """
 
     columns: Sequence[MetricInfo]
     show_counts: bool
     show_intervals: bool
     shared_flags: Sequence[Flag]
+    mark_unranked: bool
 
 
 def format_results_latex(report: Report) -> str:
     """Return `table1.tex`: the scores with their stored titles and order, and any distances from a reference run."""
-    # Programs parse the cells of this file, so a sentence replaces the sign for cuts from the encoding.
+    # Programs parse the cells of this file, so sentences replace the signs for unranked models and encoding cuts.
     rows = tuple(replace(row, has_encoding_cuts=False) for row in report.rows)
-    table = build_score_table(replace(report, rows=rows), "table1")
+    table = build_score_table(replace(report, rows=rows), "table1", mark_unranked=False)
     for sentence in name_encoding_cuts(report.rows, report.columns):
         table = replace(table, caption=f"{table.caption} {escape_latex(sentence)}")
     if report.has_table_1:
@@ -107,8 +116,8 @@ def format_results_latex(report: Report) -> str:
 
 
 def format_scores_latex(report: Report) -> str:
-    """Return `scores.tex`: the tables of `table1.tex` with the titles, the order and the units of the page."""
-    displayed = arrange_for_display(report)
+    """Return `scores.tex`: the tables of `table1.tex` with the page's titles, order and units, and Table 1's MAWE."""
+    displayed = arrange_for_paper(report)
     table = build_score_table(displayed, "scores", with_units=True)
     further_tables = [*_build_first_seconds_tables(report, "scores"), *build_review_tables(displayed, "scores")]
     return render_tex_tables([table, *further_tables])
@@ -124,13 +133,13 @@ def format_stability_latex(report: Report) -> str:
     return render_tex_tables([table, *build_review_tables(displayed, "stability")])
 
 
-def build_score_table(report: Report, label: str, *, with_units: bool = False) -> TexTable:
+def build_score_table(report: Report, label: str, *, with_units: bool = False, mark_unranked: bool = True) -> TexTable:
     """Return the table of a report's columns.
 
     Metrics for which no model has a value are left out, unless that would leave no column.
     """
     columns = select_scored_columns(report)
-    layout = _choose_layout(report.rows, columns)
+    layout = _choose_layout(report.rows, columns, mark_unranked=mark_unranked)
     groups = []
     for block, rows in group_by_block(report.rows):
         title = "" if block == "systems" else BLOCK_TITLES[block]
@@ -153,7 +162,7 @@ def build_score_table(report: Report, label: str, *, with_units: bool = False) -
     return replace(table, repeats_last_column=layout.show_counts)
 
 
-def _choose_layout(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> _ScoreLayout:
+def _choose_layout(rows: Sequence[TableRow], columns: Sequence[MetricInfo], *, mark_unranked: bool) -> _ScoreLayout:
     num_median_rows = 0
     for row in rows:
         if any(row.scores[column.name].is_skewed for column in columns):
@@ -164,13 +173,17 @@ def _choose_layout(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> _
         show_counts=len(video_counts) > 1 or any(row.lacks_videos for row in rows),
         show_intervals=len(rows) + num_median_rows / 2 <= MAX_ROWS_WITH_INTERVALS,
         shared_flags=find_shared_flags(rows),
+        mark_unranked=mark_unranked,
     )
 
 
 def _format_model(row: TableRow, layout: _ScoreLayout) -> list[TexRow]:
     """Return a model's row of means, followed by its rows in small print."""
     cells = [format_score(row, column) for column in layout.columns]
-    means = [escape_latex(format_model_name(row)), *map(format_marked_mean, cells)]
+    name = format_model_name(row)
+    if layout.mark_unranked:
+        name = f"{name} {format_unranked_sign(row)}".rstrip()
+    means = [escape_latex(name), *map(format_marked_mean, cells)]
     if layout.show_counts:
         means.append(f"{row.ok}/{row.expected}")
     own_flags = [flag for flag in row.flags if flag not in layout.shared_flags]
@@ -323,15 +336,14 @@ def _models_differ_in_prompts(report: Report) -> bool:
 def _list_caveats(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     """Yield the sentences of a caption that say how the videos were scored, and what limits the comparison."""
     sentences = []
-    if layout.shared_flags:
-        words = ", ".join(flag.label for flag in layout.shared_flags)
+    if words := ", ".join(flag.label for flag in layout.shared_flags if flag.kind is not FlagKind.TRUNCATED):
         sentences.append(f"Every model: {words}.")
     if report.detector and has_detector_column(layout.columns):
         sentences.append(report.detector)
     if report.protocol:
         sentences += report.protocol.caveats
-    if report.duration_note:
-        sentences += [report.duration_note, *report.describe_uncut(layout.columns)]
+    if report.shortening_note:
+        sentences += [report.shortening_note, *report.describe_uncut(layout.columns)]
     sentences += explain_excused_degradation(report.rows, layout.columns)
     sentences += write_caveats(report.rows, layout.columns, report.results.records, advise=False)
     for sentence in sentences:
@@ -350,7 +362,10 @@ def explain_bold(report: Report, columns: Sequence[MetricInfo]) -> str:
     """Return LaTeX source on what bold means in these columns, or that nothing is bold. Empty without tests."""
     if report.has_table_1:
         has_bold = any(is_bold(row, column) for row in report.rows for column in columns)
-        return escape_latex(f"Bold: {explain_best_means(report.rows)}.") if has_bold else ""
+        sentence = f"Bold: {explain_best_means(report.rows)}."
+        if guards := [column.title for column in columns if column.name in GUARD_METRICS]:
+            sentence += f" No winner is marked in {join_words(guards)}."
+        return escape_latex(sentence) if has_bold else ""
     has_leader = [report.has_winner(column.name) for column in columns]
     if not any(has_leader):
         return "No column has a significant leader." if len(report.comparisons) else ""
@@ -365,14 +380,16 @@ def explain_bold(report: Report, columns: Sequence[MetricInfo]) -> str:
 def _explain_marks(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     """Yield an explanation of every mark that appears in the table."""
     cells = _list_printed_scores(report, layout)
-    has_marks = any(cell.mark for cell in cells)
+    marks_significance = not report.has_table_1 and any(cell.mark for cell in cells)
     if bold := explain_bold(report, layout.columns):
         yield bold
-    if formulas := explain_formulas(layout.columns, report.results.records):
+    if unranked := explain_unranked(report.rows, with_sign=layout.mark_unranked):
+        yield escape_latex(unranked)
+    if formulas := cite_formulas(layout.columns, report.results.records):
         yield escape_latex(formulas)
     if any(ENCODING_SIGN in cell.sign for cell in cells):
         yield escape_latex(LEGEND[ENCODING_SIGN])
     for note in _select_notes(report, layout.columns, cells):
-        explains_winner = has_marks and note.kind is NoteKind.TESTS
+        explains_winner = marks_significance and note.kind is NoteKind.TESTS
         if explains_winner or note.kind in CAPTION_NOTES:
             yield escape_latex(note.text.replace("`", ""))

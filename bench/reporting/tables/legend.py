@@ -2,6 +2,8 @@
 
 from collections.abc import Sequence
 
+from bench._system.console import join_words
+from bench._system.containers import group_by
 from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.footnotes import (
@@ -77,7 +79,7 @@ def explain_signs(
     Args:
         rows: The rows of the table.
         columns: Its columns.
-        is_table_1: Whether the table is Table 1. Only that table has a sign for unranked models.
+        is_table_1: Whether the table is Table 1, which has a sign for unranked models.
         median_sign: The sign that replaces a median, which the legend then gives. Empty if the cells have the medians.
         brief: Whether to explain each sign in a few words, and without the medians.
     """
@@ -95,3 +97,13 @@ def explain_signs(
         meaning = "Outliers dominate" if brief else f"{OUTLIERS}; {medians}"
         sentences.append(f"{median_sign} {meaning}." if median_sign else MEDIAN_NOTE)
     return sentences
+
+
+def explain_unranked(rows: Sequence[TableRow], *, with_sign: bool = True) -> str:
+    """Return a sentence that names the unranked models with the reasons, or "" if there are none."""
+    by_reason = group_by(filter(format_unranked_sign, rows), lambda row: row.unranked)
+    clauses = [f"{join_words([row.title for row in models])} ({reason})" for reason, models in by_reason.items()]
+    if not clauses:
+        return ""
+    sentence = f"Not ranked: {'; '.join(clauses)}."
+    return f"{UNRANKED_SIGN} {sentence}" if with_sign else sentence

@@ -20,11 +20,11 @@ from bench.analysis.sentences.footnotes import (
     UNRANKED_SIGN,
     explain_excused_degradation,
 )
-from bench.analysis.sentences.formulas import explain_formulas
+from bench.analysis.sentences.formulas import cite_formulas
 from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.outcomes import count_first_failures
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
-from bench.reporting.tables.display import arrange_for_display, select_scored_columns
+from bench.reporting.tables.display import arrange_for_paper, select_scored_columns
 from bench.reporting.tables.formatting import (
     ARROWS,
     BLOCK_TITLES,
@@ -35,7 +35,7 @@ from bench.reporting.tables.formatting import (
     format_counted_name,
     format_header,
     format_score,
-    format_unranked_sign,
+    format_table_1_name,
 )
 from bench.reporting.tables.latex import explain_bold, format_marked_mean, has_detector_column, list_comments
 from bench.reporting.tables.legend import explain_marks, explain_signs
@@ -72,7 +72,7 @@ def format_paper_table(report: Report) -> str:
     motion = {}
     if report.scorecard.shows_motion:
         motion = {row.model.method: escape_latex(row.motion_text) for row in report.scorecard.rows}
-    report = arrange_for_display(report)
+    report = arrange_for_paper(report)
     return _format_table(report, _select_columns(report), motion)
 
 
@@ -96,12 +96,12 @@ def format_table_1_latex(table: Table1, report: Report) -> str:
             title = VARIANTS
         else:
             title = ""
-        name = f"{format_counted_name(row)} {format_unranked_sign(row)}".rstrip()
         means = [_format_table_1_mean(row, column) for column in columns]
-        groups.setdefault(title, []).append([escape_latex(name), *means])
+        groups.setdefault(title, []).append([escape_latex(format_table_1_name(row)), *means])
 
     signs = [*explain_signs(rows, columns, is_table_1=True, median_sign=HAS_MEDIAN), _explain_partial_means(cells)]
     marks = explain_marks(rows, columns, best=r"\textbf{{{}}}", second=r"\underline{{{}}}")
+    formulas = cite_formulas(columns, report.results.records)
     intervals = [list_means(table, column) for column in table.formulas.values()]
     source = TexTable(
         caption=_join_caption([_describe_means(report), table.answer, table.baseline_note], "", ()),
@@ -110,7 +110,7 @@ def format_table_1_latex(table: Table1, report: Report) -> str:
         notes=[*list_comments(report, metrics, cells), *_list_partial_means(rows, columns), *intervals],
         label=TABLE_1_FILE.removesuffix(".tex"),
         is_plain=True,
-        legend=_join_caption([*_list_caveats(report, metrics), table.formula_legend], marks, signs),
+        legend=_join_caption([*_list_caveats(report, metrics), formulas], marks, signs),
     )
     return render_tex_tables([source])
 
@@ -255,7 +255,7 @@ def _write_caption(
         details.append(f"degradation {pluralize(len(detectors), 'detector')}: {'; '.join(detectors)}")
     sample = f"Mean scores over {_count_videos(report.rows)} per model ({'; '.join(details)})."
 
-    signs = [explain_formulas(columns, report.results.records)]
+    signs = [cite_formulas(columns, report.results.records)]
     if report.review and report.review.rows:
         signs.append(describe_review(report.review))
         if any(LOWER_BOUND in row.time_text for row in report.review.rows.values()):
@@ -291,7 +291,7 @@ def _list_caveats(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
     """Return the sentences of a caption on toy networks, and on what the scores cover. Some may be empty."""
     return [
         describe_toys(report.rows, columns, report.results.records),
-        report.duration_note,
+        report.shortening_note,
         *report.describe_uncut(columns),
         *explain_excused_degradation(report.rows, columns),
         "Broken videos count as failed." if any(row.broken for row in report.rows) else "",

@@ -123,13 +123,13 @@ def tabulate_protocol(table: ProtocolTable) -> pd.DataFrame:
     return frame
 
 
-def format_protocol_latex(table: ProtocolTable) -> str:
-    """Return `protocol.tex`."""
+def format_protocol_latex(table: ProtocolTable, shortening_note: str = "") -> str:
+    """Return `protocol.tex`. Its caption ends with the note on shortened videos."""
     groups = []
     for source, lines in groupby(table.lines, key=lambda line: line.source):
         title = "Measured here" if source == MEASURED else source
         groups.append((title, [_format_latex_row(table, line) for line in lines]))
-    caption = escape_latex(_write_caption(table))
+    caption = escape_latex(f"{_write_caption(table)} {shortening_note}".rstrip())
     headers = list(format_protocol_headers(table).values())
     return render_tex_tables([TexTable(caption, headers, groups, _list_notes(table), "protocol")])
 

@@ -211,7 +211,7 @@ def _format_scores(
     remarks = []
     for row in report.table_1.rows if report.table_1 else report.scorecard.rows:
         phrases = list(_list_remarks(report, row, metrics, with_failures))
-        if report.table_1 is not None and report.table_1.formulas and screen.width is None:
+        if report.table_1 is not None and screen.width is None:
             phrases += _list_further_remarks(report, report.table_1, row.model)
         remarks.append("; ".join(phrases))
     if with_failures:

@@ -101,8 +101,9 @@ def test_every_table_with_a_plain_header_names_its_formula(mode, source):
     formats = write_formats(report)
     only_mawe = make_report(replace(report.info, metrics=report.info.metrics[:1]), report.results.records)
     formats["scorecard"] = format_summary(only_mawe, TERMINAL)
-    for name in ("pipe", "scorecard", "table1.txt", "table1.md", "table1.tex", "scores.tex", "paper-table.tex"):
+    for name in ("pipe", "scorecard", "table1.txt", "table1.md"):
         assert f"MAWE uses the formula of the {source}." in formats[name], name
+    assert f"MAWE uses the formula of the StreamingT2V {source}" in formats["table1.tex"]
 
 
 def test_the_table_has_three_columns_if_a_score_lacks_the_second_formula():

@@ -20,6 +20,7 @@ from bench.reporting.figures.curves_caption import write_windows_caption
 from bench.reporting.figures.labels import with_distinct_titles
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.drift import format_drift
+from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import PROMPTS
 from tests.support.curve_runs import FPS, NUM_FRAMES, build_report, describe_run, make_video
@@ -167,6 +168,19 @@ def test_more_than_four_models_have_no_offsets_and_bars_only_if_highlighted(draw
     caption = write_windows_caption(report, report.table_1.curves.points)
     assert ("Bars" in caption, "of M1" in caption) == (with_bars > 0, with_bars == 1)
     assert ("offset" in caption) == (num_models == 4)
+
+
+@pytest.mark.parametrize(("highlight", "labels"), [("", []), ("loop", ["Loop ‡"]), ("still", ["Still †"])])
+def test_a_highlighted_model_has_a_curve_even_if_it_is_not_ranked(draw, highlight, labels):
+    loop = make_video("loop")
+    loop = replace(loop, scores={**loop.scores, "stillness": StoredScore(0.0, {"flag": "loop"}, version="1")})
+    report = replace(build_report(make_video("a"), loop, make_video("still")), highlight=highlight)
+    figure, points = draw(report), report.table_1.curves.points
+    drawn = {"a", highlight} - {""}
+    assert {*points["method"]} == drawn
+    assert [{line.get_label() for line in axes.lines} for axes in figure.axes] == [drawn] * 3
+    assert [text.get_text() for text in figure.legends[0].get_texts()] == ["A", *labels]
+    assert ("‡ Not ranked: Loop (" in write_windows_caption(report, points)) == (highlight == "loop")
 
 
 def test_the_caption_names_only_the_metrics_that_are_drawn():

@@ -45,7 +45,7 @@ def test_a_row_with_missing_videos_has_their_count(values):
 def test_an_error_is_called_an_error():
     formats = write_formats(build_from_values({"partial": [None, 4.0] * 6, "whole": STEADY}))
     for name in ("terminal", "pipe", "page"):
-        assert find_row(formats[name], "Partial").rstrip().endswith("6 errors"), name
+        assert re.search(r" 6 errors(;| *$)", find_row(formats[name], "Partial")), name
 
 
 def test_pending_videos_are_counted_even_if_all_models_lack_them_but_are_no_finding():
@@ -102,8 +102,7 @@ def test_bold_is_the_best_mean_in_every_file():
     assert {row.method for row in report.rows if "mawe" in row.leads} == {"a", "variant"}
     formats = write_formats(report)
     for name in ("mawe-scuts-clip.tex", "paper-table.tex", "scores.tex", "table1.tex", "table1.md"):
-        # Only Table 1 marks a mean that all models share, because its sentence calls them joint first.
-        expected = ["10.00", "5.00", "5.10", "5.00", "5.00"] if name == "mawe-scuts-clip.tex" else ["10.00", "5.10"]
+        expected = ["10.00", "5.00", "5.10", "5.00", "5.00"]  # All three models are joint first in CLIP.
         assert re.findall(r"(?:textbf\{|\*\*)([\d.]+)", formats[name]) == expected, name
         assert re.search(r"Bold\W+best mean|textbf\{Best", formats[name]), name
 

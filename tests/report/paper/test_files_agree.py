@@ -1,0 +1,79 @@
+"""The tables and captions that go into one paper agree, and make sense without the report."""
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.records.first_frames import keep_first_frames
+from bench.reporting.figures.curves_caption import write_windows_caption
+from tests.support.curve_runs import METRICS, build_report, make_video
+from tests.support.table_1 import build_from_videos, find_row, make_scored_videos, write_formats
+
+PAPER_TABLES = ("mawe-scuts-clip.tex", "paper-table.tex", "scores.tex")
+
+
+def write_example(mode="official", **options):
+    """Return the formats of a run in which each formula has another winner, and the best CLIP is not ranked."""
+    videos = make_scored_videos("alpha", (20.0, 7.0, 0.0, 30.0), range(2))
+    videos += make_scored_videos("beta", (25.0, 5.0, 0.0, 29.0), range(2))
+    videos += make_scored_videos("delta", (26.0, 8.0, 1.0, 28.0), range(2))
+    videos += make_scored_videos("gamma", (30.0, 6.0, 2.0, 33.0), range(2), flag="loop")
+    for video in videos:
+        mawe = video.scores["mawe"]
+        video.scores["mawe"] = replace(mawe, value=mawe.parts[mode], settings={"mode": mode})
+    return write_formats(build_full_report(build_from_videos(videos).results.sources, ReportOptions(**options)))
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {},
+        {"mode": "paper"},
+        {"sort": "mawe_appendix"},
+        {"metrics": "mawe,scuts,clip"},
+        {"metrics": "mawe_appendix=Error,scuts,clip"},
+    ],
+)
+def test_the_tables_have_the_same_bold_means_and_cite_the_appendix(options):
+    formats = write_example(**options)
+    for model in ("Alpha", "Beta", "Gamma"):
+        bold = [re.findall(r"\\textbf\{(.*?)\}", find_row(formats[name], model)) for name in PAPER_TABLES]
+        assert bold[0] == bold[1] == bold[2]
+    for name in PAPER_TABLES:
+        assert find_row(formats[name], "Alpha").startswith(r"Alpha & \textbf{20.00}"), name
+        assert formats[name].count("the StreamingT2V paper's appendix") == 1, name
+    assert formats["scores.tex"].count(r"motion\textsuperscript{2}") == 1
+
+
+def test_an_unranked_model_has_a_sign_except_in_the_cells_that_programs_read():
+    formats = write_example()
+    assert find_row(formats["scores.tex"], "Gamma").startswith(r"Gamma \textdaggerdbl{} & 30.00 & 6.00")
+    assert r"\textdaggerdbl{} Not ranked: Gamma (all 2 videos loop" in formats["scores.tex"]
+    assert find_row(formats["table1.tex"], "Gamma").startswith("Gamma & 6.00")
+    assert ". Not ranked: Gamma (" in formats["table1.tex"]
+
+
+def test_a_pipe_with_three_columns_marks_a_joint_first_place():
+    assert "1st in SCuts" in find_row(write_example(metrics="mawe_appendix,scuts,clip")["pipe"], "Beta")
+
+
+@pytest.mark.parametrize(
+    ("length", "limit", "sentence"),
+    [
+        (240, 240, ""),
+        (240, 80, "All videos were shortened to their first 80 frames."),
+        (80, 80, "Longer videos of A were shortened to their first 80 frames."),
+        (230, 240, "all models are compared on the first 23 s."),
+    ],
+)
+def test_every_caption_says_whether_the_videos_were_shortened(length, limit, sentence):
+    sources = build_report(make_video("a"), make_video("b", num_frames=length)).results.sources
+    sources = keep_first_frames(sources, limit, {name: plugin.cls for name, plugin in METRICS.items()})
+    report = build_full_report(sources, ReportOptions())
+    formats = write_formats(report) | {"curves": write_windows_caption(report, report.table_1.curves.points)}
+    for name in (*PAPER_TABLES, "curves"):
+        assert sentence in formats[name], name
+        assert ("shortened" in formats[name]) == ("shortened" in sentence), name
