@@ -64,6 +64,9 @@ def available_memory(root: Path = Path("/")) -> int:
     slurm_megabytes += [
         size * cores for size in _read_limits("SLURM_MEM_PER_CPU") for cores in _read_limits(*SLURM_CORES)
     ]
+    slurm_megabytes += [
+        size * gpus for size in _read_limits("SLURM_MEM_PER_GPU") for gpus in _read_limits("SLURM_GPUS_ON_NODE")
+    ]
     for megabytes in slurm_megabytes:
         available = min(available, megabytes * 2**20)
     return max(0, available)

@@ -100,3 +100,6 @@ def test_slurm_limits_the_memory(tmp_path, monkeypatch):
     monkeypatch.setenv("SLURM_MEM_PER_CPU", "2")
     monkeypatch.setenv("SLURM_CPUS_PER_TASK", "3")
     assert available_memory(tmp_path) == 6 * 2**20
+    monkeypatch.setenv("SLURM_MEM_PER_GPU", "2")
+    monkeypatch.setenv("SLURM_GPUS_ON_NODE", "2")
+    assert available_memory(tmp_path) == 4 * 2**20
