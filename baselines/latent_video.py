@@ -66,12 +66,12 @@ class LatentVideoModel(PipelineSettings, ABC):
         """Load a model from a folder, in evaluation mode. `variant` selects a weights file variant, such as "fp16"."""
         return load_network(network_class, folder, replace(self, variant=variant)).eval()
 
-    def convert_checkpoint(self, checkpoint: str, write: Callable[[Path, Path], None]) -> Path:
-        """Return the folder with `unet/`. If `weights` is the official file `checkpoint`, run `write` first."""
+    def convert_checkpoint(self, checkpoint: str, write: Callable[[Path, Path], None], *other_parts: str) -> Path:
+        """Return the folder with `unet/` and `other_parts`. If `weights` is the file `checkpoint`, run `write`."""
         from generators.weights.conversion import find_or_convert
 
         return find_or_convert(
-            resolve_weights(self.weights, self.weights_dir), "unet", (checkpoint,), write, self.weights_dir
+            resolve_weights(self.weights, self.weights_dir), "unet", (checkpoint,), write, self.weights_dir, other_parts
         )
 
     def encode_prompt(self, prompt: str) -> Tensor:

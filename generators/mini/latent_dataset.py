@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import torch
 from safetensors.torch import load_file, save_file
@@ -63,8 +64,9 @@ def load_or_compute(
     if not path.exists():
         computed = {part: tensor.contiguous() for part, tensor in make().items()}
         cache.mkdir(parents=True, exist_ok=True)
-        save_file(computed, path.with_suffix(".tmp"))
-        path.with_suffix(".tmp").replace(path)
+        with TemporaryDirectory(dir=cache) as folder:  # Other trainings may be filling the same cache.
+            save_file(computed, Path(folder, path.name))
+            Path(folder, path.name).replace(path)
     tensors: dict[str, Tensor] = load_file(path, str(torch.get_default_device()))
     return tensors
 

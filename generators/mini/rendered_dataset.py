@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from multiprocessing import get_context
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TypeVar
 
 import numpy as np
@@ -105,10 +106,11 @@ def _load_frames(cache: Path, kind: str, count: int, frames: int) -> Tensor:
     path = cache / f"rendered_{kind}.npy"
     if not path.exists():
         cache.mkdir(parents=True, exist_ok=True)
-        temporary = path.with_suffix(".tmp")
-        np.lib.format.open_memmap(temporary, "w+", np.uint8, (count, frames, SIZE, SIZE, 3)).flush()
-        parallel_map_ranges(partial(_render_into_file, temporary, kind, frames), count)
-        temporary.replace(path)
+        with TemporaryDirectory(dir=cache) as folder:  # Other trainings may be filling the same cache.
+            temporary = Path(folder, path.name)
+            np.lib.format.open_memmap(temporary, "w+", np.uint8, (count, frames, SIZE, SIZE, 3)).flush()
+            parallel_map_ranges(partial(_render_into_file, temporary, kind, frames), count)
+            temporary.replace(path)
     return torch.from_numpy(np.load(path, mmap_mode="c")).to(torch.get_default_device())
 
 

@@ -56,7 +56,8 @@ LEGACY_UNET_SETTINGS = {
 def streaming_folder(location: str, weights_dir: str) -> Path:
     """Return the folder of a streaming network, converting an official checkpoint first if necessary."""
     folder = resolve_weights(location, weights_dir)
-    return find_or_convert(folder, "network", ("streaming_t2v.ckpt",), convert_streaming, weights_dir)
+    other_parts = ("vae", "text_encoder", "image_encoder")
+    return find_or_convert(folder, "network", ("streaming_t2v.ckpt",), convert_streaming, weights_dir, other_parts)
 
 
 def refiner_folder(location: str, weights_dir: str) -> Path:

@@ -6,6 +6,7 @@ lack. Open-Sora-Plan's text encoder is such a file.
 
 from __future__ import annotations
 
+import os
 import time
 from http import HTTPStatus
 from pathlib import Path
@@ -18,6 +19,9 @@ RANGE_BYTES = 2**30
 RETRY_SECONDS = (1, 2, 4, 8, 15, 30)
 """The pauses before the repetitions of a failed request. The list starts again whenever the file has grown."""
 
+_WRITE_IN_PLACE = os.O_WRONLY | os.O_CREAT | getattr(os, "O_BINARY", 0)
+"""Unlike the modes of `open`, these flags create a file, but neither truncate it nor append to it."""
+
 
 class _ShortResponseError(OSError):
     """The server ended a response before the end of the requested range."""
@@ -27,7 +31,7 @@ def download_in_ranges(url: str, file: Path, size: int, sha256: str = "") -> Non
     """Download `size` bytes to a file, which gets its name only when it is complete.
 
     The download continues after a dropped connection or a server's temporary error. If it is given up or interrupted,
-    the next call resumes it.
+    the next call resumes it. Simultaneous calls need no lock, because they write the same bytes at the same offsets.
 
     Raises:
         OSError: The server did not send the requested bytes, or the file does not have the hash `sha256`.
@@ -38,8 +42,8 @@ def download_in_ranges(url: str, file: Path, size: int, sha256: str = "") -> Non
     partial = partial_path(file)
     partial.parent.mkdir(parents=True, exist_ok=True)
     with (
-        partial.open("ab") as stream,
-        tqdm(desc=file.name, initial=stream.tell(), total=size, unit="B", unit_scale=True) as progress,
+        os.fdopen(os.open(partial, _WRITE_IN_PLACE, 0o666), "wb") as stream,
+        tqdm(desc=file.name, initial=stream.seek(0, os.SEEK_END), total=size, unit="B", unit_scale=True) as progress,
     ):
         pauses = iter(RETRY_SECONDS)
         most_bytes = stream.tell()  # A server that ignores ranges starts over, which is no progress.
@@ -54,7 +58,19 @@ def download_in_ranges(url: str, file: Path, size: int, sha256: str = "") -> Non
                 if pause is None or not _is_temporary(error):
                     raise
                 time.sleep(pause)
-    problem = "is too large" if partial.stat().st_size > size else ""
+    try:
+        if not file.exists():
+            _publish(partial, file, size, sha256)
+    except FileNotFoundError:
+        if not file.exists():  # Otherwise, another process has just published it.
+            raise
+    partial.unlink(missing_ok=True)
+
+
+def _publish(partial: Path, file: Path, size: int, sha256: str) -> None:
+    """Give a finished download its name, or remove it if it is wrong."""
+    actual_size = partial.stat().st_size
+    problem = "" if actual_size == size else f"is too {'large' if actual_size > size else 'small'}"
     if sha256 and not problem:
         problem = describe_checksum_mismatch(partial, sha256)
     if problem:
@@ -76,7 +92,6 @@ def _append_range(url: str, stream: BinaryIO, name: str, size: int, progress: An
         if response.status_code != HTTPStatus.PARTIAL_CONTENT:  # A server may ignore ranges and send it all.
             if response.headers.get("Content-Length") != str(size):
                 raise OSError(f"the server did not send {name}, which has {size / 1e9:.1f} GB")
-            stream.truncate(0)
             stream.seek(0)
             progress.reset()
         for block in response.iter_bytes():

@@ -12,8 +12,9 @@ import errno
 import hashlib
 import math
 import os
+import secrets
 import struct
-import tempfile
+import time
 import warnings
 import zipfile
 import zlib
@@ -44,6 +45,9 @@ DEFAULT_LIMIT = 2 * 1024**3
 
 FILL_AFTER_EVICTION = 0.9
 """Eviction shrinks the cache to this fraction of its limit, so that many writes pass before the next scan."""
+
+ABANDONED_AFTER_SECONDS = 86400
+"""The age at which eviction deletes the temporary file of a killed process."""
 
 TALLY_FILE, TALLY_UNIT = ".size", 1024
 """The file whose length, times `TALLY_UNIT`, estimates the cache's size. Processes append to it without a lock."""
@@ -120,19 +124,17 @@ class FeatureCache:
         """Store arrays atomically, so that readers never see a partial entry."""
         if self._folder is None:
             return
-        temporary: Path | None = None
+        temporary = self._folder / f"{secrets.token_hex(8)}.part"  # `tempfile` would ignore the umask.
         try:
-            with tempfile.NamedTemporaryFile(dir=self._folder, suffix=".part", delete=False) as file:
-                temporary = Path(file.name)
+            with temporary.open("xb") as file:
                 np.savez_compressed(file, allow_pickle=False, **arrays)
                 size = file.tell()
             temporary.replace(self._path(self._folder, content, identity))
             self._enforce_limit(self._folder, size)
         except OSError as error:
             self._disable(f"cannot be written ({error.strerror or error})")
-            if temporary is not None:
-                with contextlib.suppress(OSError):
-                    temporary.unlink(missing_ok=True)
+            with contextlib.suppress(OSError):
+                temporary.unlink(missing_ok=True)
 
     def _disable(self, problem: str) -> None:
         self._warn(f"Feature caching is disabled: the cache folder {self._folder} {problem}.")
@@ -155,10 +157,13 @@ class FeatureCache:
     def _evict(self, folder: Path) -> int:
         """Delete the least recently used entries down to `FILL_AFTER_EVICTION`, and return the remaining size."""
         entries = []
-        for path in folder.glob("*.npz"):
+        for path in folder.glob("*"):
             with contextlib.suppress(FileNotFoundError):  # another process may have evicted the entry
                 status = path.stat()
-                entries.append((status.st_mtime_ns, status.st_size, path))
+                if path.suffix == ".npz":
+                    entries.append((status.st_mtime_ns, status.st_size, path))
+                elif path.suffix == ".part" and time.time() - status.st_mtime > ABANDONED_AFTER_SECONDS:
+                    path.unlink()
         total = sum(size for _, size, _ in entries)
         for _, size, path in sorted(entries):
             if total <= FILL_AFTER_EVICTION * self._max_bytes:

@@ -327,6 +327,24 @@ def test_a_large_download_is_repeated_while_it_makes_progress(faults, finishes, 
         assert len(hub.sent) == len(faults) + finishes
 
 
+def test_simultaneous_downloads_of_a_large_file_do_not_damage_it(tmp_path, monkeypatch):
+    file = tmp_path / "one.bin"
+    content = b"12345678"
+    overtakers = [lambda: download_in_ranges("", file, len(content))]
+
+    def receive_half(url, stream, *_):
+        start = stream.tell()
+        if start and overtakers:
+            overtakers.pop()()
+        stream.write(content[start : start + 4])
+        stream.flush()
+
+    monkeypatch.setattr("generators.weights.large_files._append_range", receive_half)
+    download_in_ranges("", file, len(content))
+    assert file.read_bytes() == content
+    assert list(tmp_path.iterdir()) == [file]
+
+
 def test_a_large_file_with_another_hash_is_removed(tmp_path: Path) -> None:
     file = tmp_path / "weights" / "one.bin"
     with use_hub(Hub({"owner/name": FILES}), tmp_path) as hub, pytest.raises(OSError, match=r"SHA-256.*was removed"):

@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 import errno
+import platform
 import secrets
 import shutil
 import tempfile
+import time
+import zlib
 from contextlib import suppress
 from pathlib import Path
 
 from filelock import FileLock
 
 PREFIX = "bench_command_"
+
+ABANDONED_AFTER_SECONDS = 7 * 86400
+"""The age at which another machine's folder is removed. Machines may share TMPDIR without sharing their locks."""
 
 PROBE_BYTES = 2**18
 """A disk counts as full if a file of this size does not fit."""
@@ -22,11 +28,14 @@ class WorkFolder:
 
     def __init__(self) -> None:
         parent = Path(tempfile.gettempdir())
+        own_prefix = f"{PREFIX}{zlib.crc32(platform.node().encode()):08x}"
         for lock_path in parent.glob(f"{PREFIX}*.lock"):
-            if lock_path.with_suffix("").is_dir():  # Otherwise its owner is about to create the folder.
-                with suppress(OSError), _lock(lock_path).acquire(blocking=False):  # It is in use, or another user's.
-                    _remove(lock_path)
-        self.path = parent / f"{PREFIX}{secrets.token_hex(8)}"
+            with suppress(OSError):  # The folder is in use, is another user's, or is about to be created.
+                age = time.time() - lock_path.with_suffix("").stat().st_mtime
+                if lock_path.name.startswith(own_prefix) or age > ABANDONED_AFTER_SECONDS:
+                    with _lock(lock_path).acquire(blocking=False):
+                        _remove(lock_path)
+        self.path = parent / f"{own_prefix}{secrets.token_hex(4)}"
         self._lock = _lock(self.path.with_suffix(".lock"))
         with suppress(OSError):  # On a file system without locks, no folder counts as abandoned.
             self._lock.acquire()

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import errno
 import multiprocessing
 import os
 import shutil
+import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -13,11 +17,13 @@ import torch
 from diffusers import UNet3DConditionModel
 from huggingface_hub import constants
 from safetensors import SafetensorError
+from safetensors.torch import save_file
 
 from generators.streaming_t2v import checkpoint
 from generators.streaming_t2v.loading import refiner_folder
 from generators.weights import MissingWeightsError
-from generators.weights.conversion import convert_once
+from generators.weights.conversion import convert_once, find_or_convert
+from generators.weights.publishing import FILE_LIST, remove_abandoned_drafts
 from tests.mock_hub.checkpoints import lvdm_name
 from tests.support.models.tiny_networks import tiny_unet
 
@@ -119,3 +125,101 @@ def test_unwritable_folder_is_skipped_or_reported(
     ) as error:
         convert_once(official_checkpoint, str(tmp_path / "weights"), convert_slowly)
     assert "make that folder writable" in str(error.value)
+
+
+@pytest.fixture(params=["per machine", "unsupported"])
+def without_locks(request, monkeypatch):
+    def flock(*_):
+        if request.param == "unsupported":
+            raise OSError(errno.ENOSYS, "Function not implemented")
+
+    monkeypatch.setattr("fcntl.flock", flock)
+
+
+def convert_as(writer, file, halfway=lambda: None):
+    """Convert to two components that name their writer, and call `halfway` between them."""
+
+    def write(_, folder):
+        for part in ("unet", "vae"):
+            (folder / part).mkdir(parents=True)
+            (folder / part / "config.json").write_text(f'"{writer}"')
+            save_file({"weight": torch.ones(4)}, folder / part / "model.safetensors")
+            if part == "unet":
+                halfway()
+
+    return find_or_convert(file, "unet", (), write, str(file.parent), ["vae"])
+
+
+def list_writers(folder):
+    return [file.read_text().strip('"') for file in folder.glob("*/config.json")]
+
+
+@pytest.mark.usefixtures("without_locks")
+def test_the_first_finished_conversion_wins(official_checkpoint):
+    with ThreadPoolExecutor() as other_job:
+        overtake = partial(other_job.submit, convert_as, "fast", official_checkpoint)
+        folder = convert_as("slow", official_checkpoint, lambda: overtake().result())
+    assert list_writers(folder) == ["fast", "fast"]
+    assert list(folder.parent.glob("[!.]*")) == [folder]
+
+
+@pytest.mark.usefixtures("without_locks")
+@pytest.mark.parametrize("is_same_machine", [True, False])
+def test_a_killed_writer_blocks_nobody_and_leaves_nothing(official_checkpoint, tmp_path, monkeypatch, is_same_machine):
+    arguments = ("killed", official_checkpoint, lambda: signal.raise_signal(signal.SIGKILL))
+    process = multiprocessing.get_context("fork").Process(target=convert_as, args=arguments)
+    process.start()
+    process.join()
+    (draft,) = tmp_path.glob("*/*.unfinished")
+    if not is_same_machine:
+        monkeypatch.setattr("platform.node", lambda: "another")
+
+    def check_draft():  # Another machine's writer may still be alive.
+        assert draft.exists() != is_same_machine
+
+    folder = convert_as("next", official_checkpoint, check_draft)
+    assert list_writers(folder) == ["next", "next"]
+    assert list(folder.parent.glob("[!.]*")) == [folder]
+
+
+def test_a_suspended_writer_whose_draft_was_removed_starts_again(official_checkpoint, tmp_path, monkeypatch):
+    limits = [3600, -1]
+
+    def clean_up():
+        monkeypatch.setattr("generators.weights.publishing.ABANDONED_AFTER_SECONDS", limits.pop())
+        remove_abandoned_drafts(tmp_path / "longvideo-bench")
+
+    assert list_writers(convert_as("only", official_checkpoint, clean_up)) == ["only", "only"]
+    assert not limits
+
+
+@pytest.mark.parametrize(("umask", "mode"), [(0o002, 0o664), (0o077, 0o600)])
+def test_converted_weights_follow_the_umask(official_checkpoint, umask, mode):
+    previous = os.umask(umask)
+    try:
+        folder = convert_as("owner", official_checkpoint)
+    finally:
+        os.umask(previous)
+    assert {file.stat().st_mode & 0o777 for file in folder.glob("*/*")} == {mode}
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [
+        lambda folder: shutil.rmtree(folder / "unet"),
+        lambda folder: (folder / "vae/config.json").unlink(),
+        lambda folder: (folder / "unet/model.safetensors").unlink(),
+        lambda folder: os.truncate(folder / "vae/model.safetensors", 75),
+    ],
+)
+def test_an_earlier_release_s_copy_is_converted_again_only_if_it_is_incomplete(official_checkpoint, damage):
+    earlier = convert_as("earlier", official_checkpoint)
+    (earlier / FILE_LIST).unlink()
+    assert convert_as("needless", official_checkpoint) == earlier
+    damage(earlier)
+    with pytest.warns(UserWarning, match="is incomplete"):
+        repaired = convert_as("repair", official_checkpoint)
+    assert list_writers(repaired) == ["repair", "repair"]
+    assert convert_as("needless", official_checkpoint) == repaired
+    shutil.rmtree(earlier)
+    assert convert_as("needless", official_checkpoint) == repaired

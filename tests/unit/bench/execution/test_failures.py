@@ -507,3 +507,12 @@ def test_the_folder_of_a_killed_program_is_removed_by_the_next_one(tmp_path, mon
         with WorkFolder() as new:
             assert set(tmp_path.glob("*/")) == {in_use, new}
     assert not list(tmp_path.iterdir())
+
+
+def test_a_program_s_folder_survives_a_machine_that_cannot_see_its_lock(tmp_path, monkeypatch):
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    monkeypatch.setattr("fcntl.flock", lambda *_: None)
+    with WorkFolder() as in_use:
+        monkeypatch.setattr("platform.node", lambda: "another")
+        with WorkFolder():
+            assert in_use.is_dir()

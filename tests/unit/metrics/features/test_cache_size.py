@@ -1,5 +1,6 @@
 """The feature cache keeps its size limit without scanning its folder for every write."""
 
+import os
 from pathlib import Path
 
 import numpy as np
@@ -30,3 +31,13 @@ def test_cache_of_an_earlier_release_is_counted(tmp_path):
     (tmp_path / TALLY_FILE).unlink()
     FeatureCache(tmp_path, max_bytes=40_000).put("video", "new", ENTRY)
     assert 0 < measure_size(tmp_path) <= 40_000
+
+
+def test_a_shared_cache_follows_the_umask_and_drops_abandoned_files(tmp_path):
+    for name in ("abandoned.part", "active.part"):
+        (tmp_path / name).touch()
+    os.utime(tmp_path / "abandoned.part", (0, 0))
+    FeatureCache(tmp_path).put("video", "feature", {"values": np.zeros(3)})
+    (entry,) = tmp_path.glob("*.npz")
+    assert list(tmp_path.glob("*.part")) == [tmp_path / "active.part"]
+    assert entry.stat().st_mode == (tmp_path / "active.part").stat().st_mode
