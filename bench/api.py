@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import inspect
 import os
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar
 
 if TYPE_CHECKING:
     from fractions import Fraction
@@ -20,6 +22,9 @@ if TYPE_CHECKING:
     from bench.store.records import Record
     from bench.store.store import Store
     from metrics import Metric, VideoScores
+
+P = ParamSpec("P")
+T = TypeVar("T")
 
 Names = str | Sequence[str]
 """A list of names, or one string with comma-separated names."""
@@ -39,7 +44,21 @@ def _api_call(*, reads_only: bool = False) -> Iterator[None]:
         yield
 
 
+def _reject_misplaced_urls(function: Callable[P, T]) -> Callable[P, T]:
+    """Decorate a function so that it raises ConfigError if an argument that must be a local path is a URL."""
+
+    @wraps(function)
+    def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
+        from bench._system.urls import check_local_arguments
+
+        check_local_arguments(inspect.signature(function).bind_partial(*args).arguments | kwargs)
+        return function(*args, **kwargs)
+
+    return wrapper
+
+
 @_api_call()
+@_reject_misplaced_urls
 def run(
     methods: Names = "all",
     prompts: str | int | Path | Sequence[str] = "",
@@ -117,6 +136,7 @@ def run(
 
 
 @_api_call()
+@_reject_misplaced_urls
 def score(
     paths: str | Path | Sequence[str | Path] = (),
     prompts: str | Path | Sequence[str] = "",
@@ -261,6 +281,7 @@ def score_frames(
 
 
 @_api_call(reads_only=True)
+@_reject_misplaced_urls
 def report(
     *runs: str | Path,
     out: str | Path | None = None,

@@ -11,6 +11,7 @@ import click
 
 from bench._system.console import escape_text, log_message, muted_messages, print_output
 from bench._system.portability import quote_argument
+from bench._system.urls import require_local_input
 from bench.cli.help import Command
 from bench.errors import ConfigError
 
@@ -63,6 +64,8 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], report_folder: Path | 
     from bench.store.reviews import read_review, restore_answers
     from bench.store.store import find_latest_run, open_store
 
+    for folder in out:
+        require_local_input(folder)
     if report_folder is not None and not (report_folder / FILE_LIST).is_file():
         raise ConfigError(f"--report {report_folder}: has no report. Pass the folder that contains its index.html.")
     stores = [open_store(str(folder)) for folder in out or (find_latest_run(Path("results")),)]

@@ -24,6 +24,7 @@ from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 import msgspec
 from msgspec import Meta, Struct
 
+from bench._system.urls import require_local_input
 from bench.config.override_text import Override, parse_text, to_plain_value
 from bench.config.presets import MODERN_PROFILE, PRETRAINED_PROFILE, defines_method, select_presets
 from bench.config.provenance import current_release
@@ -388,6 +389,7 @@ def _parse_toml(text: str) -> dict[str, Any]:
 
 def _read_toml(source: str) -> dict[str, Any]:
     """Parse one profile without resolving `extends`. A byte order mark is ignored."""
+    require_local_input(source)
     built_in = packaged_profiles()
     choices = f"Pass the path of a .toml file, or one of: {', '.join(built_in)}"
     if source not in built_in and not is_profile_file(source):

@@ -18,6 +18,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from bench._system.console import escape_text, log_message
+from bench._system.urls import find_url
 from bench.errors import ConfigError
 from bench.inputs.file_names import extract_alphanumerics, tokenize_name
 from bench.inputs.folders import VIDEO_EXTENSIONS
@@ -207,6 +208,8 @@ def _resolve_paths(videos: Sequence[VideoEntry], folder: Path, name: str) -> lis
             relocated[path] = file
         elif is_url:
             raise ConfigError(f"{name}: {escape_text(path)} is a URL. Download the file into the manifest's folder")
+    if all_missing and not relocated and (url := next(filter(find_url, stated), "")):
+        raise ConfigError(f"{name}: {escape_text(url)} is a URL. Download a local copy into the manifest's folder")
     if len(set(relocated.values())) < len(relocated):
         raise ConfigError(f"{name}: several paths resolve to the same file. Arrange the videos in the listed folders")
     if relocated:

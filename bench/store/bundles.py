@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from bench._system.urls import require_local_input, require_local_output
 from bench.errors import ConfigError, StoreError
 from bench.store.files import check_format, file_digest, is_visible
 from bench.store.folder import create_local_folder
@@ -44,6 +45,10 @@ def open_runs(runs: Sequence[str], out: str | None) -> Iterator[list[Store]]:
     Bundles stay unpacked for the duration of the block. A report on a bundle or on several runs requires `out`.
     """
     bundles = [run for run in runs if is_bundle(run)]
+    if runs:
+        require_local_output(out)
+    for bundle in bundles:
+        require_local_input(bundle)
     if (len(runs) > 1 or bundles) and out is None:
         raise ConfigError("a report on several runs or on a bundle needs an output folder. Pass --out.")
     with TemporaryDirectory() as scratch:
@@ -57,6 +62,7 @@ def open_records(run: str) -> Store:
     """Open a folder, URL or bundle in order to read its records. The videos of a bundle are not unpacked."""
     if not is_bundle(run):
         return open_store(run)
+    require_local_input(run)
     folder, remove = create_local_folder()
     with remove:
         store = unpack(Path(run), folder, records_only=True)

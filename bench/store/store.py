@@ -17,9 +17,10 @@ from functools import cached_property
 from pathlib import Path
 
 from bench._compat.earlier_scores import EarlierScores, holds_earlier_scores
-from bench._system.console import escape_text
+from bench._system.console import escape_text, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import parse_stored_path
+from bench._system.urls import find_url
 from bench.config.provenance import current_release
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
@@ -588,6 +589,10 @@ def open_store(location: str, records: bool = True) -> Store:
     If `records` is set, all records in object storage are downloaded now, and those of release 0.1.0 are converted.
     Workers need only the records of their own cells. If they converted the folder too, they would overwrite run.json.
     """
+    if "://" not in location and (url := find_url(location)):  # `pathlib` has merged its slashes.
+        if not Path(location, "run.json").is_file():
+            return open_store(url, records)
+        log_message(f"warning: {location} is a local folder, not {url}. Move the folder, or pass the URL as a string")
     if "://" in location:
         return Store(location, ObjectStorage(location, records))
     folder = find_existing_spelling(Path(location))

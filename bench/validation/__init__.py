@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pandas as pd
 
+from bench._system.urls import require_local_output
 from bench.config.provenance import installed_version
 from bench.errors import StoreError
 from bench.validation.cuts import summarize_cuts
@@ -49,6 +50,7 @@ def run_validation(
     Raises:
         StoreError: If the directory cannot be created.
     """
+    require_local_output(out)
     try:
         out.mkdir(parents=True, exist_ok=True)
     except OSError as cause:

@@ -67,6 +67,8 @@ def fetch_weights(entry: Weights, weights_dir: str = "") -> Path:
     """
     if entry.read_by:
         weights_dir = ""
+    if "://" in str(weights_dir):
+        raise MissingWeightsError(f"{weights_dir} is a URL, but weights must be local. Fetch them into a folder", entry)
     existing = find_weights(entry, weights_dir) if entry.renamed_from else None
     fetch = {"hub": _fetch_hub, "torchvision": _fetch_torchvision, "github": _fetch_github}[entry.source]
     if existing is None:

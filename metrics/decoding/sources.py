@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import stat
 import unicodedata
 from dataclasses import dataclass
@@ -30,6 +31,7 @@ MAX_FRAME_PIXELS = 8192 * 8192
 """Maximum pixels per frame, twice as many as 8K. Converting a 15,872 x 15,872 frame takes gigabytes."""
 
 _PLAYLIST_SIGNATURES = (b"#EXTM3U", b"ffconcat version", b"<MPD", b"v=0\r\n", b"v=0\n", b"[playlist]")
+_URL_IN_PATH = re.compile(r"/([a-z][a-z0-9]+):/([^?]+)")  # A URL that was taken for a relative path.
 _DEVICE_FOLDERS = (Path("/dev"), Path("/dev/fd"), Path("/proc/self/fd"))
 
 UNEVEN_FPS_PREFIX = "states"
@@ -172,6 +174,8 @@ def source_kind(path: str | Path) -> Literal["folder", "animation", "array", "co
     except (FileNotFoundError, NotADirectoryError) as error:
         if path.is_symlink():
             raise VideoError("missing", f"{path} is a link to {path.readlink()}, which does not exist") from error
+        if url := _URL_IN_PATH.search(path.as_posix()):
+            raise VideoError("missing", f"{url[1]}://{url[2]} is a URL: download it, and use the local copy") from error
         raise VideoError("missing", f"{path} does not exist") from error
     except (OSError, ValueError) as error:
         raise VideoError("unreadable", f"{path} cannot be opened: {error}") from error
