@@ -1,5 +1,6 @@
 """Click classes that structure `--help`: commands and options under headings, followed by examples."""
 
+import os
 import sys
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -8,6 +9,7 @@ from typing import Any
 import click
 
 from bench._system.portability import requote_example
+from bench._system.urls import check_local_arguments
 from bench._system.wrapping import wrap_for
 from bench.cli.repeated_options import warn_of_repeated_options
 
@@ -54,11 +56,21 @@ class Command(click.Command):
         self.examples = examples
 
     def parse_args(self, context: click.Context, arguments: list[str]) -> list[str]:
-        """Parse the command line, and warn of the values that a repeated option overrides."""
+        """Parse the command line, reject misplaced URLs, and warn of the values that a repeated option overrides."""
         remaining = super().parse_args(context, list(arguments))  # Click consumes the list.
         if not context.resilient_parsing:  # Shell completion must print nothing else.
             warn_of_repeated_options(context, arguments)
+            unconverted, _, _ = self.make_parser(context).parse_args(list(arguments))
+            check_local_arguments(unconverted)
         return remaining
+
+    def invoke(self, context: click.Context) -> Any:
+        """Run the command. Under torchrun or accelerate, each rank is an independent command."""
+        if "LOCAL_RANK" in os.environ:
+            from bench.cli.ranks import isolate_rank
+
+            context.with_resource(isolate_rank(context))
+        return super().invoke(context)
 
     def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """Write one section per heading. Options without a heading come first."""

@@ -16,6 +16,7 @@ from bench.execution.methods import AttemptFailed, LoadedMethod, MethodRunner, r
 from bench.execution.retries import RetryingMethod
 from bench.failures.policy import is_loss
 from bench.planning.grid import FIRST_CHUNK, Grid
+from generators.supervision.launchers import leave_process_group
 
 IDLE_MEMORY_FRACTION = 0.2
 """The processes of methods that wait for their next video may take this share of the available memory, in total."""
@@ -36,7 +37,7 @@ class Runners:
         self.warnings: list[str] = []
         self._grid = grid
         self._catalog = catalog
-        self._environment = dict(os.environ)
+        self._environment = leave_process_group(os.environ)
         self._methods: dict[str, RetryingMethod] = {}
         self._video_keys: dict[str, set[str]] = defaultdict(set)  # The videos that each method has attempted.
         self._active_name = ""

@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import IO, Any
 
 from generators.supervision.deadline import Deadline
+from generators.supervision.launchers import leave_process_group
 from generators.supervision.output_log import OutputLog, OutputReader
 from generators.supervision.process_tree import ProcessTree
 
@@ -117,5 +118,6 @@ def run_program(
 
 
 def build_environment(changes: Mapping[str, str]) -> dict[str, str]:
-    """Return the current environment without `PYTHON_VARIABLES`, updated with `changes`."""
-    return {name: value for name, value in os.environ.items() if name not in PYTHON_VARIABLES} | dict(changes)
+    """Return the current environment without `PYTHON_VARIABLES` and other ranks, updated with `changes`."""
+    inherited = leave_process_group(os.environ)
+    return {name: value for name, value in inherited.items() if name not in PYTHON_VARIABLES} | dict(changes)

@@ -1,0 +1,101 @@
+"""Under torchrun or accelerate, each rank has its own GPUs, and models have a process group of their own."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import bench
+from baselines.adapters.program.process_group import build_environment
+from bench.cli import cli
+from tests.support.tiny_grid import PROFILE, PROMPTS, arguments, call, videos
+
+PLUGIN = """
+import os
+from dataclasses import dataclass
+import numpy as np
+from generators.api import method
+
+@method(name="joins", title="Joins", paper="", licence="none", continues_start=False, reads_start=False)
+@dataclass
+class Joins:
+    def generate(self, request, start):
+        if "LOCAL_RANK" in os.environ:
+            import torch.distributed as distributed
+            assert os.environ["WORLD_SIZE"] == "1"
+            distributed.init_process_group("gloo")
+            distributed.barrier()
+            distributed.destroy_process_group()
+        with open("calls.txt", "a") as calls:
+            print(request.prompt, file=calls)
+        rng = np.random.default_rng([len(request.prompt), int(os.environ.get("RANK", 0))])
+        yield rng.integers(0, 256, (request.num_frames, request.height, request.width, 3), np.uint8)
+"""
+
+
+@pytest.fixture(autouse=True)
+def workdir(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def second_rank(monkeypatch):
+    variables = {"RANK": "1", "LOCAL_RANK": "1", "WORLD_SIZE": "2", "LOCAL_WORLD_SIZE": "2"}
+    for name, value in (variables | {"TORCHELASTIC_USE_AGENT_STORE": "True"}).items():
+        monkeypatch.setenv(name, value)
+    monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
+
+
+@pytest.mark.usefixtures("second_rank")
+@pytest.mark.parametrize(
+    ("command", "gpus", "visible", "local_rank"),
+    [
+        ("run", "4,5", "5", "0"),
+        ("score", 2, "1", "0"),
+        ("run", 1, "0", "0"),
+        ("run", "", "", "0"),
+        ("run --profile paper --executor processes --gpus-per-worker 2", 4, "1,3", "0"),
+        ("run --profile paper --executor processes --workers 2", "4,5", "4,5", "1"),
+        ("run --set run.device=cuda:1", "4,5", "4,5", "1"),
+        ("run --set methods.svd.device=cuda:1", "4,5", "4,5", "1"),
+        ("score --device cuda:1", "4,5", "4,5", "1"),
+        ("run --plugin selects.py", "0,1", "0,1", "1"),
+    ],
+)
+def test_a_rank_sees_only_its_gpus_unless_the_user_selects_them(command, gpus, visible, local_rank, monkeypatch):
+    Path("selects.py").write_text('import os\nos.environ["CUDA_VISIBLE_DEVICES"] = os.environ["LOCAL_RANK"]')
+    if isinstance(gpus, str):
+        monkeypatch.setenv("CUDA_VISIBLE_DEVICES", gpus)
+    else:
+        monkeypatch.setattr("bench.cli.ranks._count_gpus", lambda: gpus)
+    seen = {}
+    monkeypatch.setattr(cli.commands[command.split()[0]], "callback", lambda **_: seen.update(os.environ))
+    assert call(*command.split()) == 0
+    assert (seen["CUDA_VISIBLE_DEVICES"], seen["LOCAL_RANK"], seen["WORLD_SIZE"]) == (visible, local_rank, "1")
+    assert (os.environ["LOCAL_RANK"], os.environ["WORLD_SIZE"]) == ("1", "2")
+
+
+@pytest.mark.usefixtures("second_rank")
+def test_a_program_that_the_python_api_starts_leaves_the_group_but_its_caller_stays():
+    before = dict(os.environ)
+    variables = build_environment({"MASTER_PORT": "1234"})
+    assert [variables[name] for name in ("RANK", "WORLD_SIZE", "LOCAL_RANK", "MASTER_PORT")] == ["0", "1", "1", "1234"]
+    assert "TORCHELASTIC_USE_AGENT_STORE" not in variables
+    assert dict(os.environ) == before
+
+
+@pytest.mark.slow
+def test_torchrun_generates_each_video_once_and_gives_a_serial_run_s_results(monkeypatch):
+    monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo0" if sys.platform == "darwin" else "lo")
+    for name, text in {"tiny.toml": PROFILE, "p.txt": PROMPTS, "plugin.py": PLUGIN}.items():
+        Path(name).write_text(text)
+    launcher = "-m torch.distributed.run --nproc_per_node 2 --rdzv-backend c10d --rdzv-endpoint 127.0.0.1:0"
+    launcher += " --local-addr 127.0.0.1 -m bench"
+    command = [sys.executable, *launcher.split(), *arguments("--metrics", "exposure", methods="joins")]
+    subprocess.run(command, check=True)
+    assert sorted(Path("calls.txt").read_text().splitlines()) == sorted(PROMPTS.splitlines())
+    assert call(*arguments("--metrics", "exposure", methods="joins", out="serial")) == 0
+    assert videos("out") == videos("serial")
+    assert bench.load("out")["value"].equals(bench.load("serial")["value"])
