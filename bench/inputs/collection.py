@@ -56,6 +56,7 @@ from bench.inputs.prompt_lists import (
     read_prompts,
 )
 from bench.inputs.prompt_schedules import Generator, TimedText, normalize_integer
+from bench.inputs.rank_repeats import warn_of_repeats_across_ranks
 from bench.inputs.schedule_checks import check_schedules, split_at_bars
 from bench.inputs.switch_frames import SVI_MAX_CLIPS, find_svi_frames
 from bench.inputs.tables.columns import CATEGORY_COLUMNS, normalize_column_name
@@ -132,6 +133,7 @@ def collect(
     videos = collect_by(names)
     if not manifest:
         warn_of_pooled_checkpoints(videos, names, collect_by)
+    warn_of_repeats_across_ranks(videos)
     schedules = split_at_bars([video.texts or (TimedText("", video.prompt),) for video in videos], switch_every)
     check_schedules(schedules, switch_every)
     return [

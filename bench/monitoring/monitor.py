@@ -24,7 +24,8 @@ class Monitor:
     random state and its GPU memory, and it may have its own `metrics`, `generators`, `baselines` or `prompts` module.
 
     Attributes:
-        out: the results folder. Later calls and later monitors add to it.
+        out: the results folder. Later calls and later monitors add to it. With a URL such as s3://bucket/run, the
+            scores go there, and the videos stay in `logged-videos/` in the working directory.
         profile: a packaged profile or a .toml file with the settings of the metrics.
         metrics: metric names, as a list or separated by commas; empty for the profile's metrics.
         fps: the frame rate of the videos.
@@ -40,9 +41,17 @@ class Monitor:
     set: Mapping[str, object] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
+        from bench._system.console import log_message
+        from bench._system.urls import find_url, require_local_input
         from bench.errors import require_supported_platform
 
         require_supported_platform()
+        require_local_input(self.profile)
+        if find_url(self.out):
+            from bench.monitoring.writer import find_video_folder
+
+            folder = find_video_folder(str(self.out))
+            log_message(f"warning: the videos are not uploaded. They stay in {folder}, which all ranks must share")
 
     def log(
         self,
@@ -58,7 +67,10 @@ class Monitor:
 
         Videos accumulate across calls, concurrent processes and ranks. Identical frames with the same
         prompt count once, so a padded sampler does not shift the mean. A resumed training run replaces the videos that
-        an earlier, ended process of the same rank logged for the same step and prompt.
+        an earlier, ended process of the same rank logged for the same step and prompt. If the number of ranks has
+        changed, or a prompt has moved to another rank, it replaces all of the earlier run's videos of that step.
+
+        The result covers the videos logged so far. For the mean of all ranks, call `log(step, [])` after a barrier.
 
         With the metrics of a packaged profile, or with "time_to_failure", the result also has the mean time to failure,
         the fraction of videos that "failed", and the fraction for each cause that occurs, such as "failed_loop".
@@ -87,7 +99,7 @@ class Monitor:
         from bench.errors import ConfigError
         from bench.monitoring.client import convert_videos, score_in_child
         from bench.monitoring.request import Request
-        from bench.monitoring.writer import register_writer
+        from bench.monitoring.writer import find_video_folder, register_writer
 
         if isinstance(frames, Iterator) and not isinstance(prompt, str) and len(prompt) != 1:
             frames = list(frames)  # Only the prompts show that the iterator yields videos, not the chunks of one.
@@ -112,7 +124,7 @@ class Monitor:
             step=int(step),
             prompts=prompts,
             seed=None if seed is None else int(seed),
-            writer=register_writer(Path(self.out)),
+            writer=register_writer(find_video_folder(str(self.out))),
         )
         return score_in_child(request, videos)
 

@@ -23,6 +23,7 @@ from bench.execution.run import execute
 from bench.inputs.manifest import VideoEntry
 from bench.monitoring.request import Reply, Request, read_has_nonfinite, read_video
 from bench.monitoring.step_log import NewVideo, StepLog
+from bench.monitoring.writer import find_video_folder
 from bench.planning.options import ScoreOptions
 from bench.planning.prepare import check_scoring_device, prepare_scoring
 from bench.store.ffv1 import VideoWriter
@@ -58,7 +59,7 @@ def _error_reply(error: BenchError | MetricError) -> Reply:
 
 def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
     check_scoring_device(_build_options(request), 'device="cpu"')
-    log = StepLog(Path(request.out), format_step_name(request.step))
+    log = StepLog(find_video_folder(request.out), format_step_name(request.step))
     make_folders(log.folder)
     with TemporaryDirectory(dir=log.folder, prefix=".new-") as folder:
         new_videos = [
@@ -71,6 +72,8 @@ def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
     # Ranks score in parallel. The second pass reuses those scores and writes the final list of videos.
     _score(request, videos)
     with hold_lock(log.lock_path, wait=True):
+        if imbalance := log.describe_imbalance():
+            log_message(f"warning: step {request.step}: {imbalance}")
         return _score(request, log.videos(), explain=True)
 
 

@@ -7,13 +7,15 @@ from __future__ import annotations
 
 import itertools
 import time
-from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence, Set
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 import msgspec
 
+from bench._system.console import abbreviate
+from bench._system.containers import group_by
 from bench.config.prompt import Prompt
 from bench.errors import CorruptFileError
 from bench.inputs.manifest import VideoEntry
@@ -89,6 +91,8 @@ class StepLog:
             for entry in before
             if _prompt_hash(entry.prompt) not in prompts or not self._is_superseded(entry, first_seed, writer)
         ]
+        redistributed = self._find_redistributed(before, prompts, first_seed, writer)
+        entries = [entry for entry in entries if entry.writer not in redistributed]
         samples = Counter[str]()
         for video in videos:
             prompt = _prompt_hash(video.prompt)
@@ -107,13 +111,66 @@ class StepLog:
         for name in {entry.file_name for entry in before} - {entry.file_name for entry in entries}:
             (self.folder / name).unlink(missing_ok=True)
 
+    def describe_imbalance(self) -> str:
+        """Return a warning if the ranks' videos may not add up to one validation set, and otherwise ""."""
+        entries = self._read()
+        ranks = Counter(entry.writer.rank for entry in entries if entry.writer)
+        world_sizes = {entry.writer.world_size for entry in entries if entry.writer}
+        if len(world_sizes) > 1:
+            return (
+                "its mean includes runs with different numbers of ranks. If one of them was abandoned, delete "
+                f"{self.folder}, and log the step again"
+            )
+        if world_sizes != {len(ranks)} or len(set(ranks.values())) > 1:  # Padding gives all ranks equally many videos.
+            return ""
+        by_prompt = group_by({entry.file_name: entry for entry in entries}.values(), lambda entry: entry.prompt)
+        fewest = min(map(len, by_prompt.values()))
+        repeated = [
+            repr(prompt)
+            for prompt, own in by_prompt.items()
+            if len(own) > fewest and len({entry.writer.rank for entry in own if entry.writer}) > 1
+        ]
+        if not repeated:
+            return ""
+        return (
+            f"these prompts repeat across ranks, and weigh more in the mean: {abbreviate(repeated, 3)}. If a sampler "
+            "pads the prompts, pass the same `seed` on all ranks, so that a repeat replaces the first video"
+        )
+
+    def _find_redistributed(
+        self, entries: Sequence[LogEntry], prompts: Set[str], first_seed: int | None, writer: Writer
+    ) -> set[Writer]:
+        """Return the processes of an ended run whose work `writer` repeats, but with another division among ranks."""
+        if writer.rank >= writer.world_size:  # The number of ranks is unknown.
+            return set()
+        ended = set()
+        earlier_writers: dict[str, set[Writer]] = defaultdict(set)  # Of each prompt that is logged again.
+        for entry in entries:
+            if entry.writer is not None and self._has_ended_before(entry, writer):
+                ended.add(entry.writer)
+                is_other_seed = entry.explicit_seed and first_seed not in (None, entry.seed)
+                if _prompt_hash(entry.prompt) in prompts and not is_other_seed:
+                    earlier_writers[entry.prompt].add(entry.writer)
+        # Only a predecessor of the same rank proves a restart. Other ranks may just have finished early.
+        is_restart = writer.world_size > 1 and any(other.rank == writer.rank for other in ended)
+        for others in earlier_writers.values():
+            is_resized = any(other.world_size != writer.world_size for other in others)
+            has_moved = is_restart and all(other.rank != writer.rank for other in others)
+            if is_resized or has_moved:
+                return ended
+        return set()
+
     def _is_superseded(self, entry: LogEntry, first_seed: int | None, writer: Writer) -> bool:
         """Return whether an entry is from an earlier, ended process that `writer` resumes."""
         if entry.explicit_seed and first_seed is not None:
             return False  # One process per seed is a sweep, not a restart. Equal seeds replace each other in `add`.
         if entry.writer is None:
             return first_seed is None
-        if entry.writer.id == writer.id or entry.writer.rank != writer.rank:
+        return entry.writer.rank == writer.rank and self._has_ended_before(entry, writer)
+
+    def _has_ended_before(self, entry: LogEntry, writer: Writer) -> bool:
+        """Return whether an entry was logged before `writer` started, by a process that has ended."""
+        if entry.writer is None or entry.writer.id == writer.id:
             return False
         return entry.logged < writer.started and not is_running(self._out, entry.writer.id)
 
@@ -123,7 +180,7 @@ class StepLog:
         content = read_json(self._path)
         check_format(self._path, content, FORMAT)
         try:
-            return msgspec.convert(content.get("entries"), list[LogEntry])
+            return _infer_world_size(msgspec.convert(content.get("entries"), list[LogEntry]))
         except msgspec.ValidationError as error:
             raise CorruptFileError(f"{self._path} is corrupt ({error}): delete it and log the step again") from error
 
@@ -133,6 +190,15 @@ class StepLog:
         entries = [LogEntry(record.prompt.text, record.seed, record.video_sha256) for record in records]
         latest = {entry.file_name: entry for entry in entries}
         return [entry for name, entry in latest.items() if (self.folder / name).exists()]
+
+
+def _infer_world_size(entries: list[LogEntry]) -> list[LogEntry]:
+    """Fill in the number of ranks, which earlier releases did not store, from the highest rank."""
+    size = 1 + max((entry.writer.rank for entry in entries if entry.writer), default=0)
+    for index, entry in enumerate(entries):
+        if entry.writer and not entry.writer.world_size:
+            entries[index] = replace(entry, writer=replace(entry.writer, world_size=size))
+    return entries
 
 
 def _prompt_hash(prompt: str) -> str:

@@ -12,7 +12,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
+from urllib.parse import quote
 
+from bench._system.urls import find_url
 from bench.errors import ConfigError, StoreError
 
 
@@ -24,11 +26,21 @@ class Writer:
         id: unique across machines and restarts.
         rank: its rank in distributed training; 0 for a single process.
         started: Unix time at which the process started.
+        world_size: the number of ranks; 0 in the logs of releases that did not store it.
     """
 
     id: str
     rank: int
     started: float
+    world_size: int = 0
+
+
+def find_video_folder(out: str) -> Path:
+    """Return the local folder for the logged videos of a results folder. A bucket receives only the scores."""
+    url = find_url(out)
+    if not url or Path(out, "logged").is_dir():  # Earlier releases took a URL for a relative path.
+        return Path(out)
+    return Path("logged-videos", quote(url.partition("://")[2].rpartition("@")[2].strip("/"), safe=""))
 
 
 def register_writer(out: Path) -> Writer:
@@ -47,7 +59,8 @@ def register_writer(out: Path) -> Writer:
             raise StoreError(f"cannot write results to {out} ({error.strerror}): choose another `out`") from error
         with suppress(OSError):  # Without file locks, the start time alone tells earlier processes apart.
             fcntl.lockf(descriptor, fcntl.LOCK_EX)
-    return Writer(writer_id, _current_rank(), started)
+    rank, world_size = _read_rank_and_world_size()
+    return Writer(writer_id, rank, started, world_size)
 
 
 def is_running(out: Path, writer_id: str) -> bool:
@@ -64,14 +77,16 @@ def _lock_path(out: Path, writer_id: str) -> Path:
     return out / "logged" / ".writers" / writer_id
 
 
-def _current_rank() -> int:
-    """Return the rank from `torch.distributed` if it is initialized, otherwise from `RANK`, otherwise 0."""
+def _read_rank_and_world_size() -> tuple[int, int]:
+    """Ask `torch.distributed` if it is initialized, and otherwise read `RANK` and `WORLD_SIZE`."""
     distributed = sys.modules.get("torch.distributed")
     if distributed is not None and distributed.is_available() and distributed.is_initialized():
-        return int(distributed.get_rank())
+        return int(distributed.get_rank()), int(distributed.get_world_size())
+    size = os.environ.get("WORLD_SIZE", "")
+    world_size = int(size) if size.isdecimal() else 1
     rank = os.environ.get("RANK") or "0"
     try:
-        return max(0, int(rank))  # Several trainers use -1 for "not distributed".
+        return max(0, int(rank)), world_size  # Several trainers use -1 for "not distributed".
     except ValueError:
         raise ConfigError(f"the environment variable RANK must be an integer, got {rank!r}") from None
 

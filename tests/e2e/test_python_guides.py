@@ -63,7 +63,7 @@ def test_python_api():
 def test_monitor_training():
     logged = {}
     wandb = SimpleNamespace(log=lambda means, step: logged.update({step: means}))
-    (code,) = read_blocks("guides/monitor-training.md", "python")
+    code, _ = read_blocks("guides/monitor-training.md", "python")
     exec(code, {"pipeline": pipeline, "prompts": PROMPTS, "step": 1000, "wandb": wandb})
     assert logged[1000]["scuts"] == 0
     assert bench.load("results/train").query("step == 1000")["prompt"].unique().tolist() == PROMPTS

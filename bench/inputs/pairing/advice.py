@@ -27,6 +27,7 @@ from bench.inputs.pairing.candidates import (
     Strays,
     find_restarting_job,
     find_varying_numbers,
+    has_padding,
     list_globs,
     list_model_patterns,
     list_number_patterns,
@@ -83,7 +84,7 @@ class Advisor:
         candidates = list(list_strays(error.videos, error.listing))
         yield from (self._explain_strays(error, strays) for strays in candidates if strays.is_certain)
         if remedy := self._find_remedy(error, ()):
-            yield error.describe(error.problem, remedy.text)
+            yield error.describe(_describe_problem(error) if _is_padded(error) else error.problem, remedy.text)
         yield from (self._explain_strays(error, strays) for strays in candidates if not strays.is_certain)
         if single := self._find_single_stray(error):
             yield self._explain_strays(error, single)
@@ -132,7 +133,7 @@ class Advisor:
         if isinstance(error, MixedModelsError):
             return self._split_by_pattern(error, strays) or self._split_by_globs(error, strays)
         is_whole_list = len(error.listing.texts) == self._num_prompts  # A pattern cannot select a category.
-        if not is_whole_list or find_restarting_job(error.videos.names):
+        if not is_whole_list or (find_restarting_job(error.videos.names) and not _is_padded(error)):
             return None
         return self._count_by_pattern(error, strays) or self._pair_in_order(error, strays)
 
@@ -164,13 +165,13 @@ class Advisor:
     def _is_sensible(self, pattern: str, error: AmbiguityError) -> bool:
         """Return whether a pattern pairs the videos of an error, and nothing speaks against the result."""
         paired = self._try(error.videos.paths, pattern)
-        if not paired or _has_unexplained_repeats(paired):
+        if not paired or (_has_unexplained_repeats(paired) and not _is_padded(error)):
             return False
         texts = pair_videos(error.videos, error.listing, pattern).texts
         if _contradicts_names(texts, error.videos, error.listing):
             return False
         labels = {number.label for number in find_varying_numbers(error.videos.names)}
-        if "{seed}" in pattern and not labels & SAMPLE_LABELS:
+        if "{seed}" in pattern and not labels & SAMPLE_LABELS and not _is_padded(error):
             # `0_0` to `2_1` may also be six prompts in batches, so the samples must cover the whole list evenly.
             counts = Counter(texts)
             if len({counts[text] for text in error.listing.texts}) > 1:
@@ -188,7 +189,7 @@ class Advisor:
         for pattern in patterns:
             paired = self._try(others, pattern)
             changes_prompts = any(inferred.get(video.path, video.prompt) != video.prompt for video in paired)
-            if not paired or changes_prompts or _has_unexplained_repeats(paired):
+            if not paired or changes_prompts or (_has_unexplained_repeats(paired) and not _is_padded(error)):
                 return "score these videos in a separate command, and "
         return ""
 
@@ -251,8 +252,15 @@ class Advisor:
             return []
 
 
+def _is_padded(error: AmbiguityError) -> bool:
+    return has_padding(error.videos.names, len(error.listing.texts))
+
+
 def _describe_problem(error: AmbiguityError) -> str:
-    if job := find_restarting_job(error.videos.names):
+    job = find_restarting_job(error.videos.names)
+    if _is_padded(error):
+        return f"the numbers cover the list, but some repeat on another {job}, as when a sampler pads the list"
+    if job:
         return (
             f"{error.problem}. The numbering restarts for each {job}, so no pattern can tell which prompts each {job} "
             "received"

@@ -90,6 +90,23 @@ def find_restarting_job(names: Sequence[str]) -> str:
     return ""
 
 
+def has_padding(names: Sequence[str], num_prompts: int) -> bool:
+    """Return whether jobs divide the list's numbers among them but repeat some, as a sampler's padding does.
+
+    Example:
+        >>> has_padding(["rank0_0", "rank1_1", "rank0_2", "rank1_0"], num_prompts=3)
+        True
+    """
+    label = find_restarting_job(names)
+    if not label:
+        return False
+    numbers = find_varying_numbers(names)
+    jobs = next(number.values for number in numbers if number.label == label)
+    values = _select_counters(numbers)[0].values
+    numbers_per_job = Counter(job for job, _ in set(zip(jobs, values, strict=True)))
+    return max(numbers_per_job.values()) < len(set(values)) == num_prompts
+
+
 def list_number_patterns(names: Sequence[str], rank: int = 0) -> list[str]:
     """Return the patterns in which a number counts the prompts, from 0 and from 1. The likeliest has `rank` 0."""
     numbers = find_varying_numbers(names)

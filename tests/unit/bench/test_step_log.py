@@ -98,3 +98,47 @@ def test_a_writer_counts_as_running_until_it_is_killed(tmp_path):
         assert is_running(tmp_path, writer_id)
         process.kill()
     assert not is_running(tmp_path, writer_id)
+
+
+def launch(log, run, shares, seed=lambda rank: None, world_size=None):
+    """Log one video per letter of each rank's share. Its content names the run, the rank and the prompt."""
+    size = len(shares) if world_size is None else world_size
+    writers = [Writer(f"{run}{rank}", rank, time.time(), size) for rank in range(len(shares))]
+    for writer, prompts in zip(writers, shares, strict=True):
+        for prompt in prompts:
+            add(log, writer, f"{writer.id}{prompt}", prompt, seed(writer.rank))
+
+
+@pytest.mark.parametrize("is_earlier_release", [False, True])
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [(["ac", "bd"], ["abcd"]), (["abcd"], ["ac", "bd"]), (["a", "b", "c"], ["a", "b"]), (["ac", "bd"], ["ab", "cd"])],
+)
+def test_training_that_divides_its_prompts_differently_replaces_the_step(log, before, after, is_earlier_release):
+    launch(log, "old", before, world_size=0 if is_earlier_release else None)
+    launch(log, "new", after)
+    assert stored(log) == [f"new{rank}{prompt}" for rank, prompts in enumerate(after) for prompt in prompts]
+    assert not log.describe_imbalance()
+
+
+def test_the_seeds_of_ranks_that_no_longer_exist_are_replaced(log):
+    launch(log, "old", ["a"] * 4, seed=lambda rank: rank)
+    launch(log, "new", ["a"] * 2, seed=lambda rank: rank)
+    assert stored(log) == ["new0a", "new1a"]
+
+
+@pytest.mark.parametrize(("prompt", "seed"), [("c", 0), ("a", 1)])
+def test_further_samples_from_another_number_of_ranks_are_added_with_a_warning(log, prompt, seed):
+    launch(log, "old", ["a", "b"], seed=lambda rank: 0)
+    launch(log, "new", [prompt], seed=lambda rank: seed)
+    assert len(stored(log)) == 3
+    assert "different numbers of ranks" in log.describe_imbalance()
+
+
+@pytest.mark.parametrize(
+    ("shares", "seed", "warns"),
+    [(["ac", "ba"], None, True), (["ac", "ba"], 0, False), (["ab", "ab"], None, False), (["ab", "a"], None, False)],
+)
+def test_only_padding_that_shifts_the_mean_gets_a_warning(log, shares, seed, warns):
+    launch(log, "run", shares, seed=lambda rank: seed)
+    assert ("weigh more in the mean: 'a'." in log.describe_imbalance()) == warns

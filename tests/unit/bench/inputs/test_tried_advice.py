@@ -224,3 +224,35 @@ def test_a_guessed_order_gets_a_warning_whose_advice_works(template, numbers, wa
 def test_a_clear_order_gets_no_warning(names, capsys):
     pair(write(names))
     assert not capsys.readouterr().err
+
+
+@pytest.mark.parametrize("samples", [1, 2])
+@pytest.mark.parametrize("ranks", [3, 8])
+def test_a_sampler_s_padding_is_not_called_a_restart(ranks, samples):
+    positions = range(6 if ranks == 3 else 8)
+    lines = {f"rank{at % ranks}-{at % 4}-{sample}_ema": at % 4 for at in positions for sample in range(samples)}
+    message = read_error(write(lines))
+    assert "restarts" not in message
+    assert pair("out", re.search(r"--names '(.+?)'", message)[1]) == lines
+
+
+@pytest.mark.parametrize(
+    ("template", "shares", "is_identical", "repeats"),
+    [
+        ("rank{rank}-{slug}-0", ["03", "10", "21"], False, 2),
+        ("gpu{rank}_{position}_{slug}", ["03", "10", "21"], True, 2),
+        ("rank{rank}-{slug}", ["0123", "13"], False, 2),  # Left by an earlier run.
+        ("rank{rank}-{slug}", ["0123", "0123"], True, 4),
+        ("rank{rank}-{slug}", ["0123", "0123"], False, 0),  # Each rank is a seed.
+        ("rank{rank}-{slug}", ["0123", "012"], False, 0),
+        ("rank{rank}-{slug}", ["02", "13"], True, 0),
+    ],
+)
+def test_videos_that_repeat_across_ranks_are_named(template, shares, is_identical, repeats, capsys):
+    write([])
+    for rank, lines in enumerate(shares):
+        for position, line in enumerate(lines):
+            name = template.format(rank=rank, position=position, slug=SLUGS[int(line)])
+            Path("out", f"{name}.mp4").write_text(line if is_identical else name)
+    pair("out")
+    assert capsys.readouterr().err.partition("of another rank")[2].count(".mp4") == repeats
