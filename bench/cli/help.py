@@ -66,7 +66,7 @@ class Command(click.Command):
 
     def invoke(self, context: click.Context) -> Any:
         """Run the command. Under torchrun or accelerate, each rank is an independent command."""
-        if "LOCAL_RANK" in os.environ:
+        if "LOCAL_RANK" in os.environ and context.obj is not None:  # A program that calls Click sets no object.
             from bench.cli.ranks import isolate_rank
 
             context.with_resource(isolate_rank(context))

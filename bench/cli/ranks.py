@@ -19,10 +19,9 @@ import click
 from bench._system.console import log_message, muted_messages, split_commas
 from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.urls import find_url
-from bench.cli.options import COMMAND_LINE, fold_run_settings
 from bench.config.discovery import list_code_files, list_user_modules
 from bench.config.environment import own_variables
-from bench.config.profile import load_profile
+from bench.config.profile import load_profile, merge_overrides
 from generators.supervision.launchers import is_one_of_several_ranks, leave_process_group
 
 GPU_INDEX = re.compile(r"\bcuda:[1-9]")
@@ -32,7 +31,7 @@ GPU_ASSIGNMENT = re.compile(r"""CUDA_VISIBLE_DEVICES(["']\] *)?=(?!=).*rank""", 
 
 def isolate_rank(context: click.Context) -> AbstractContextManager[None]:
     """Hide the other ranks and their GPUs inside the block, which must begin before CUDA or a plugin is loaded."""
-    if context.obj != COMMAND_LINE or not is_one_of_several_ranks(os.environ):
+    if not is_one_of_several_ranks(os.environ):
         return nullcontext()
     variables = leave_process_group(os.environ)
     if context.command.name in ("run", "score"):
@@ -69,8 +68,10 @@ def _count_gpus() -> int:
 
 def _describe_own_selection(command: str, options: Mapping[str, Any], num_gpus: int) -> str:
     """Return why the user's settings or code need the GPUs of other ranks to stay visible, or "" if they do not."""
+    names = ("executor", "workers", "gpus_per_worker", "address")
+    shortcuts = {f"run.{name}": options[name] for name in names if options[name] is not None}
     with muted_messages():  # The command reads its profile again.
-        profile = load_profile(options["profile"] or "paper", fold_run_settings(options)["overrides"])
+        profile = load_profile(options["profile"] or "paper", merge_overrides(options["overrides"], shortcuts))
     run = profile.run
     device = options.get("device") or run.device
     settings = "\n".join(map(str, [device, profile.first_chunk, *profile.methods.values(), *profile.metrics.values()]))
