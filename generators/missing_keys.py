@@ -1,4 +1,4 @@
-"""Reject checkpoints with missing tensors.
+"""Reject checkpoints with missing tensors, or with quantization scales that were not applied.
 
 diffusers and transformers leave missing tensors empty or initialize them at random, and only log a warning. A text
 encoder with one random layer still runs, so the video would be wrong without any error.
@@ -22,6 +22,7 @@ from logging.handlers import BufferingHandler
 from pathlib import Path
 
 from generators.weights import MissingWeightsError
+from generators.weights.quantization import SCALE_NAME, describe_quantized_weights
 
 LOADER_LOGGERS = ("diffusers.models.modeling_utils", "transformers.modeling_utils")
 """Names of the loggers that warn about missing tensors."""
@@ -36,7 +37,11 @@ UNUSED_KEY_SUFFIXES = ("lm_head.weight",)
 
 @contextmanager
 def require_all_keys(folder: Path) -> Iterator[None]:
-    """Raise MissingWeightsError if a model that the block loads from `folder` has missing tensors."""
+    """Raise MissingWeightsError if a model that the block loads from `folder` has missing tensors.
+
+    Raise ValueError if a library warns of a quantized layer's tensors. `check_quantization` cannot foresee this for a
+    pickle, or for a `quantization_config` that the library ignores.
+    """
     collector = BufferingHandler(capacity=sys.maxsize)
     with ExitStack() as restore:
         for name in LOADER_LOGGERS:
@@ -47,7 +52,12 @@ def require_all_keys(folder: Path) -> Iterator[None]:
             logger.setLevel(logging.WARNING)
             logger.addHandler(collector)
             logger.propagate = False
-        yield
+        try:
+            yield
+        finally:  # Packed weights also make the library fail, with an error that does not name this cause.
+            for record in collector.buffer:
+                if scale := SCALE_NAME.search(record.getMessage()):
+                    raise ValueError(describe_quantized_weights(folder, scale[1]))
     missing = [name for record in collector.buffer for name in parse_missing_keys(record.getMessage())]
     if missing:
         suffix = f" and {len(missing) - 1} more" if len(missing) > 1 else ""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import inspect
 import json
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
@@ -21,6 +22,8 @@ from generators.frames import require_finite_decoding
 from generators.load_times import loading_weights
 from generators.missing_keys import require_all_keys
 from generators.weights import MissingWeightsError
+from generators.weights.integrity import WEIGHT_EXTENSIONS
+from generators.weights.quantization import check_quantization
 
 if TYPE_CHECKING:
     import torch
@@ -128,8 +131,33 @@ def torch_dtype(name: str) -> torch.dtype:
     """Return the torch dtype for a name in `DTYPES`."""
     import torch
 
-    dtype: torch.dtype = getattr(torch, name)
+    dtype = getattr(torch, name, None)
+    if not isinstance(dtype, torch.dtype):
+        raise ValueError(describe_unknown_dtype(name))
     return dtype
+
+
+def describe_unknown_dtype(name: str) -> str:
+    """Return the message for a precision in which no model can run."""
+    return f'"{name}" is not a supported precision. Use one of {", ".join(DTYPES)}. To save GPU memory, set offload'
+
+
+def describe_single_file(location: str) -> str:
+    """Return a message if a location names one file of weights instead of a folder, or else "". It need not exist."""
+    is_repository = location.startswith("hub:") and location.count("/") == 1
+    is_folder = Path(os.path.expanduser(location)).is_dir()  # noqa: PTH111 - as in `resolve_weights`
+    if is_repository or is_folder or not location.lower().endswith((*WEIGHT_EXTENSIONS, ".gguf", ".sft")):
+        return ""
+    return (
+        f"{location} is a single file, but a folder is needed, as save_pretrained writes it. GGUF and other "
+        "single-file checkpoints are not supported"
+    )
+
+
+def check_part_folder(name: str, folder: Path) -> None:
+    """Raise ValueError if the location of a pipeline's component is one file of weights."""
+    if problem := describe_single_file(str(folder)):
+        raise ValueError(f"parts.{name}: {problem}")
 
 
 @contextmanager
@@ -177,6 +205,7 @@ def load_pipeline(
 
     Raises:
         MissingWeightsError: the folder is not a pipeline folder, or one of its models has missing tensors.
+        ValueError: a model has quantized weights that would load wrongly.
     """
     precisions = {name: torch_dtype(dtype) for name, dtype in (part_dtypes or {}).items()}
     if not (folder / "model_index.json").is_file():
@@ -184,6 +213,9 @@ def load_pipeline(
             f"{folder} has no model_index.json, so it is not a pipeline folder. Download the whole repository, or set "
             f"the method's weights to the folder that contains that file"
         )
+    for name in inspect.signature(pipeline_class).parameters:
+        if name not in (components or {}):
+            check_quantization(folder / name, settings.variant)
     with quiet_libraries(), require_all_keys(folder):
         pipeline = pipeline_class.from_pretrained(
             folder,
@@ -207,6 +239,7 @@ def load_network(network_class: Any, folder: Path, settings: PipelineSettings) -
     if not (folder / "config.json").is_file():
         raise MissingWeightsError(f"{folder} has no config.json, so it is not a model folder. Download it again")
     variant = settings.variant if any(folder.glob(f"*.{settings.variant}.*")) else ""
+    check_quantization(folder, variant)
     with quiet_libraries(), require_all_keys(folder):
         return network_class.from_pretrained(
             folder,
@@ -228,6 +261,7 @@ def load_part(pipeline_class: Any, name: str, folder: Path, settings: PipelineSe
     the component is not a model, the class in the pipeline's signature is used.
     """
     annotation = _read_annotation(pipeline_class, name)
+    check_part_folder(name, folder)
     if not (folder / "config.json").is_file() and isinstance(annotation, type):
         with quiet_libraries():
             return annotation.from_pretrained(folder, local_files_only=True)  # type: ignore[attr-defined]

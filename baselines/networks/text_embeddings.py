@@ -16,6 +16,7 @@ from torch import Tensor
 from generators.missing_keys import require_all_keys
 from generators.offloading import offload_blocks
 from generators.pipelines import quiet_libraries, torch_dtype
+from generators.weights.quantization import check_quantization
 
 
 class TextEmbedding(NamedTuple):
@@ -41,6 +42,7 @@ def encode_texts(
     """
     from transformers import AutoModelForTextEncoding, AutoTokenizer
 
+    check_quantization(folder)
     with quiet_libraries(), torch.no_grad():
         tokenizer = AutoTokenizer.from_pretrained(folder, local_files_only=True)
         with require_all_keys(folder):

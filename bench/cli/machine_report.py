@@ -26,6 +26,7 @@ from bench.planning.readiness import (
     list_pipeline_memory,
     methods_without_torch,
     simulated_gpu_memory,
+    warn_of_tight_memory,
     warn_of_unfused_attention,
 )
 from bench.planning.scoring_settings import has_default_metrics
@@ -145,7 +146,11 @@ def _list_memory_warnings(name: str, grid: Grid, machine: Machine) -> list[str]:
     """Return the reasons why a method may run out of GPU memory despite offloading."""
     gpu_gb = machine.largest_gpu_gb
     at_risk = [pipeline for pipeline in list_pipeline_memory([name], grid) if pipeline.is_at_risk(gpu_gb)]
-    return [*warn_of_unfused_attention([name], grid), *(pipeline.describe(gpu_gb) for pipeline in at_risk)]
+    return [
+        *warn_of_unfused_attention([name], grid),
+        *warn_of_tight_memory(name, grid, gpu_gb),
+        *(pipeline.describe(gpu_gb) for pipeline in at_risk),
+    ]
 
 
 def _describe_ready_method(name: str, grid: Grid, machine: Machine) -> str:

@@ -34,7 +34,7 @@ from bench.planning.time_estimate import TimeEstimate, estimate_scoring_seconds
 from bench.reporting.terminal.screen import detect_screen
 from bench.store.cell import Cell
 from generators.weights import fetch_command
-from generators.weights.gpu_memory import SAME_NETWORKS
+from generators.weights.gpu_memory import MARGIN_GB, SAME_NETWORKS
 
 FIRST_CHUNK_MINUTES = 1.5
 """Estimated like `GPU_MINUTES`, from 6 PFLOP: the time to generate and refine one first chunk."""
@@ -117,7 +117,7 @@ class PretrainedPlan:
 
     def _is_too_large(self, name: str) -> bool:
         pipeline_gb = self._pipelines[name].smallest_gb if name in self._pipelines else 0.0
-        return max(self._unfused_gb(name), pipeline_gb) > (self._largest_gpu_gb or math.inf)
+        return max(self._unfused_gb(name), pipeline_gb) - MARGIN_GB > (self._largest_gpu_gb or math.inf)
 
     def _is_simulated(self, name: str) -> bool:
         """Return whether the simulation covers everything that a model and its first chunks put on the GPU."""

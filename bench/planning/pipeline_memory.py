@@ -54,6 +54,11 @@ class PipelineMemory:
         return self.estimate_gb(self.offloads[-1])
 
     @property
+    def tensors_gb(self) -> float:
+        """The value of `smallest_gb` without the margin. Only a GPU below this size is known to be too small."""
+        return self.smallest_gb - MARGIN_GB
+
+    @property
     def tiled_gb(self) -> float:
         """The value of `smallest_gb` with `vae_tiling`."""
         return replace(self, settings={**self.settings, "vae_tiling": True}).smallest_gb
@@ -99,11 +104,14 @@ class PipelineMemory:
             if option == self.offloads[0]:
                 return ""
             return f'the run switches to "{option}" automatically if needed, which is slower'
-        outcome = "it does not fit" if self.smallest_gb > gpu_gb else "it may run out of memory"
-        if self.tiled_gb < min(self.smallest_gb, gpu_gb):
+        outcome = f"it may run out of memory (the estimate includes a margin of {MARGIN_GB:g} GB)"
+        if self.tensors_gb > gpu_gb:
+            outcome = "it does not fit"
+        if self.tiled_gb < min(self.smallest_gb, gpu_gb + MARGIN_GB):
             return f"{outcome}. Tiled decoding lowers that need to {self.tiled_gb:.1f} GB: {suggest_tiles(self.name)}"
         if "sequential" in self.offloads:
-            return f"{outcome}. Lower its `num_frames` or its resolution, or use a larger GPU"
+            sizes = "`num_frames`" if self.trace.fixed_pixels else "`num_frames` or its resolution"
+            return f"{outcome}. Lower its {sizes}, or use a larger GPU"
         return f"{outcome}. The pipeline supports no stronger offloading, so use a larger GPU"
 
     def _estimate_activations_gb(self) -> tuple[float, float]:

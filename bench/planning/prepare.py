@@ -54,6 +54,7 @@ from bench.planning.grid import (
 )
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.programs import describe_incomplete_programs
+from bench.planning.readiness import describe_load_problems
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
 from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored, refuse_report_files
@@ -150,7 +151,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     grid = replace(grid, unsupported_sizes=find_unsupported_sizes(grid, catalog))
     for warning in (*describe_unsupported_sizes(grid), *describe_unknown_words(grid, catalog)):
         log_message(f"warning: {warning}")
-    for warning in describe_incomplete_programs(grid, catalog, options):
+    for warning in (*describe_load_problems(grid.methods, grid), *describe_incomplete_programs(grid, catalog, options)):
         log_message(f"warning: {warning}")
     _check_plugins(grid, catalog, store)
     return PreparedWork(grid, catalog, store, shard)

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
+from baselines.adapters.diffusers_pipeline.load_problems import list_load_problems
 from bench._system.console import join_words
 from bench._system.devices import describe_driver_problem, describe_unsupported_gpu
 from bench.config.catalog import Catalog
@@ -34,7 +35,7 @@ from generators.weights import (
     resolve_weights,
 )
 from generators.weights.activations import read_activation_table
-from generators.weights.gpu_memory import UNFUSED_GB, GpuMemory, find_gpu_memory
+from generators.weights.gpu_memory import MARGIN_GB, UNFUSED_GB, GpuMemory, find_gpu_memory
 from metrics.registry import BUILT_IN, metric_entry_points
 from metrics.runtime.availability import OptionalPart, is_torch_installed
 from metrics.stability.variants import DINOV2
@@ -91,7 +92,7 @@ class Machine:
 def list_obstacles(name: str, grid: Grid, machine: Machine) -> list[str]:
     """Return a message for each problem that prevents a method from running on a machine."""
     weights_dir = grid.profile.run.weights_dir
-    obstacles = []
+    obstacles = list(describe_load_problems([name], grid))
     if _needs_first_chunk(name, grid):
         obstacles += describe_weight_problems(FIRST_CHUNK, grid.first_chunk, weights_dir)
     obstacles += describe_weight_problems(name, grid.methods[name], weights_dir)
@@ -110,6 +111,13 @@ def describe_weight_problems(name: str, settings: Settings, weights_dir: str) ->
     """Return a message for each setting whose weights are missing or damaged, including plain paths."""
     messages = [f"{setting}: {missing}" for setting, missing in missing_weights(name, settings, weights_dir)]
     return [*messages, *describe_missing_paths(name, settings, weights_dir)]
+
+
+def describe_load_problems(methods: Collection[str], grid: Grid) -> Iterator[str]:
+    """Yield a message for each setting with which the pipeline of a method, or of its first chunk, cannot load."""
+    for name, settings in _select_with_first_chunk(methods, grid).items():
+        if _is_pipeline(settings):
+            yield from (f"{name_section(name)}.{problem}" for problem in list_load_problems(settings))
 
 
 def describe_missing_paths(name: str, settings: Settings, weights_dir: str) -> Iterator[str]:
@@ -292,7 +300,7 @@ def _describe_gpu_problem(name: str, grid: Grid, machine: Machine) -> Iterator[s
     elif gpu_gb is None:
         problem = f'no CUDA GPU, but the profile {grid.profile.name} sets device = "{grid.profile.run.device}"'
         yield f"{problem}; {requirement}" if requirement else problem
-    elif estimate_unfused_gb(name, grid.methods[name]) > gpu_gb:
+    elif estimate_unfused_gb(name, grid.methods[name]) - MARGIN_GB > gpu_gb:
         yield describe_unfused_attention(name, grid.methods[name])
     elif needed_gb > gpu_gb:
         yield requirement
@@ -331,6 +339,17 @@ def warn_of_unfused_attention(methods: Collection[str], grid: Grid) -> list[str]
     return [text for name, settings in models.items() if (text := describe_unfused_attention(name, settings))]
 
 
+def warn_of_tight_memory(method: str, grid: Grid, gpu_gb: float | None) -> Iterator[str]:
+    """Yield a warning if a model of Table 1, or its first chunk, fits a GPU only without the margin."""
+    for name, settings in _select_with_first_chunk([method], grid).items():
+        memory = simulated_gpu_memory(name, settings)
+        if memory and gpu_gb and memory.offloaded_gb <= gpu_gb < memory.required_gb(offload=True):
+            yield (
+                f"{name} needs {memory.describe()}, including a margin of {MARGIN_GB:g} GB, "
+                f"but the largest GPU has {gpu_gb:.0f} GB"
+            )
+
+
 def _select_with_first_chunk(methods: Collection[str], grid: Grid) -> dict[str, Settings]:
     models = {name: settings for name, settings in grid.methods.items() if name in methods}
     if any(_needs_first_chunk(name, grid) for name in models):
@@ -340,8 +359,7 @@ def _select_with_first_chunk(methods: Collection[str], grid: Grid) -> dict[str, 
 
 def find_pipeline_memory(name: str, settings: Settings, video: VideoSettings) -> PipelineMemory | None:
     """Return the memory of a diffusers pipeline on a GPU, or None for other methods and for untraced pipelines."""
-    is_pipeline = {"pipeline", "part_dtypes"} <= settings.keys()
-    if not is_pipeline or settings.get("device") == "cpu" or _is_toy(settings):
+    if not _is_pipeline(settings) or settings.get("device") == "cpu" or _is_toy(settings):
         return None
     entries = _list_entries(settings)
     if find_entry(settings.get("weights", "")) is None:  # A copy or a fine-tune of a preset's weights keeps their size.
@@ -414,6 +432,11 @@ def simulated_gpu_memory(name: str, settings: Settings) -> GpuMemory | None:
     return None if _is_toy(settings) or is_replaced else find_gpu_memory(name, settings.get("dtype", ""))
 
 
+def _is_pipeline(settings: Settings) -> bool:
+    has_parts = all(isinstance(settings.get(name), Mapping) for name in ("parts", "part_dtypes"))
+    return has_parts and {"pipeline", "weights"} <= settings.keys()
+
+
 def _is_toy(settings: Settings) -> bool:
     return str(settings.get("weights", "")).startswith("mini:")
 
@@ -421,9 +444,9 @@ def _is_toy(settings: Settings) -> bool:
 def _find_gpu_requirement(
     name: str, settings: Settings, video: VideoSettings, gpu_gb: float | None
 ) -> tuple[float, str]:
-    """Return the GPU memory in GB that a method needs, and what to say if the GPU is missing or too small."""
+    """Return the GB that a method needs without the margin, and what to say if the GPU is missing or too small."""
     if pipeline := find_pipeline_memory(name, settings, video):
-        needed_gb = pipeline.configured_gb if gpu_gb is None else pipeline.smallest_gb
+        needed_gb = pipeline.configured_gb - MARGIN_GB if gpu_gb is None else pipeline.tensors_gb
         return needed_gb, pipeline.describe(gpu_gb)
     needed_gb, requirement = _look_up_gpu_requirement(name, settings)
     if gpu_gb is not None:
@@ -437,7 +460,7 @@ def _find_gpu_requirement(
 def _look_up_gpu_requirement(name: str, settings: Settings) -> tuple[float, str]:
     """Return the GPU memory in GB that a method is known to need and a description, or (0, "") if it is unknown."""
     if simulated := simulated_gpu_memory(name, settings):  # A run that lacks memory enables offloading by itself.
-        return simulated.required_gb(offload=True), f"it needs {simulated.describe()}"
+        return simulated.offloaded_gb, f"it needs {simulated.describe()}"
     networks = networks_gb(settings)
     if networks is not None:
         return networks, f"its weights need {networks:.1f} GB of GPU memory" if networks else ""

@@ -19,6 +19,9 @@ from metrics.runtime.library_logging import quiet_transformers
 if TYPE_CHECKING:
     from torch import Tensor, nn
 
+QUANTIZATION_SCALES = (".scale_weight", ".weight_scale", ".weight_scale_inv", ".SCB")
+"""The ends of the names of a quantized layer's scales. If transformers drops these, the layer's weights are wrong."""
+
 
 def file_sha256(path: Path) -> str:
     """Return the SHA-256 of a file as a hexadecimal string."""
@@ -112,6 +115,8 @@ def load_pretrained(network_class: Any, folder: Path, **options: object) -> Any:
         raise WeightsError(f"{folder} has weights that do not match its config.json: {error}") from error
     if missing := {*report["missing_keys"]} - {"embeddings.mask_token"}:  # DINOv2 uses it only in training
         raise WeightsError(f"{folder} has weights that do not match its config.json: {min(missing)} is missing")
+    if scales := [key for key in report["unexpected_keys"] if key.endswith(QUANTIZATION_SCALES)]:
+        raise WeightsError(f"{folder} holds quantized weights ({min(scales)}). Use the original weights")
     return network.eval()
 
 

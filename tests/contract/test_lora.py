@@ -93,6 +93,7 @@ def test_frames_equal_those_of_the_pipeline_and_depend_on_every_lora_and_scale(w
         (make_lora(LAYER, "transformer.blocks.39.attn1.to_v"), "only partly matches.*blocks.39"),
         (make_lora(LAYER, width=32), "cannot load tuned.safetensors: .*size mismatch"),
         (make_lora(LAYER) | {f"{LAYER}.dora_scale": torch.ones(24)}, "is a DoRA.*ComfyUI"),
+        ({name: x.to(torch.int8) for name, x in make_lora(LAYER).items()}, "is quantized.*original LoRA"),
         ({"lycoris_blocks_0_ffn_0.lokr_w1": torch.ones(2, 2)}, "is a LoKr.*ComfyUI"),
         ({"blocks.0.ffn.0.weight": torch.ones(32, 24)}, "is not a LoRA.*ComfyUI"),
         (make_lora(LAYER) | {f"{LAYER}.lora_A.other.weight": torch.ones(2, 24)}, "has two LoRAs"),

@@ -35,6 +35,7 @@ from baselines.adapters.diffusers_pipeline.checks import (
     resolve_spec,
 )
 from baselines.adapters.diffusers_pipeline.context import conditioning_arguments, select_context
+from baselines.adapters.diffusers_pipeline.load_problems import describe_missing_lora_loader
 from baselines.adapters.diffusers_pipeline.lora.file import try_read_lora_files
 from baselines.adapters.diffusers_pipeline.lora.scales import read_config_scales
 from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
@@ -56,6 +57,7 @@ from generators.native_format import NativeFormat, cropped_fraction
 from generators.pipelines import (
     ImageVaeSettings,
     PipelineSettings,
+    check_part_folder,
     compile_blocks,
     forked_rng,
     hook_vae_encode,
@@ -99,7 +101,7 @@ class DiffusersVideo(ImageVaeSettings):
         pipeline: Class name of the pipeline in diffusers. Required, because a weights folder may name a related class.
         weights: Location of the pipeline's folder.
         revision: Branch, tag or commit of "hub:" weights; empty for the default.
-        parts: Locations of models, tokenizers and processors outside the weights folder, by component name.
+        parts: Folders of models, tokenizers and processors outside the weights folder, by component name.
         part_dtypes: Precision of individual components, such as { vae = "float32" }. The others use `dtype`.
         lora: Location of a LoRA's safetensors file or of its folder, or a list of several.
         lora_scale: Scale of all LoRAs, or a list with one scale per LoRA. The default, 1, is the trained strength.
@@ -333,6 +335,8 @@ class DiffusersVideo(ImageVaeSettings):
         cls = find_pipeline_class(self.pipeline)
         folder = resolve_weights(self.weights, self.weights_dir, self.revision)
         part_folders = {name: resolve_weights(location, self.weights_dir) for name, location in self.parts.items()}
+        for name, path in part_folders.items():
+            check_part_folder(name, path)
         load = self._load_modular if is_modular(cls) else self._load_standard
         pipeline = load(cls, folder, part_folders)
         check_tokenizers(pipeline.components)
@@ -362,10 +366,7 @@ class DiffusersVideo(ImageVaeSettings):
 
     def _load_modular(self, cls: Any, folder: Path, part_folders: Mapping[str, Path]) -> Any:
         if self._loras:
-            raise ValueError(
-                f"lora: the benchmark cannot load LoRAs into a modular pipeline such as {self.pipeline}. Merge the "
-                "LoRA into the model, and set parts.transformer to the merged model's folder"
-            )
+            raise ValueError(describe_missing_lora_loader(cls))
         if self.offload == "sequential":
             raise ValueError(
                 f'offload = "sequential" does not work with {self.pipeline}, which is modular: use "model"'

@@ -20,6 +20,7 @@ from baselines.adapters.diffusers_pipeline.lora.layer_names import SWAPPED_OUTPU
 from baselines.adapters.diffusers_pipeline.lora.settings import find_lora_file
 from generators.weights import MissingWeightsError
 from generators.weights.integrity import describe_damage, read_safetensors_header
+from generators.weights.quantization import find_quantized_tensor
 
 _ADAPTER_NAME = r"(\.\w+)?"
 """PEFT and DiffSynth may leave the adapter's name, such as "default", in a key."""
@@ -114,6 +115,10 @@ def read_lora_file(path: Path) -> LoraFile:
     metadata = header.pop("__metadata__", None) or {}
     if not header:
         raise ValueError(f"lora: {path} has no tensors. Save the LoRA again")
+    if quantized := find_quantized_tensor(header):
+        raise ValueError(
+            f"lora: {path} is quantized ({quantized}), which diffusers cannot apply. Use the original LoRA"
+        )
     layers: dict[Layer, dict[str, str]] = defaultdict(dict)
     for key in sorted(header):
         if parsed := parse_key(key):

@@ -14,6 +14,7 @@ from typing import Any
 
 from torch import Tensor, nn
 
+from baselines.adapters.diffusers_pipeline.load_problems import describe_missing_lora_loader
 from baselines.adapters.diffusers_pipeline.lora.conversion import WRONG_MODEL_ADVICE, convert_lora
 from baselines.adapters.diffusers_pipeline.lora.file import LoraFile, read_lora_file
 from baselines.adapters.diffusers_pipeline.lora.scales import Scales, read_config_scales, read_own_scales
@@ -67,10 +68,7 @@ def prepare_loras(
     files = [read_lora_file(find_lora_file(lora.location, weights_dir)) for lora in loras]
     networks = _build_networks(pipeline_class, weights, parts)
     if not any(hasattr(network, "load_lora_adapter") for network in networks.values()):
-        raise ValueError(
-            f"lora: diffusers cannot load LoRAs into {pipeline_class.__name__}. Merge the LoRA into the model, and set "
-            "weights to the merged pipeline's folder"
-        )
+        raise ValueError(describe_missing_lora_loader(pipeline_class))
     prepared = [_prepare_lora(lora, file, networks) for lora, file in zip(loras, files, strict=True)]
     messages = [message for lora in prepared for message in lora.messages]
     if EXPERTS["low"] in networks:

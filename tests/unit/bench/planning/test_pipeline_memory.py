@@ -159,6 +159,44 @@ def test_the_advised_tiles_make_a_section_fit(bench, section):
     assert read_outcome(bench(GPU_16, f"{command} {option}"), "mine") in ("yes", "retry")
 
 
+@pytest.mark.parametrize(("gpu_gb", "outcome"), [(16.8, "doubtful"), (14.0, "no")])
+def test_the_margin_alone_rules_out_no_pipeline(bench, gpu_gb, outcome, request):
+    plan = bench(gpu_gb, f"{PLAN} hunyuan15_i2v")
+    assert read_outcome(plan, "hunyuan15_i2v") == outcome
+    assert ("not counted" in plan) == (outcome == "no")
+    assert "Lower its `num_frames`, or use" in plan
+    request.getfixturevalue("fetched")
+    assert VERDICTS[outcome] in bench(gpu_gb, f"{DOCTOR} hunyuan15_i2v")
+
+
+@pytest.mark.usefixtures("fetched")
+@pytest.mark.parametrize(("gpu_gb", "outcome"), [(18.0, "doubtful"), (15.0, "no")])
+def test_the_margin_alone_rules_out_no_model_of_the_paper(bench, gpu_gb, outcome):
+    assert VERDICTS[outcome] in bench(gpu_gb, f"{DOCTOR} freenoise")
+
+
+@pytest.mark.parametrize(
+    ("setting", "value", "problem"),
+    [
+        ("wan22_ti2v_5b.parts.transformer", "wan.gguf", "is a single file"),
+        ("wan22_ti2v_5b.parts.text_encoder", "hub:me/wan/umt5.safetensors", "is a single file"),
+        ("wan22_ti2v_5b.parts.transformer", "hub:me/wan.gguf", ""),
+        ("wan22_ti2v_5b.weights", "wan.gguf", "is a single file"),
+        ("wan22_ti2v_5b.part_dtypes.transformer", "fp8", "not a supported precision"),
+        ("wan22_ti2v_5b.part_dtypes.transformer", "half", ""),
+        ("hunyuan15_i2v.lora", "hub:me/style/lora.safetensors", "cannot load LoRAs"),
+        ("echo.lora", "hub:me/style/lora.safetensors", "cannot load LoRAs"),
+        ("wan22_ti2v_5b.lora", "hub:me/style/lora.safetensors", ""),
+    ],
+)
+def test_a_setting_that_cannot_load_is_named_before_the_download(bench, setting, value, problem):
+    Path("wan.gguf").write_bytes(b"GGUF")
+    name, _, _ = setting.partition(".")
+    for command in (PLAN, DOCTOR):
+        output = bench(GPU_80, f"{command} {name} --set methods.{setting}={value}")
+        assert bool(re.search(rf"methods\.{setting}: .*{problem}", output)) == bool(problem)
+
+
 def test_a_refused_option_is_named_before_the_download(bench):
     assert 'refuses offload = "sequential"' in bench(GPU_80, f"{PLAN} echo --set methods.echo.offload=sequential")
 

@@ -65,7 +65,7 @@ def test_every_model_of_the_paper_profile_fits_24_gb_but_not_6(name: str) -> Non
 
 
 def test_the_first_chunk_can_be_what_does_not_fit() -> None:
-    (found,) = [reason for reason in reasons("seine", "paper", Machine((10.0,), 1e6)) if "GPU" in reason]
+    (found,) = [reason for reason in reasons("seine", "paper", Machine((9.0,), 1e6)) if "GPU" in reason]
     assert found.startswith("for the first chunk, it needs")
 
 
