@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from bench._system.console import abbreviate, escape_text, log_message
+from bench._system.urls import require_local_input
 from bench.config.prompt import DIMENSION_PREFIX, Prompt, PromptSet, normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.generator_files import (
@@ -258,6 +259,7 @@ def _read_rows(source: str | Sequence[str], one_video: bool = False, bars_join_p
     if os.path.isdir(path) and (rows := _read_caption_folder(path)):  # noqa: PTH112 - Path.is_dir raises for long names.
         return rows
     if path.suffix.lower() in TABLE_EXTENSIONS:
+        require_local_input(source)
         if schedule := read_generator_file(path, one_video):
             return [Row(source, {"schedule": schedule}, {})]
         table = read_table(path, replace(PROMPT_LIST_SCHEMA, bars_join_prompts=bars_join_prompts))

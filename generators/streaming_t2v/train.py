@@ -10,6 +10,7 @@ import copy
 import importlib
 import io
 import json
+import re
 import sys
 import time
 import zlib
@@ -166,6 +167,9 @@ def find_clips(options: argparse.Namespace, config: NetworkConfig, folders: Sequ
     """Check the data options, and return the training clips and the held-out clips if `--data` is a path."""
     if options.size and options.size % size_multiple(config):
         raise ValueError(f"--size {options.size} must be a multiple of {size_multiple(config)}")
+    for path in map(Path, filter(None, (options.data, options.out, options.export))):
+        if re.match(r"\w{2,}:/", path.as_posix()) and not path.exists():
+            raise ValueError(f"{path} is a URL, but training reads and writes only local folders. Pass a local path")
     if options.data and config.long_term and not any((folder / "image_encoder").is_dir() for folder in folders):
         raise ValueError("APM needs an image encoder: pass --images hub:PAIR/StreamingT2V, or mini:svd for the toy")
     if options.data and Path(options.data).exists():

@@ -12,6 +12,7 @@ import errno
 import hashlib
 import math
 import os
+import re
 import secrets
 import struct
 import time
@@ -85,6 +86,9 @@ class FeatureCache:
         self._warn = warn
         if folder is None:
             warn("Feature caching is disabled: there is no home folder. Set XDG_CACHE_HOME to a writable folder.")
+            return
+        if re.match(r"\w{2,}:/", folder.as_posix()) and not folder.exists():
+            self._disable("is a URL, but must be local")
             return
         try:
             folder.mkdir(parents=True, exist_ok=True)

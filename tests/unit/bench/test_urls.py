@@ -10,6 +10,7 @@ import metrics
 from bench.errors import ConfigError
 from bench.store.store import open_store
 from metrics.errors import VideoError
+from metrics.features.cache import FeatureCache
 from tests.support.tiny_grid import call
 
 
@@ -26,7 +27,7 @@ def workdir(tmp_path, monkeypatch):
         *("score . --timing URL.csv", "score . --import ours=URL.json", "score . --reference URL"),
         *("run --profile URL.toml", "run --plugin URL.py", "run --score-prompt URL.txt", "breaks URL.mp4"),
         *("report URL.zip --out page", "compare URL.zip URL.zip", "judge URL.json", "judge a.json --run URL"),
-        *("judge a.json --report URL", "audit URL.csv", "check URL.py"),
+        *("judge a.json --report URL", "audit URL.csv", "check URL.py", "run --set run.prompts=URL.txt"),
     ],
 )
 def test_an_input_needs_a_local_copy(command, capsys):
@@ -84,3 +85,9 @@ def test_a_monitor_stores_its_scores_in_a_bucket(kind, tmp_path):
     monitor.log(1, np.random.default_rng(0).integers(0, 256, (16, 32, 32, 3), np.uint8))
     assert set(bench.load("bucket")["method"]) == {"step_0000001"}
     assert not Path("file:").exists()
+
+
+def test_a_feature_cache_at_a_url_is_disabled():
+    with pytest.warns(UserWarning, match="is a URL"):
+        assert not FeatureCache(Path("s3://bucket/features")).usable
+    assert not Path("s3:").exists()
