@@ -71,7 +71,7 @@ def run(
     executor: Literal["", "serial", "processes", "ray"] = "",
     plugins: Sequence[str | Path] = (),
     set: Mapping[str, object] | None = None,
-    redo: Literal["", "failed", "all"] = "",
+    redo: Literal["", "failed", "all", "mixed"] = "",
     shard: str = "",
     switch_every: str = "",
     score_prompt: str | Path | Sequence[str] = "",
@@ -94,7 +94,8 @@ def run(
             `if __name__ == "__main__"` guard.
         plugins: Python files that define methods or metrics.
         set: Overrides of the profile by dotted key, such as {"methods.svd.num_frames": 9, "run.workers": 2}.
-        redo: Generate the "failed" videos, or "all" videos, again.
+        redo: Generate the "failed" videos, or "all" videos, again. "mixed" generates only the videos of the results
+            folder that did not continue its stored first chunks.
         shard: "I/N" processes every N-th video, starting at I.
         switch_every: For prompts that change during a video and have no times: how long each one lasts, in seconds
             ("10s") or frames ("160").
@@ -547,8 +548,8 @@ def _check_redo(redo: str) -> str:
     """Validate and return the `redo` argument."""
     from bench.errors import ConfigError
 
-    if redo not in ("", "failed", "all"):
-        raise ConfigError(f'redo={redo!r}: expected "failed", "all" or ""')
+    if redo not in ("", "failed", "all", "mixed"):
+        raise ConfigError(f'redo={redo!r}: expected "failed", "all", "mixed" or ""')
     return redo
 
 

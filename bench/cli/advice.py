@@ -9,14 +9,14 @@ from bench._system.portability import join_arguments
 
 
 def format_command(**changes: str) -> str:
-    """Return the current command line, with new values for some of its options."""
+    """Return the current command line, with new values for some of its options. "" removes an option."""
     context = click.get_current_context()
     values = {
         name: value
         for name, value in context.params.items()
         if context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE
     }
-    values |= changes
+    values |= {name: value or () for name, value in changes.items()}
     words = ["python", "-m", "bench", str(context.command.name)]
     for parameter in context.command.params:
         given = values.get(str(parameter.name), ())

@@ -8,6 +8,7 @@ from statistics import fmean
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench.cli.pretrained_plan import PretrainedPlan, needs_pretrained_plan
 from bench.cli.progress import format_duration
+from bench.errors import StoreError
 from bench.execution.executors.budget import estimate_worker_bytes
 from bench.execution.executors.gpus import ASSUMED_GPU_BYTES
 from bench.execution.executors.local_workers import describe_workers, note_idle_gpus
@@ -41,7 +42,11 @@ MAX_LISTED_MODELS = 20
 def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     """Yield the lines of `--dry-run`. The results folder does not have to exist."""
     store = work.store
-    grid, redo_note = resume_redo(work.part, work.catalog, store)
+    try:
+        store.require_storage()
+    except StoreError as error:
+        yield f"warning: {error}. Create the bucket, or correct --out"
+    grid, redo_note = resume_redo(work, work.part)
     if redo_note:
         yield redo_note
     pending = find_pending_work(grid, work.catalog, store)

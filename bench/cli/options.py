@@ -157,9 +157,10 @@ SHARED_OPTIONS = (
         "--redo",
         "--rerun",
         "redo",
-        type=click.Choice(["failed", "all"]),
+        type=click.Choice(["failed", "all", "mixed"]),
         callback=none_to_empty,
-        help="Process these videos again instead of reusing their stored results.",
+        help="Process these videos again instead of reusing their stored results. With `run`, mixed selects the "
+        "videos that did not continue the stored first chunk.",
     ),
     grouped_option(
         EXECUTION, "--shard", default="", metavar="I/N", help="For job arrays: process every N-th video, starting at I."

@@ -59,6 +59,7 @@ class PretrainedPlan:
     def __init__(self, work: PreparedWork, pending: PendingWork, estimate: TimeEstimate) -> None:
         self._grid = work.part
         self._store = work.store
+        self._all_shards_gb = len(work.grid.cells) * video_gb(work.grid) if work.is_shard else 0.0
         run = self._grid.profile.run
         self._machine = None  # A cluster's hardware is unknown here.
         if not run.has_remote_workers:
@@ -140,7 +141,9 @@ class PretrainedPlan:
     def _describe_disk(self, machine: Machine | None) -> str:
         videos_gb = self.new.total() * video_gb(self._grid)
         text = f"up to {videos_gb:.1f} GB for videos"
-        if machine is not None and "://" not in self._store.location:
+        if self._all_shards_gb:
+            text += f" of this shard, {self._all_shards_gb:.0f} GB for all shards"
+        if machine is not None and not self._store.is_remote:
             advice = "; --out selects another disk" if videos_gb > machine.free_gb else ""
             text += f" ({machine.free_gb:.0f} GB are free{advice})"
         if self._downloads.entries:

@@ -46,6 +46,7 @@ class ProgressDisplay(Progress):
         first_pass: A function that reports on the first video of each large model.
         shares_terminal: Whether a user's code runs. The bar would erase its progress bars and a debugger's prompt, so
             only whole lines are printed.
+        shows_clock: Whether the lines in a log end with the time of day, which shows whether a batch job hangs.
     """
 
     def __init__(
@@ -55,7 +56,9 @@ class ProgressDisplay(Progress):
         first_pass: Callable[[Sequence[Record]], None] | None = None,
         *,
         shares_terminal: bool = False,
+        shows_clock: bool = False,
     ) -> None:
+        self._shows_clock = shows_clock
         self._shares_terminal = shares_terminal
         self._next_line = 0.0
         self._first_pass = first_pass
@@ -113,7 +116,8 @@ class ProgressDisplay(Progress):
             if is_listed:
                 self._print(line)
         elif not stderr_is_terminal():
-            self._print(f"{position} {line} · {speed} · {time_left}")
+            clock = f" · at {time.strftime('%H:%M:%S')}" if self._shows_clock else ""
+            self._print(f"{position} {line} · {speed} · {time_left}{clock}")
         elif is_listed or not remaining or time.perf_counter() >= self._next_line:
             self._next_line = time.perf_counter() + LINE_SECONDS
             self._print(f"{position} {line} · {time_left}")
@@ -224,7 +228,12 @@ def _describe_task(task: Task) -> str:
 
 def format_last_line(store: Store, summary: RunSummary, screen: Screen) -> str:
     """Return the counts of a finished command, and the next step if there is a video to report on."""
-    counts = screen.wrap(f"{store}: {summary.sentence()}.")
+    counts = f"{store}: {summary.sentence()}."
+    if summary.shard_progress is not None:
+        counts += f" {summary.shard_progress.sentence()}"
+        if summary.shard_progress.pending:
+            return screen.wrap(f"{counts} When all shards have ended, repeat the command without --shard or --redo.")
+    counts = screen.wrap(counts)
     if not summary.ok:
         return counts
     separator = " " if screen.width is None else "\n"  # A command that is wrapped cannot be copied.

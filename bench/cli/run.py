@@ -125,6 +125,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
         first_table=None if quiet else format_first_table,
         first_pass=show_first_pass,
         shares_terminal=work.runs_user_code,
+        shows_clock=work.is_shard,
     )
     try:
         summary = execute(work, display, is_command_line=click.get_current_context().obj == COMMAND_LINE)
@@ -148,7 +149,8 @@ def _log_advice(work: PreparedWork, summary: RunSummary) -> None:
     """Log what went wrong, and the commands that finish the work."""
     folder = str(work.store)
     redo_command = _format_redo_command(summary.outdated_methods, work.grid.reference, folder)
-    for line in summary.remarks(redo_command, format_retry_command()):
+    repair_command = format_command(methods="", shard="", out=folder, redo="mixed")
+    for line in summary.remarks(redo_command, format_retry_command(), repair_command):
         log_message(line)
     if summary.set_aside:
         is_shard = len(work.part.cells) < len(work.grid.cells)  # With fewer methods, a shard has other videos.

@@ -238,7 +238,11 @@ def score(
     )
     if json_path is not None:
         check_output(json_path, "--json", ".json", made=Path(score_options.out))
-    display = None if dry_run else ProgressDisplay(shares_terminal=bool(score_options.plugins))
+    display = (
+        None
+        if dry_run
+        else ProgressDisplay(shares_terminal=bool(score_options.plugins), shows_clock=bool(score_options.shard))
+    )
     is_command_line = click.get_current_context().obj == COMMAND_LINE
     work, summary = score_videos(score_options, display, is_command_line=is_command_line)
     if summary is not None:
@@ -275,7 +279,9 @@ def _finish(
     for warning in scores_table.describe_corrupt_videos(records):
         log_message(f"warning: {warning}")
     if not summary.unsaved_failures:
-        print_score_summary(records, metrics, store, screen, requested)
+        if json_path is not None and work.is_shard:
+            log_message(f"note: {json_path} gets only this shard's videos. For all videos, omit --shard afterward")
+        print_score_summary(records, metrics, store, screen, requested, work.grid.cells if work.is_shard else records)
         print_output(format_last_line(store, summary, screen))
     # The JSON files come last, so that the table is printed even if the disk is full.
     json_paths = [] if json_path is None else [json_path]

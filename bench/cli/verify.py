@@ -15,8 +15,10 @@ from bench.errors import StoreError
 def verify(run: str | None) -> None:
     """Read every file in the results folder RUN and list the corrupt ones. Nothing is changed.
 
-    RUN defaults to the latest folder under results/. Exits with 4 if a file is corrupt or cannot be read.
+    RUN defaults to the latest folder under results/. Exits with 4 if a file is corrupt or cannot be read, or if a
+    video did not continue the stored first chunk.
     """
+    from bench.store.mixed_videos import format_repair_command, name_mixed_videos
     from bench.store.store import find_latest_run, open_store
     from bench.store.verify import verify as verify_store
 
@@ -24,5 +26,9 @@ def verify(run: str | None) -> None:
     result = verify_store(store)
     for sentence in (*result.damage, *result.unread, *result.away):
         print_output(sentence)
+    if result.mixed:
+        for line in name_mixed_videos(result.mixed):
+            print_output(line)
+        print_output(f"To generate only these videos again: {format_repair_command(store)}")
     print_output(f"{store}: {result.sentence()}")
-    sys.exit(StoreError.exit_code if result.damage or result.unread else 0)
+    sys.exit(StoreError.exit_code if result.damage or result.unread or result.mixed else 0)

@@ -97,7 +97,7 @@ def save_chunk_times(timing: Mapping[str, Timing], cells: Iterable[Cell], store:
                     f"{name}: chunk times are ignored: they cover {frames} frames, the video has {record.num_frames}"
                 )
             else:
-                store.save(replace(record, chunks=times.chunks, timed_on=times.hardware))
+                store.save_changes(replace(record, chunks=times.chunks, timed_on=times.hardware), record)
     return warnings
 
 

@@ -3,6 +3,9 @@
 One video can end a job: Kubernetes kills all of its processes if one exceeds the memory, and a scheduler ends a job
 that hangs. No process is then left to store a failure. A worker therefore marks each task in the results folder before
 it begins, and removes the mark when the task has ended in any other way.
+
+A mark may also belong to a command that is still running. Only a lock shows that for certain, so each mark names its
+owner. Shards share their first chunks, and therefore ignore each other's marks of these.
 """
 
 from __future__ import annotations
@@ -19,6 +22,18 @@ from bench.planning.grid import Grid
 from bench.planning.task import Task
 from bench.store.records import Record
 from bench.store.store import Store
+
+
+def select_interruptions(grid: Grid, marks: Mapping[str, Sequence[str]], store: Store) -> dict[str, list[str]]:
+    """Return the owners of the marks that may stand for an interruption of the grid's videos or first chunks."""
+    interruptions: dict[str, list[str]] = {}
+    for cell in grid.cells:
+        for key in marks.keys() & {cell.key, cell.start_key}:
+            is_first_chunk = key == cell.start_key
+            with store.lock(cell, start=is_first_chunk) as is_free:
+                owners = marks[key] if is_free else marks[key][:-1]
+            interruptions[key] = [owner for owner in owners if not is_first_chunk or owner in (grid.owner, "")]
+    return interruptions
 
 
 def postpone_interrupted(
@@ -60,13 +75,16 @@ def _count_interruptions(task: Task, marks: Mapping[str, int]) -> int:
     return marks.get(task.cell.key, 0) + of_first_chunk
 
 
-def describe_postponed(groups: Sequence[Sequence[Task]]) -> str:
+def describe_postponed(groups: Sequence[Sequence[Task]], interruptions: Mapping[str, Sequence[str]], owner: str) -> str:
     """Return a note that names the interrupted videos, or "" if there are none."""
     labels = [task.label for group in groups for task in group if task.interruptions]
     if not labels:
         return ""
     videos = count_noun(len(labels), "video comes", "videos come")
     them = pluralize(len(labels), "it", "them")
+    owners = {other for group in groups for task in group for other in interruptions.get(task.key, ())}
+    if owners - {owner, ""}:
+        return f"{videos} last, because another command has begun {them}: {abbreviate(labels, 3)}"
     return f"{videos} last, because an earlier command began but did not finish {them}: {abbreviate(labels, 3)}"
 
 
@@ -102,12 +120,12 @@ def tidy_marks(grid: Grid, tasks: Sequence[Task], earlier_marks: Collection[str]
     needed |= {task.cell.start_key for task in tasks if task.stage == "generating"}
     for key in keys.intersection(earlier_marks):
         if key not in needed or store.has_start(key):
-            store.remove_mark(key)
+            store.coordination.remove_mark(key)
     try:
         yield
     except KeyboardInterrupt:
         if not is_terminating():
             store.refresh()
-            for key in keys.intersection(store.find_marks()).difference(earlier_marks):
-                store.remove_mark(key)
+            for key in keys.intersection(store.coordination.find_marks()).difference(earlier_marks):
+                store.coordination.remove_mark(key)
         raise

@@ -144,8 +144,8 @@ class Phases:
     def _store_loss(self, task: Task, failure: Failure) -> Outcome:
         """Store the failure of a task whose worker was lost, and remove the files that the worker has left."""
         outcome = self._store_failure(task, failure)
-        self._store.remove_mark(task.key)
-        self._store.remove_leftovers()
+        self._store.coordination.remove_mark(task.key)
+        self._store.coordination.remove_leftovers()
         return outcome
 
     def _store_failure(self, task: Task, failure: Failure) -> Outcome:
@@ -188,7 +188,7 @@ def log_tracebacks(records: Iterable[Record], store: Store) -> str:
             if failure is not None and failure.traceback:
                 entries.append(f"{record.method}/{record.key}, {subject}: {failure.reason}\n{failure.traceback}\n")
     try:
-        store.log(entries)
+        store.coordination.log(entries)
     except StoreError as error:
         return f"the records in {store}/cells, because {error}"
     return f"{store}/run.log" if entries else ""

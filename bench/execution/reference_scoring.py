@@ -140,7 +140,7 @@ def save_scores(cell: Cell, scores: Mapping[str, StoredScore], store: Store) -> 
     """Add scores to the record of a video."""
     with store.lock(cell, wait=True):
         if scores and (record := store.find(cell)) is not None:
-            store.save(record.with_scores(scores))
+            store.save_changes(record.with_scores(scores), record)
 
 
 def reference_identity(reference: Record) -> str:

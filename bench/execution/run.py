@@ -24,12 +24,18 @@ from bench.execution.executors import open_executor
 from bench.execution.executors.local_workers import note_idle_gpus
 from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import open_scaled_pool, plan_work
-from bench.execution.interruptions import describe_earlier_errors, describe_postponed, postpone_interrupted, tidy_marks
+from bench.execution.interruptions import (
+    describe_earlier_errors,
+    describe_postponed,
+    postpone_interrupted,
+    select_interruptions,
+    tidy_marks,
+)
 from bench.execution.phases import Phases, Progress, log_tracebacks
 from bench.execution.placement import place_plugins
-from bench.execution.redo import compute_grid_key, resume_redo
+from bench.execution.redo import begin_redo, compute_grid_key, end_redo, resume_redo
 from bench.execution.reference_phase import compare_with_reference
-from bench.execution.summary import RunSummary, add_folder_notes, list_failure_logs, summarize_run
+from bench.execution.summary import RunSummary, add_folder_notes, add_shard_progress, list_failure_logs, summarize_run
 from bench.planning.changed_files import describe_changed_files, describe_mixed_files
 from bench.planning.devices import require_needed_devices
 from bench.planning.grid import Grid, run_info
@@ -47,7 +53,7 @@ from bench.planning.task import (
 from bench.store.interim_saves import describe_interim_saves
 from bench.store.records import Record, StoredScore
 from bench.store.renaming import rename_models
-from bench.store.run_info import merge_run_info
+from bench.store.run_info import RunInfo, merge_run_info
 from bench.store.store import Store
 from generators.supervision.redaction import find_secrets
 from metrics.runtime.standard_input import withhold_stdin
@@ -65,7 +71,7 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     # 1. Find the work. `shard` has all of this command's metrics, and `grid` lacks those that need a reference video.
     shard = replace(work.part, placement=place_plugins(work.grid, catalog, is_command_line=is_command_line))
     secrets = find_secrets([shard.first_chunk, shard.methods, shard.metrics], get_plugin_variables())
-    shard, redo_note = resume_redo(replace(shard, secrets=secrets), catalog, store)
+    shard, redo_note = resume_redo(work, replace(shard, secrets=secrets, owner=compute_grid_key(shard)))
     if redo_note:
         log_message(f"note: {redo_note}")
     reference_metrics = needs_reference(catalog, shard.metrics)
@@ -78,24 +84,28 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
         return _summarize_blocked(shard, reasons)
     finished = _list_finished_videos(grid, store)
     working_methods = {record.method for record in finished}
-    marks = store.find_marks()
-    regular, postponed = postpone_interrupted(pending.tasks, marks, working_methods)
+    marks = store.coordination.find_marks()
+    interruptions = select_interruptions(grid, marks, store)
+    num_interruptions = {key: len(owners) for key, owners in interruptions.items()}
+    regular, postponed = postpone_interrupted(pending.tasks, num_interruptions, working_methods)
     schedule = schedule_tasks(regular, grid, working_methods)
     tasks = [*schedule.first_pass, *schedule.rest, *chain(*postponed)]
     require_needed_devices(shard, catalog, store, tasks)
     idle_gpus = "" if work.scale_workers else note_idle_gpus(grid.profile.run, len(tasks), grid)
 
     # 2. Generate and score. The pool opens first: if it rejects a setting, run.json must not store that setting.
-    with tidy_marks(grid, tasks, marks, store), _open_pool(work, grid, tasks, progress) as pool:
+    with tidy_marks(grid, tasks, marks, store), _open_pool(work, shard, grid, tasks, progress) as pool:
         rename_models(store, grid.renames)
-        damage = [*store.open(merge_run_info(store.info_or_none(), info)), *pending.damage]
-        if grid.redo_id:
-            store.begin_redo(compute_grid_key(grid), grid.redo_id)
+        damage = [*_register_command(info, grid, store), *pending.damage]
+        if work.is_shard and tasks and (warning := store.coordination.describe_unsafe_storage()):
+            log_message(f"warning: {warning}")
+        if grid.redo == "all":
+            begin_redo(work, grid.redo_id)
         update_records(grid, catalog, pending.renamed, store)
         warnings = save_skipped(grid, pending.skipped, store)
         notes = (
             pending.explain_rescoring(),
-            describe_postponed(postponed),
+            describe_postponed(postponed, interruptions, grid.owner),
             describe_earlier_errors(grid, tasks, store),
             idle_gpus,
         )
@@ -108,9 +118,8 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     store.refresh()
     if reference_metrics:
         compare_with_reference(shard, work.pairs, catalog, store, progress.note)
-    stored_info = store.info_or_none()
-    if stored_info is not None and not set(info.methods) <= set(stored_info.methods):
-        store.open(merge_run_info(info, stored_info))  # A concurrent command has overwritten run.json.
+    if _is_overwritten(info, store):
+        _register_command(info, grid, store)
 
     # 4. Summarize what is stored.
     records = list(filter(None, map(store.find_without_series, shard.cells)))
@@ -126,9 +135,25 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     summary = replace(summary, set_aside=tuple(phases.set_aside), tracebacks=log_tracebacks(records, store))
     summary = replace(summary, logs=list_failure_logs(shard, records, outcomes, store))
     store.save_index()
-    if grid.redo_id:
-        store.end_redo(compute_grid_key(grid))
-    return summary
+    if grid.redo == "all":
+        end_redo(work, grid.redo_id)
+    return add_shard_progress(summary, work, grid) if work.is_shard else summary
+
+
+def _register_command(info: RunInfo, grid: Grid, store: Store) -> tuple[str, ...]:
+    """Add the command's models and metrics to run.json. Return a message if that file was corrupt."""
+    if grid.redo == "mixed":  # Its grid has only some of the listed videos.
+        return store.update_info(lambda stored: stored or info)
+    return store.update_info(lambda stored: merge_run_info(stored, info))
+
+
+def _is_overwritten(info: RunInfo, store: Store) -> bool:
+    """Return whether run.json has lost a model or metric of this command to a writer that no lock has kept away."""
+    stored = store.info_or_none()
+    if stored is None:
+        return False
+    has_metrics = {metric.name for metric in info.metrics} <= {metric.name for metric in stored.metrics}
+    return not has_metrics or not set(info.methods) <= set(stored.methods)
 
 
 def _summarize_blocked(grid: Grid, reasons: dict[str, str]) -> RunSummary:
@@ -155,16 +180,16 @@ def _summarize_blocked(grid: Grid, reasons: dict[str, str]) -> RunSummary:
     )
 
 
-def _open_pool(work: PreparedWork, grid: Grid, tasks: list[Task], progress: Progress) -> AbstractContextManager[Pool]:
+def _open_pool(
+    work: PreparedWork, shard: Grid, grid: Grid, tasks: list[Task], progress: Progress
+) -> AbstractContextManager[Pool]:
     """Open the profile's executor. If nothing is generated, choose the workers by the amount of work instead."""
     if not tasks or grid.sources:
         return open_executor(grid, work.store, len(tasks))
-    plan = plan_work(work, tasks)
+    plan = plan_work(work, tasks, shard)
     plan.announce()
     metrics = {name: plan.grid.metrics[name] for name in grid.metrics}
-    worker_grid = replace(
-        plan.grid, metrics=metrics, redo_id=grid.redo_id, placement=grid.placement, secrets=grid.secrets
-    )
+    worker_grid = replace(plan.grid, metrics=metrics)
     return open_scaled_pool(worker_grid, work.store, tasks, plan.budget, progress.note)
 
 
@@ -174,4 +199,4 @@ def _list_finished_videos(grid: Grid, store: Store) -> list[Record]:
         return []
     keys = {cell.key for cell in grid.cells}
     finished = [record for record in store.records_without_series() if record.key in keys and record.status == "ok"]
-    return [record for record in finished if grid.redo != "all" or record.redo_id == grid.redo_id]
+    return [record for record in finished if grid.redo != "all" or record.redo_id in grid.redone_ids]

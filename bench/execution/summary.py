@@ -17,17 +17,35 @@ from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, pluralize
 from bench._system.garbage_collection import gc_disabled
 from bench._system.time_limits import format_longer_limit
+from bench.execution.redo import list_redo_ids
 from bench.failures.policy import decide, generalize_error
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.metric_weights import explain_missing_models
+from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH
-from bench.planning.task import Outcome
+from bench.planning.task import Outcome, TaskPlanner
 from bench.store.hidden_videos import describe_hidden_videos, find_hidden_videos
+from bench.store.mixed_videos import find_mixed_videos, name_mixed_videos
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store, name_log
 from generators.supervision.redaction import has_hidden
 from metrics.decoding.sources import NON_SQUARE_PIXELS, RANGE_GUESSED
 from metrics.runtime.availability import OMITTED
+
+
+class ShardProgress(NamedTuple):
+    """A shard such as "2/8", and the numbers of videos in all shards: those that are ok, pending and planned."""
+
+    shard: str
+    ok: int
+    pending: int
+    planned: int
+
+    def sentence(self) -> str:
+        """Return the progress of the whole run."""
+        others = {"pending": self.pending, "failed or skipped": self.planned - self.ok - self.pending}
+        rest = "".join(f", {count} {label}" for label, count in others.items() if count)
+        return f"This was shard {self.shard}. Whole run: {self.ok} of {count_noun(self.planned, 'video')} ok{rest}."
 
 
 @dataclass(frozen=True)
@@ -64,6 +82,8 @@ class RunSummary:
         logs: The files with the output of the processes that have failed.
         without_secrets: The metrics in `not_computed` that lack a setting, because the results folder hides it.
         unsaved_failures: The videos to score, if none of them is available. The command then stores nothing.
+        mixed_videos: The videos of the results folder that did not continue the stored first chunk.
+        shard_progress: The progress of the whole run, if the command is one of several shards.
     """
 
     planned: int
@@ -96,6 +116,8 @@ class RunSummary:
     without_secrets: tuple[str, ...] = ()
     unfinished: int = 0
     unsaved_failures: tuple[Record, ...] = ()
+    mixed_videos: tuple[Record, ...] = ()
+    shard_progress: ShardProgress | None = None
 
     @property
     def exit_code(self) -> int:
@@ -135,11 +157,12 @@ class RunSummary:
         """The methods in `changed_files`. Generating their videos again brings them up to date."""
         return [name for name in self.changed_files if name != FIRST_CHUNK]
 
-    def remarks(self, redo_command: str = "", retry_command: str = "") -> list[str]:
+    def remarks(self, redo_command: str = "", retry_command: str = "", repair_command: str = "") -> list[str]:
         """Return one line per corrupt file, warning and reason, followed by advice on how to retry.
 
         `redo_command` regenerates the videos of `outdated_methods`. The default describes the Python call.
         `retry_command` is the command with `--redo failed`, where adding that option to the user's own would not do.
+        `repair_command` regenerates the `mixed_videos`.
         """
         lines = [f"note: {note}" for note in self.damage] + [f"warning: {warning}" for warning in self.warnings]
         lines += [f"{count} x {reason}" for reason, count in self.reasons]
@@ -180,6 +203,10 @@ class RunSummary:
         if self.outdated_methods:
             call = f'call run with methods="{",".join(self.outdated_methods)}", redo="all" and this folder as out'
             lines.append(f"To generate these videos again: {redo_command or call}")
+        if self.mixed_videos:
+            heading, *names = name_mixed_videos(self.mixed_videos)
+            repair = repair_command or 'repeat the call with redo="mixed"'
+            lines += [f"warning: {heading}", *names, f"To generate only these videos again: {repair}"]
         if self.hidden_note:
             lines.append(f"note: {self.hidden_note}")
         return lines
@@ -266,7 +293,7 @@ def _list_reasons(videos: Iterable[Record]) -> Iterator[str]:
 
 
 def add_folder_notes(summary: RunSummary, store: Store) -> RunSummary:
-    """Add to the summary of a `run` which stored videos are now hidden, and which models mix two toy weights."""
+    """Add to the summary of a `run` which stored videos are hidden or mixed, and which models mix two toy weights."""
     info = store.info_or_none()
     if info is None:  # The next command replaces a corrupt run.json, and says so.
         return summary
@@ -276,7 +303,33 @@ def add_folder_notes(summary: RunSummary, store: Store) -> RunSummary:
         summary,
         warnings=(*summary.warnings, *describe_mixed_weights(info, listed)),
         hidden_note=describe_hidden_videos(hidden, ["report", str(store)]) if hidden else "",
+        mixed_videos=tuple(find_mixed_videos(store)),
     )
+
+
+def add_shard_progress(summary: RunSummary, work: PreparedWork, grid: Grid) -> RunSummary:
+    """Add the progress of all shards. `grid` has the metrics that every video needs."""
+    redo_ids = list_redo_ids(work) if grid.redo == "all" else frozenset()
+    whole = replace(grid, redo="all" if redo_ids else "", resumed_ids=redo_ids)
+    planner = TaskPlanner.for_grid(whole, work.catalog)
+    records = {record.key: record for record in work.store.records_without_series()}
+    num_ok = num_pending = 0
+    for cell in work.grid.cells:
+        record = records.get(cell.key)
+        if record is None:
+            num_pending += 1
+            continue
+        statuses = {name: score.status for name, score in record.latest_scores.items() if name in grid.metrics}
+        if record.find_failure() is not None or "failed" in statuses.values():
+            continue
+        task = planner.task(cell, record)
+        if task is not None and (task.kind == "video" or any(statuses.get(name) != "skipped" for name in task.stale)):
+            num_pending += 1
+        else:
+            num_ok += 1
+    number, num_shards = work.shard
+    progress = ShardProgress(f"{number}/{num_shards}", num_ok, num_pending, len(work.grid.cells))
+    return replace(summary, shard_progress=progress)
 
 
 def list_failure_logs(
@@ -291,7 +344,7 @@ def list_failure_logs(
             if cell.start_key and not store.has_start(cell.start_key):
                 names.append(name_log(FIRST_CHUNK, cell.start_key))
     names += [outcome.log_name for outcome in outcomes if outcome.log_name]
-    return tuple(filter(None, map(store.find_log, dict.fromkeys(names))))
+    return tuple(filter(None, map(store.coordination.find_log, dict.fromkeys(names))))
 
 
 def _list_scores(grid: Grid, videos: Sequence[Record], required_metrics: Collection[str]) -> list[_VideoScore]:

@@ -45,6 +45,10 @@ UNFINISHED_SCORING = Failure("scoring", "killed", "the command ended while the v
 """Stored beside the earlier scores of a regenerated video, until the new ones replace it."""
 
 
+class _OvertakenError(Exception):
+    """Another writer, whom no lock has kept away, has finished the video of the current task first."""
+
+
 class Worker:
     """Runs tasks, and keeps the weights of methods and metrics loaded between them."""
 
@@ -58,6 +62,7 @@ class Worker:
         self._runners = Runners(grid, self._catalog)
         self._scorer = Scorer(self._catalog, grid.profile.run.weights_dir, grid.profile.name)
         self._pair_scorer = PairScorer(grid, self._catalog, self.store)
+        self._base: Record | None = None  # The stored record when the current task began.
         self._corruption_notes: list[str] = []  # Messages about corrupt files that the current task regenerated.
         self._warnings: list[str] = []  # The current task's own messages. The runners and the scorer have more.
 
@@ -82,13 +87,16 @@ class Worker:
                 if (remainder := self._planner.find_remainder(task, stored)) is None:
                     return Outcome.of(task, stored)
                 task = remainder
-            self.store.add_mark(task.key)
+            self._base = stored
+            self.store.coordination.add_mark(task.key, self.grid.owner)
             try:
                 outcome = self._attempt(task, stored if task.kind == "scores" else None)
+            except _OvertakenError:
+                outcome = Outcome(task, "locked")  # The pool repeats the task, in case some scores are missing.
             except StoreError:
-                self.store.remove_mark(task.key)
+                self.store.coordination.remove_mark(task.key)
                 raise
-            self.store.remove_mark(task.key)
+            self.store.coordination.remove_mark(task.key)
             return outcome
 
     def _attempt(self, task: Task, finished: Record | None) -> Outcome:
@@ -176,7 +184,7 @@ class Worker:
         digest = ""
         try:
             start, digest = self._load_first_chunk(cell)
-            with self.store.writing_log(name_log(cell.method, cell.key)):
+            with self.store.coordination.writing_log(name_log(cell.method, cell.key)):
                 record = self._runners.run(cell.method, lambda runner: self._write_video(runner, cell, start))
         except AttemptFailed as failed:
             return self._save_failure(task, failed.failure, digest)
@@ -200,7 +208,7 @@ class Worker:
             failure = revise_cause(failure, "unsupported size")
         task = task.with_failure(failure)
         record = failed_record(self.grid, cell, task.summarize_failures())
-        stored = self.store.save(self._add_circumstances(record, task, start_digest))
+        stored = self._save(self._add_circumstances(record, task, start_digest))
         if record.status == "skipped" and stored.status == "ok":
             self._warnings.append(f"{cell.method} · {cell.prompt.id}: kept the earlier video, because {record.reason}")
         return replace(Outcome.of(task, stored), needs_new_process=needs_new_process(failure))
@@ -219,6 +227,8 @@ class Worker:
             if len(shared):
                 writer.write(shared)
             generation = runner.generate(attempt, writer.write)
+            if self.store.has_video_since(cell, self._base):
+                raise _OvertakenError
         ends = accumulate([len(shared), *(chunk.frames for chunk in generation.chunks)])
         return replace(
             empty_record(self.grid, cell, "ok", ""),
@@ -241,6 +251,13 @@ class Worker:
             calls=generation.calls,
         )
 
+    def _save(self, record: Record, *, keep_video: bool = False) -> Record:
+        """Store the current task's record, together with the scores that other writers have added in the meantime."""
+        stored = self.store.save_changes(record, self._base, keep_video=keep_video)
+        if record.status == "ok" and stored.video_sha256 != record.video_sha256:
+            raise _OvertakenError
+        return stored
+
     def _save_unscored(self, record: Record) -> None:
         """Store a new video's record, so that the video is not lost if the scoring is.
 
@@ -253,7 +270,7 @@ class Worker:
             scored = {name for name, score in earlier.scores.items() if score.status == "ok"}
             pending = [name for name in self.grid.metrics if name in scored]
             record = self._with_failed_attempts(record, pending, UNFINISHED_SCORING)
-        self.store.save(record, keep_video=True)
+        self._save(record, keep_video=True)
 
     def _with_failed_attempts(self, record: Record, names: Iterable[str], failure: Failure) -> Record:
         return record.with_scores({name: self._planner.failed_score(name, failure) for name in names})
@@ -276,13 +293,13 @@ class Worker:
             except CorruptFileError as error:
                 reason = str(error)
         record = self._with_failed_attempts(record, task.stale, Failure("scoring", "invalid input", reason))
-        return Outcome.of(task, self.store.save(record))
+        return Outcome.of(task, self._save(record))
 
     def _add_scores(self, task: Task, record: Record, names: Collection[str]) -> Outcome:
         """Score a stored or an external video, and store its record. Raise CorruptFileError for a corrupt video."""
         *first_groups, last_group = task.group_metrics(names)
         for group in first_groups:
-            record = self.store.save(self._score_with_retry(task.cell, record, group, is_new=False))
+            record = self._save(self._score_with_retry(task.cell, record, group, is_new=False))
         record = self._score_with_retry(task.cell, record, last_group, is_new=False)
         return self._save_scores(task, record, names)
 
@@ -292,7 +309,7 @@ class Worker:
         fatal = [failure for failure in failures if decide(failure.stage, failure.cause).process == "replaced"]
         if fatal:
             task = task.with_failure(fatal[0])
-        outcome = Outcome.of(task, self.store.save(replace(record, lost=task.all_losses)))
+        outcome = Outcome.of(task, self._save(replace(record, lost=task.all_losses)))
         return replace(outcome, breaks_worker=bool(fatal), needs_new_process=any(map(needs_new_process, fatal)))
 
     def _score_with_retry(self, cell: Cell, record: Record, names: Collection[str], *, is_new: bool) -> Record:
@@ -344,7 +361,7 @@ class Worker:
     def _generate_first_chunk(self, cell: Cell) -> None:
         log_name = name_log(FIRST_CHUNK, cell.start_key)
         attempt = Attempt(self._request(cell), seed_from_key(cell.start_key), log_path=self.store.path / log_name)
-        with self.store.writing_log(log_name):
+        with self.store.coordination.writing_log(log_name):
             generation = self._runners.run(FIRST_CHUNK, lambda model: model.generate(attempt, lambda frames: None))
         assert generation.first_chunk is not None
         memory = self._runners.get(FIRST_CHUNK).memory

@@ -97,7 +97,7 @@ class Grid:
         feature_cache: The cache folder for features of external videos, or "" to disable caching.
         named_metrics: The metrics that the command requests by name rather than through a group or the profile.
         reference: The name of the model that the others are compared with, or "".
-        redo: Which videos to process again: "failed", "all" or "".
+        redo: Which videos to process again: "failed", "all", "mixed" or "".
         together: Whether workers keep the built-in methods loaded and proceed prompt by prompt.
         profile_named: Whether a `score` command names its profile.
         folders: The folder of each model that is named after it.
@@ -112,6 +112,9 @@ class Grid:
         unkeyed_settings: Each method's value of `Record.unkeyed_settings`.
         placement: The processes in which the methods and metrics run.
         redo_id: Identifies a `--redo all`, which does not process a video with this ID again.
+        resumed_ids: The IDs of the earlier commands whose `--redo all` this one finishes. Their videos are kept too.
+        wrong_starts: For `--redo mixed`, the hash of the first chunk that each video to replace has continued, by key.
+        owner: Identifies the command, and its repetitions, in the marks of `bench.execution.interruptions`.
         is_stored: Whether the cells are the finished videos of the results folder, which only get more scores.
         num_unfinished: The number of that folder's videos that are left out, because they failed or have no record.
         secrets: Those in the settings, and in the variables that plugins set when they are imported.
@@ -149,6 +152,14 @@ class Grid:
     is_stored: bool = False
     num_unfinished: int = 0
     secrets: Secrets = field(default_factory=dict, repr=False)
+    resumed_ids: frozenset[str] = frozenset()
+    wrong_starts: Mapping[str, str] = field(default_factory=dict)
+    owner: str = ""
+
+    @property
+    def redone_ids(self) -> frozenset[str]:
+        """The values of `Record.redo_id` whose videos `--redo all` does not process again."""
+        return (self.resumed_ids | {self.redo_id}) - {""}
 
 
 def content_key(parts: Settings) -> str:
@@ -303,7 +314,7 @@ def plan(
     profile: Profile,
     *,
     methods: str = "all",
-    prompts: str | Sequence[str] = "",
+    prompts: str | Sequence[str] | PromptSet = "",
     seeds: Sequence[int] = (),
     plugins: Sequence[str] = (),
     switch_every: str = "",
@@ -313,7 +324,9 @@ def plan(
     catalog = catalog.with_sections(profile.methods)
     _reject_unknown_sections(catalog, profile)
     names = catalog.choose_methods(methods, profile.run.also)
-    prompt_set = choose_prompts(prompts, profile, switch_every, score_prompt)
+    prompt_set = (
+        prompts if isinstance(prompts, PromptSet) else choose_prompts(prompts, profile, switch_every, score_prompt)
+    )
     _warn_about_late_switches(prompt_set, profile.video.num_frames)
     start, start_identity = resolve_start_settings(catalog, profile)
     method_settings = {
@@ -462,7 +475,10 @@ def parse_shard(text: str) -> tuple[int, int]:
     number, slash, parts = (text or "1/1").partition("/")
     if not (slash and number.isdecimal() and parts.isdecimal() and 1 <= int(number) <= int(parts)):
         if number == "0" and parts.isdecimal() and int(parts):
-            raise ConfigError(f"invalid shard {text!r}: shards are numbered from 1. Use 1/{parts} to {parts}/{parts}")
+            raise ConfigError(
+                f"invalid shard {text!r}: shards are numbered from 1. Use 1/{parts} to {parts}/{parts}, "
+                f"which is --array=1-{parts} in Slurm"
+            )
         raise ConfigError(f"invalid shard {text!r}: expected the shard's number and the number of shards, such as 2/8")
     return int(number), int(parts)
 

@@ -4,6 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from bench.config.profile import Overrides
+from bench.config.prompt import PromptSet
+from bench.errors import ConfigError
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -14,7 +16,7 @@ class RunOptions:
     """
 
     methods: str = "all"
-    prompts: str | Sequence[str] = ""
+    prompts: str | Sequence[str] | PromptSet = ""
     profile: str = "mini"
     overrides: Overrides = ()
     frames: int | None = None
@@ -66,6 +68,10 @@ class ScoreOptions:
     redo: str = ""
     shard: str = ""
     reference: str = ""
+
+    def __post_init__(self) -> None:
+        if self.redo == "mixed":
+            raise ConfigError("--redo mixed generates videos, so pass it to `run`. `score` accepts failed and all")
 
     @property
     def describes_videos(self) -> bool:

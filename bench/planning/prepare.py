@@ -57,6 +57,7 @@ from bench.planning.programs import describe_incomplete_programs
 from bench.planning.readiness import describe_load_problems
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
+from bench.planning.reuse.repair import Repair
 from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored, refuse_report_files
 from bench.planning.reuse.stored_videos import adopt_stored_videos
 from bench.planning.reuse.unkeyed_settings import note_changed_settings, select_unkeyed_settings
@@ -108,6 +109,12 @@ class PreparedWork:
         return has_user_method or not all(self.catalog.metrics[name].is_built_in for name in self.grid.metrics)
 
     @property
+    def is_shard(self) -> bool:
+        """True if other commands have the rest of the grid."""
+        _, num_shards = self.shard
+        return num_shards > 1
+
+    @property
     def part(self) -> Grid:
         """The grid restricted to this command's shard."""
         if self.pairs.partners and self.pairs.row in self.grid.methods:
@@ -123,7 +130,13 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 
     # 1. Load the plugins and the profile, and list the videos.
     options = replace(options, plugins=_absolute_paths(options.plugins))
-    plan_run = partial(_plan_run, options, find_plugins(options.plugins))
+    plugins = find_plugins(options.plugins)
+    repair = None
+    if redo == "mixed":
+        options = replace(options, out=out or _find_default_folder(options))
+        repair = Repair(options, plugins, open_store(options.out))
+        options = repair.restore_options()
+    plan_run = partial(_plan_run, options, plugins)
     planned = plan_run(())
 
     # 2. Open the results folder, whose default name depends on the grid, and keep the settings of its scores.
@@ -137,6 +150,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 
     # 3. Adopt the keys of stored videos that are still valid, although a limit, a path or the release has changed.
     grid, catalog, release_notes = adopt_stored_videos(grid, catalog, store)
+    if repair is not None:
+        grid = repair.select_cells(grid)
     unkeyed = {name: select_unkeyed_settings(catalog.methods[name].cls, grid.methods[name]) for name in grid.methods}
     grid = replace(grid, unkeyed_settings=unkeyed)
     notes += note_changed_settings(grid, store)
@@ -155,6 +170,11 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         log_message(f"warning: {warning}")
     _check_plugins(grid, catalog, store)
     return PreparedWork(grid, catalog, store, shard)
+
+
+def _find_default_folder(options: RunOptions) -> str:
+    with muted_messages():
+        return str(prepare_run(replace(options, redo="")).store)
 
 
 def _plan_run(options: RunOptions, catalog: Catalog, inherited_presets: Collection[str]) -> PlannedRun:

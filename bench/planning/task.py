@@ -6,7 +6,7 @@ A cell is one combination of model, prompt and seed, and therefore one video. Se
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
@@ -177,7 +177,8 @@ class TaskPlanner:
     It is used at planning time, and again by the worker once it holds the cell's lock.
 
     `bench.failures.policy` says which failures are retried. A finished video is regenerated only if `redo` is "all",
-    unless it already has the `redo_id`. A score that lacks an optional part is recomputed once its weights are there.
+    unless it has one of the `redone_ids`, or if it continues its entry in `wrong_starts`. A score that lacks an
+    optional part is recomputed once its weights are there.
     """
 
     def __init__(
@@ -187,13 +188,15 @@ class TaskPlanner:
         redo: str = "",
         weights_dir: str = "",
         color_conversion: str = "exact",
-        redo_id: str = "",
+        redone_ids: Collection[str] = (),
         *,
+        wrong_starts: Mapping[str, str] | None = None,
         only_adds_scores: bool = False,
     ) -> None:
         self._only_adds_scores = only_adds_scores
         self._redo = redo
-        self._redo_id = redo_id
+        self._redone_ids = redone_ids
+        self._wrong_starts = wrong_starts or {}
         self._color_conversion = color_conversion
         self._infos = {name: catalog.metrics[name].info for name in metrics}
         self.settings = {name: score_settings(catalog.metrics[name], settings) for name, settings in metrics.items()}
@@ -220,7 +223,8 @@ class TaskPlanner:
             grid.redo,
             run.weights_dir,
             run.color_conversion,
-            grid.redo_id,
+            grid.redone_ids,
+            wrong_starts=grid.wrong_starts,
             only_adds_scores=grid.is_stored,
         )
 
@@ -231,7 +235,7 @@ class TaskPlanner:
         """
         if self._only_adds_scores:
             return None if record is None else self._plan_scores(cell, record, retries_losses=retries_losses)
-        if record is None:
+        if record is None or record.start == self._wrong_starts.get(cell.key):
             return Task("video", cell)
         failure = record.find_failure()
         if failure is not None and is_retried(failure, self._redo):
@@ -239,7 +243,7 @@ class TaskPlanner:
             return Task("video", cell, has_failed=_has_failed(record), earlier_losses=scoring_losses)
         if record.status != "ok":
             return None
-        if self._redo == "all" and not (self._redo_id and record.redo_id == self._redo_id):
+        if self._redo == "all" and record.redo_id not in self._redone_ids:
             return Task("video", cell)
         if cell.external is not None and (reason := outdated_reason(record, Path(cell.external.path))):
             return Task("video", cell, reread=reason)
@@ -439,7 +443,7 @@ def store_failure(task: Task, failure: Failure, grid: Grid, planner: TaskPlanner
             failed_task = task.with_failure(replace(failure, stage="scoring"))
             summary = failed_task.summarize_failures()
             record = stored.with_scores({name: planner.failed_score(name, summary) for name in metrics})
-        outcome = Outcome.of(failed_task, store.save(replace(record, lost=failed_task.all_losses)))
+        outcome = Outcome.of(failed_task, store.save_changes(replace(record, lost=failed_task.all_losses), stored))
     has_waiting_metrics = len(task.group_metrics(metrics)) > 1
     is_due = needs_new_process(failed_task.failures[-1], has_waiting_metrics=has_waiting_metrics)
     return replace(outcome, needs_new_process=is_due)
@@ -467,8 +471,9 @@ def update_records(grid: Grid, catalog: Catalog, cells: Iterable[Cell], store: S
     earlier = _EarlierRecords(store, grid)
     for cell in cells:
         with store.lock(cell) as acquired:
-            if acquired and (record := store.find_valid(cell) or earlier.find(cell)) is not None:
-                store.save(_with_current_metadata(record, cell, grid, planner))
+            stored = store.find_valid(cell)
+            if acquired and (record := stored or earlier.find(cell)) is not None:
+                store.save_changes(_with_current_metadata(record, cell, grid, planner), stored)
 
 
 def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: TaskPlanner) -> Record:

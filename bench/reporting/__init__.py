@@ -42,6 +42,7 @@ def write_report(
     from bench.analysis.leaderboard.options import ReportOptions
     from bench.analysis.records.sources import gather
     from bench.reporting.export.workbook import require_openpyxl
+    from bench.reporting.folder import fetch_earlier_report
     from bench.reporting.write import write_report_files
     from bench.store.files import check_output
 
@@ -60,6 +61,9 @@ def write_report(
     try:
         sources = sources or gather(stores, options.methods, options.imports, all_runs=options.all_runs)
         sources.log_warnings()
+        for store in stores:
+            if store.is_remote:
+                fetch_earlier_report(store, folder)
         return write_report_files(sources, folder, options, progress)
     except OSError as cause:
         raise StoreError(

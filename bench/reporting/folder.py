@@ -11,6 +11,7 @@ from pathlib import Path
 from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
 from bench.store.files import atomic_write, read_json, write_json
+from bench.store.store import Store
 
 FILE_LIST = ".files.json"
 """Name of the file that lists everything the last report wrote, and its options."""
@@ -82,6 +83,23 @@ class ReportFolder:
                 except OSError as cause:
                     raise StoreError(f"{path}: cannot be deleted ({describe_write_error(cause)})") from cause
         write_json(self.path / FILE_LIST, {"files": sorted(self.written), **(options or {})})
+
+
+def fetch_earlier_report(store: Store, destination: Path) -> None:
+    """Download the report of a run in object storage, so that the new report in `destination` reuses its previews.
+
+    Raises:
+        StoreError: The new report belongs in that storage, which is not writable.
+    """
+    path = store.path / "report"
+    store.fetch_report_files([FILE_LIST])
+    if destination == path:
+        write_json(path / FILE_LIST, read_file_list(path))
+        try:
+            store.upload(f"report/{FILE_LIST}")
+        except StoreError as error:
+            raise StoreError(f"{error}. To write the report to a local folder, add --out DIR") from error
+    store.fetch_report_files(list_report_files(path))
 
 
 def list_report_files(path: Path) -> list[str]:

@@ -42,23 +42,15 @@ class VideoWriter:
 
     def __enter__(self) -> Self:
         """Open the file under a temporary name."""
-        import av
-
-        # `bitexact` omits the random segment ID and the library version, so that the bytes are reproducible.
         temporary = self._stack.enter_context(atomic_write(self.path))
-        container = av.open(str(temporary), "w", format="matroska", options={"fflags": "bitexact"})
-        self._container = self._stack.enter_context(container)
+        self._container = self._stack.enter_context(_open_container(str(temporary)))
         return self
 
     def write(self, frames: Frames) -> None:
         """Append frames [t, H, W, 3]. The first call sets the resolution."""
-        import av
-
         if self._stream is None:
-            self._open_stream(*frames.shape[1:3])
-        for frame in np.ascontiguousarray(frames):
-            video_frame = av.VideoFrame.from_ndarray(frame, format="rgb24")
-            self._container.mux(self._stream.encode(video_frame))
+            self._stream = _add_stream(self._container, frames, self.fps)
+        _encode_frames(self._stream, frames)
         self.num_frames += len(frames)
 
     def __exit__(
@@ -69,14 +61,38 @@ class VideoWriter:
             self._container.mux(self._stream.encode())
         self._stack.__exit__(kind, error, trace)
 
-    def _open_stream(self, height: int, width: int) -> None:
-        stream = self._container.add_stream("ffv1", rate=Fraction(self.fps).limit_denominator(1001))
-        stream.height = height
-        stream.width = width
-        stream.pix_fmt = "bgr0"
-        stream.codec_context.thread_count = 1  # The thread count determines the slices, and thus the bytes.
-        stream.codec_context.options = {"level": "3", "slicecrc": "1", "flags": "bitexact"}
-        self._stream = stream
+
+def encode_video(frames: Frames, fps: float) -> bytes:
+    """Return the file that `VideoWriter` would write for a short video."""
+    file = io.BytesIO()
+    with _open_container(file) as container:
+        stream = _add_stream(container, frames, fps)
+        _encode_frames(stream, frames)
+        container.mux(stream.encode())
+    return file.getvalue()
+
+
+def _open_container(file: str | io.BytesIO) -> Any:
+    import av
+
+    # `bitexact` omits the random segment ID and the library version, so that the bytes are reproducible.
+    return av.open(file, "w", format="matroska", options={"fflags": "bitexact"})
+
+
+def _add_stream(container: Any, frames: Frames, fps: float) -> Any:
+    stream = container.add_stream("ffv1", rate=Fraction(fps).limit_denominator(1001))
+    stream.height, stream.width = frames.shape[1:3]
+    stream.pix_fmt = "bgr0"
+    stream.codec_context.thread_count = 1  # The thread count determines the slices, and thus the bytes.
+    stream.codec_context.options = {"level": "3", "slicecrc": "1", "flags": "bitexact"}
+    return stream
+
+
+def _encode_frames(stream: Any, frames: Frames) -> None:
+    import av
+
+    for frame in np.ascontiguousarray(frames):
+        stream.container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))
 
 
 def read_video(path: Path, chunk: int = 16) -> Iterator[Frames]:

@@ -17,6 +17,7 @@ import json
 import math
 import os
 import platform
+import re
 import secrets
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -53,6 +54,18 @@ MIN_ANNOUNCED_DELAY = 5.0
 LOCKS_UNSUPPORTED = (errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP)
 """The error codes of file systems that do not support locks."""
 
+LINKS_UNSUPPORTED = (
+    errno.EPERM,
+    errno.EACCES,
+    errno.EINVAL,
+    errno.ENOSYS,
+    errno.ENOTSUP,
+    errno.EOPNOTSUPP,
+    errno.EXDEV,
+    errno.EMLINK,
+)
+"""The error codes of file systems without hard links, such as exFAT and mounted buckets."""
+
 WRITER_LOCK = ".lock"
 """Suffix of the lock file that the writer of a temporary file holds."""
 
@@ -61,6 +74,8 @@ ABANDONED_AFTER_SECONDS = 86400.0
 
 CREATE_RUN_HINT = "create it with `python -m bench run`, or from your own videos with `python -m bench score`"
 """The advice in errors about a missing run."""
+
+PERMISSION_HINT = "make it writable (to share a folder, its owner can run `chmod -R g+w` and use `umask 002`)"
 
 
 SYSTEM_FILE_NAMES = frozenset({"__macosx", "icon\r", "thumbs.db", "ehthumbs.db", "desktop.ini", "@eadir", "lost+found"})
@@ -104,8 +119,8 @@ def storage_error(message: str, cause: OSError) -> StoreError:
 def hold_lock(path: Path, *, wait: bool = False) -> Iterator[bool]:
     """Hold a file lock during the block. Yield False if another process holds it and `wait` is not set.
 
-    The lock is released if its process is killed. On a file system without locks, every process acquires it. Two
-    commands may then do the same work, and the later result replaces an identical one.
+    The lock is released if its process is killed. On a file system without locks, every process acquires it. A lock
+    can therefore only save work; see `bench.store.coordination`.
     """
     lock = _lock(path)
     acquired = _acquire(lock, path, wait)
@@ -128,7 +143,8 @@ def _acquire(lock: FileLock, path: Path, wait: bool) -> bool:
     except OSError as cause:
         if cause.errno in LOCKS_UNSUPPORTED:
             return True
-        message = f"{path.parent}: cannot be written ({describe_write_error(cause)}); make it writable"
+        message = f"{path.parent}: cannot be written ({describe_write_error(cause)}); "
+        message += PERMISSION_HINT if isinstance(cause, PermissionError) else "make it writable"
         raise storage_error(message, cause) from cause
     return True
 
@@ -154,6 +170,15 @@ def atomic_write(path: Path) -> Iterator[Path]:
 
     The content is synced to disk before the rename, so a power failure leaves either the old file or the new one.
     """
+    with _temporary_file(path) as temporary:
+        yield temporary
+        sync_to_disk(temporary)
+        retry_while_open(lambda: temporary.replace(path))
+
+
+@contextmanager
+def _temporary_file(path: Path) -> Iterator[Path]:
+    """Yield a new file beside `path`, and remove it afterward. Errors are reported as failures to write `path`."""
     temporary = _temporary_path(path.parent, path.name)
     try:
         # The lock tells `remove_leftovers` that the writer is alive. It is a separate file because locks on SMB mounts
@@ -162,29 +187,77 @@ def atomic_write(path: Path) -> Iterator[Path]:
             try:
                 temporary.touch()
                 yield temporary
-                sync_to_disk(temporary)
-                retry_while_open(lambda: temporary.replace(path))
-            except BaseException:
+            finally:
                 with suppress(OSError):
                     temporary.unlink(missing_ok=True)
-                raise
         sync_to_disk(path.parent)
     except OSError as cause:
         raise storage_error(f"{path}: cannot be written ({describe_write_error(cause)})", cause) from cause
 
 
-def write_json(path: Path, content: Mapping[str, Any]) -> None:
-    """Write a JSON file atomically. NaN and infinities become null."""
-    text = json.dumps(nan_to_none(content), indent=1, ensure_ascii=False, allow_nan=False)
-    write_text(path, text + "\n")
+@retry_transient
+def create_exclusively(path: Path, content: bytes) -> bool:
+    """Write a file atomically unless it exists, and return whether this call has created it.
+
+    Unlike a rename, a hard link never replaces a file, also on NFS. Without hard links, a short race remains.
+    """
+    with _temporary_file(path) as temporary:
+        temporary.write_bytes(content)
+        sync_to_disk(temporary)
+        try:
+            if _try_hard_link(temporary, path):
+                return True
+        except FileExistsError:
+            return False
+        if path_exists(path):
+            return False
+        temporary.replace(path)
+        return True
 
 
 @retry_transient
+def supports_hard_links(folder: Path) -> bool:
+    """Return whether the file system of a writable folder has hard links."""
+    with _temporary_file(folder / "link") as source, _temporary_file(folder / "link") as target:
+        target.unlink(missing_ok=True)
+        return _try_hard_link(source, target)
+
+
+def _try_hard_link(source: Path, target: Path) -> bool:
+    try:
+        os.link(source, target)
+    except OSError as error:
+        if error.errno in LINKS_UNSUPPORTED:
+            return False
+        raise
+    return True
+
+
+def encode_json(content: Mapping[str, Any]) -> bytes:
+    """Return the bytes of a JSON file. NaN and infinities become null."""
+    return _encode_text(json.dumps(nan_to_none(content), indent=1, ensure_ascii=False, allow_nan=False) + "\n")
+
+
+def _encode_text(text: str) -> bytes:
+    # File names that are not UTF-8 contain surrogates. Their backslash escapes are also valid JSON escapes.
+    return text.encode(errors="backslashreplace")
+
+
+def write_json(path: Path, content: Mapping[str, Any]) -> None:
+    """Write a JSON file atomically. NaN and infinities become null."""
+    write_bytes(path, encode_json(content))
+
+
 def write_text(path: Path, text: str) -> None:
     """Write a text file atomically."""
+    write_bytes(path, _encode_text(text))
+
+
+@retry_transient
+def write_bytes(path: Path, content: bytes) -> None:
+    """Write a file atomically."""
     with atomic_write(path) as temporary:
-        # File names that are not UTF-8 contain surrogates. Their backslash escapes are also valid JSON escapes.
-        temporary.write_text(text, encoding="utf-8", errors="backslashreplace", newline="\n")
+        temporary.write_bytes(content)
 
 
 def check_output(path: Path, option: str, ending: str, made: Path) -> None:
@@ -353,7 +426,8 @@ def make_folders(folder: Path, *names: str) -> None:
             path.mkdir(parents=True, exist_ok=True)
     except OSError as cause:
         message = f"{cause.filename or folder}: cannot write results there ({cause.strerror}); "
-        message += "remove whatever is in the way, or choose another folder with --out"
+        advice = PERMISSION_HINT if isinstance(cause, PermissionError) else "remove whatever is in the way"
+        message += f"{advice}, or choose another folder with --out"
         raise storage_error(message, cause) from cause
 
 
@@ -371,6 +445,8 @@ def remove_leftovers(folder: Path) -> None:
 def _remove_if_abandoned(path: Path) -> None:
     temporary = path.with_name(path.name.removesuffix(WRITER_LOCK)) if path.name.startswith(".tmp-") else path
     if path.name.startswith(f".tmp-{_machine_id()}."):
+        if _has_running_writer(path):
+            return
         lock = temporary.with_name(temporary.name + WRITER_LOCK)
         with suppress(OSError), _lock(lock).acquire(blocking=False):
             temporary.unlink(missing_ok=True)
@@ -383,13 +459,28 @@ def _remove_if_abandoned(path: Path) -> None:
             path.unlink()
 
 
+def _has_running_writer(temporary: Path) -> bool:
+    """Return whether another process still writes a file of this machine. Two mounts may not share their locks."""
+    import psutil
+
+    match = re.match(r"\.tmp-\w+\.([0-9]{1,9})\.", temporary.name)
+    if match is None or int(match[1]) == os.getpid():
+        return False
+    try:
+        process = psutil.Process(int(match[1]))
+        has_reused_id = process.create_time() > temporary.stat().st_mtime + 1  # Both times may be rounded.
+        return not has_reused_id and process.status() != psutil.STATUS_ZOMBIE
+    except psutil.Error:
+        return False
+
+
 def _temporary_path(folder: Path, name: str) -> Path:
     """Return a new path for a temporary file.
 
     Earlier releases remove every unlocked ".tmp-MACHINE-*" file at once. With a dot after the machine, they treat the
     file as another machine's and leave it alone for a day.
     """
-    return folder / f".tmp-{_machine_id()}.{secrets.token_hex(4)}~{name}"
+    return folder / f".tmp-{_machine_id()}.{os.getpid()}.{secrets.token_hex(4)}~{name}"
 
 
 @cache

@@ -20,29 +20,40 @@ import threading
 import weakref
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
-from bench.errors import ConfigError, StoreError, TransientStorageError, wrap_errors
-from bench.store.files import find_file, hold_lock, is_visible, remove_unlocked, retry_transient, storage_error
+from bench.errors import ConfigError, StoreError, TransientStorageError, describe_exception, wrap_errors
+from bench.store.files import (
+    create_exclusively,
+    find_file,
+    hold_lock,
+    is_visible,
+    read_bytes,
+    remove_unlocked,
+    retry_transient,
+    storage_error,
+    supports_hard_links,
+    write_bytes,
+)
+from bench.store.storage_errors import is_failed_condition, is_permanent, is_unknown_condition
 
 LOCAL_FOLDER_PREFIX = "longvideo-bench-run-"
 """The name prefix of temporary folders. Each has a lock file next to it, which the running process holds."""
 
 DOWNLOAD_BATCH_SIZE = 128
-"""The number of objects per download request. If one fails, the batch is retried."""
+"""The number of objects that are downloaded together. If one fails, the batch is retried."""
 
-PERMANENT_ERRORS = (PermissionError, FileNotFoundError, ValueError, TypeError, NotImplementedError)
-"""Errors that a retry cannot fix."""
+DOWNLOAD_THREADS = 16
 
-CREDENTIALS_ERROR_SUFFIX = "CredentialsError"
-"""The suffix of the error classes that the S3 and Google clients raise if they have no credentials."""
+MAX_CONFLICTS = 100
+"""How often a read or an update starts over, because other writers have changed the object in the meantime."""
 
-EXPIRED_CREDENTIALS_TEXT = "xpired"
-"""A substring of errors about expired credentials. They are retried, because the provider usually renews them."""
+T = TypeVar("T")
 
 
 class FileState(NamedTuple):
@@ -64,6 +75,8 @@ class Folder:
 
     Files are read and written under `path`. Subclasses that store them elsewhere transfer them in `fetch` and `upload`.
     """
+
+    is_remote = False
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -88,8 +101,8 @@ class Folder:
         )
 
     def list_names(self, prefix: str) -> list[str]:
-        """Return the names of the files at the top of the run that start with `prefix`."""
-        return [path.name for path in self.path.glob(f"{prefix}*")]
+        """Return the names of the files that start with `prefix`."""
+        return [path.relative_to(self.path).as_posix() for path in self.path.glob(f"{prefix}*")]
 
     def modification_time(self, name: str) -> int:
         """Return the time in nanoseconds at which an existing file was last written."""
@@ -103,8 +116,58 @@ class Folder:
     def fetch(self, *names: str) -> None:
         """Update the local copies of files under `path`, and remove copies of files that no longer exist."""
 
+    def fetch_latest(self, name: str) -> None:
+        """Like `fetch`, but first pick up the changes of other processes."""
+        self.refresh(name)
+        self.fetch(name)
+
+    def remove_copy(self, name: str) -> None:
+        """Remove the local copy of a file that is stored elsewhere."""
+
     def upload(self, name: str, *, keep: bool = True) -> None:
         """Store a file that was written under `path`, if it exists. Unless `keep` is set, drop the local copy."""
+
+    def update(self, name: str, rewrite: Callable[[], T]) -> T:
+        """Let `rewrite` read a small file under `path` and write it again, without losing another writer's update.
+
+        `rewrite` may be called several times. If locks do not reach the other writer, an update can still be lost
+        between its read and its write.
+        """
+        path = self.path / name
+        with hold_lock(path.with_name(f".lock-{path.name}"), wait=True):
+            result = rewrite()
+        self.upload(name)
+        return result
+
+    def write_if_unchanged(self, name: str, content: bytes, state: FileState | None) -> bool:
+        """Write a file only if it still has this state, or is still missing. Return whether it was written."""
+        if state is None:
+            return create_exclusively(self.path / name, content)
+        is_unchanged = self.stat(name) == state
+        if is_unchanged:
+            write_bytes(self.path / name, content)
+        return is_unchanged
+
+    def can_create_exclusively(self) -> bool:
+        """Test whether only one of several writers can create a file."""
+        return supports_hard_links(self.path)
+
+    def require_storage(self) -> None:
+        """Raise StoreError if the run cannot be created, because its bucket does not exist."""
+
+    @contextmanager
+    def naming_addresses(self) -> Iterator[None]:
+        """Make the errors in the block name the stored files instead of their local copies."""
+        try:
+            yield
+        except StoreError as error:
+            if self.is_remote:
+                error.args = (str(error).replace(str(self.path), self.address()),)
+            raise
+
+    def discard(self, name: str) -> None:
+        """Remove a file that writers have used to coordinate, so that `list_names` omits it."""
+        self.remove(name)
 
     @retry_transient
     def remove(self, name: str) -> None:
@@ -140,6 +203,8 @@ class ObjectStorage(Folder):
     Workers turn this off and fetch only the few records that they need.
     """
 
+    is_remote = True
+
     def __init__(self, address: str, records: bool = True) -> None:
         import fsspec
 
@@ -161,6 +226,7 @@ class ObjectStorage(Folder):
         self._remote_states: dict[str, FileState] = {}
         self._readers: Counter[str] = Counter()  # the number of open `temporary_copy` blocks by name
         self._readers_lock = threading.Lock()
+        self._is_s3 = address.startswith(("s3://", "s3a://"))
         if records:
             self.refresh()
 
@@ -184,10 +250,7 @@ class ObjectStorage(Folder):
                 self._remote_states[name] = _object_state(details)
         if names:
             return
-        listing = (
-            self._request("list the objects", lambda: self._objects.find(self._root, detail=True), allow_missing=True)
-            or {}
-        )
+        listing = self._request("list the objects", self._list_objects, allow_missing=True) or {}
         named = {path.removeprefix(self._root).lstrip("/"): details for path, details in listing.items()}
         self._remote_states = {
             name: _object_state(details) for name, details in named.items() if ".." not in name.split("/")
@@ -198,13 +261,29 @@ class ObjectStorage(Folder):
         deleted = self._copies.keys() - self._remote_states.keys()
         self.fetch(*deleted, *(name for name in records if not name.startswith("report/")))
 
+    def _list_objects(self) -> Any:
+        try:
+            return self._objects.find(self._root, detail=True)
+        except PermissionError as error:
+            # After an empty listing, s3fs asks whether "run" is an object, which a policy for "run/*" forbids.
+            if getattr(error.__cause__, "operation_name", "") == "HeadObject":
+                return {}
+            raise
+
+    def require_storage(self) -> None:
+        """Raise StoreError if the bucket does not exist."""
+        if self._is_s3 and not self._remote_states:
+            bucket, _, run = self._root.partition("/")
+            request = partial(self._objects.call_s3, "list_objects_v2", Bucket=bucket, Prefix=f"{run}/", MaxKeys=1)
+            self._request("list the objects", request)
+
     def stat(self, name: str) -> FileState | None:
         """Return the last known state of an object, or None if it did not exist."""
         return self._remote_states.get(name)
 
     def list_names(self, prefix: str) -> list[str]:
-        """Return the names of the last known objects that start with `prefix`."""
-        return [name for name in self._remote_states if name.startswith(prefix)]
+        """Return the names of the last known objects that start with `prefix`, except empty ones."""
+        return [name for name, state in self._remote_states.items() if name.startswith(prefix) and state.size]
 
     def modification_time(self, name: str) -> int:
         """Return the time of an object's upload. Its local copy has the time of the download."""
@@ -222,7 +301,7 @@ class ObjectStorage(Folder):
             with self._readers_lock:
                 self._readers[name] -= 1
                 if not self._readers[name] and name in self._copies:
-                    self._remove_copy(name)
+                    self.remove_copy(name)
 
     def fetch(self, *names: str) -> None:
         """Download objects that have changed, and remove the copies of deleted ones."""
@@ -230,7 +309,7 @@ class ObjectStorage(Folder):
         for name in names:
             state = self.stat(name)
             if state is None or name not in self._copies or self._copies[name][0] != state:
-                self._remove_copy(name)
+                self.remove_copy(name)
                 if state:
                     outdated.append(name)
         for first in range(0, len(outdated), DOWNLOAD_BATCH_SIZE):
@@ -240,7 +319,7 @@ class ObjectStorage(Folder):
         """Delete an object and its local copy, if it exists."""
         self._request(f"delete {name}", lambda: self._objects.rm_file(f"{self._root}/{name}"), allow_missing=True)
         self._remote_states.pop(name, None)
-        self._remove_copy(name)
+        self.remove_copy(name)
 
     def upload(self, name: str, *, keep: bool = True) -> None:
         """Upload a local file, unless it is an unchanged copy of the object."""
@@ -255,29 +334,106 @@ class ObjectStorage(Folder):
             if (state := self.stat(name)) is not None:  # Otherwise our own upload would look like a remote change.
                 self._copies[name] = state, file
         if not keep:
-            self._remove_copy(name)
+            self.remove_copy(name)
+
+    def discard(self, name: str) -> None:
+        """Delete an object that writers have used to coordinate. Without permission to delete, leave an empty one."""
+        try:
+            self.remove(name)
+        except StoreError as error:
+            if not isinstance(error.__cause__, PermissionError):
+                raise
+            self._request(f"write {name}", partial(self._put, name, b"", {}))
+            self.remove_copy(name)
+            self.refresh(name)
+
+    def update(self, name: str, rewrite: Callable[[], T]) -> T:
+        """Let `rewrite` change the local copy of an object, and start over if another writer stores its own first."""
+        for _ in range(MAX_CONFLICTS):
+            self.fetch_latest(name)
+            state, copy = self._copies.get(name, (None, None))
+            result = rewrite()
+            if super().stat(name) == copy:
+                return result
+            if self.write_if_unchanged(name, read_bytes(self.path / name), state):
+                self.fetch(name)
+                return result
+        raise StoreError(f"{self.address(name)}: other commands keep changing this file. Run the command again.")
+
+    def write_if_unchanged(self, name: str, content: bytes, state: FileState | None) -> bool:
+        """Write an object with `If-None-Match` or `If-Match`, as far as the storage supports these conditions."""
+        condition = {}
+        if state is None:
+            condition = {"mode": "create"}
+        elif self._is_s3:
+            condition = {"IfMatch": state.mark}
+        self.remove_copy(name)
+        is_written = False
+        if condition:
+            is_written = self._request(f"write {name}", partial(self._put, name, content, condition))
+        self.refresh(name)
+        is_unsupported = is_written is None or (not is_written and state is not None)
+        if is_unsupported and self.stat(name) == state:  # Some servers refuse even an ETag that matches.
+            is_written = self._request(f"write {name}", partial(self._put, name, content, {}))
+            self.refresh(name)
+        return bool(is_written)
+
+    def _put(self, name: str, content: bytes, condition: Mapping[str, str]) -> bool | None:
+        """Write an object. Return False if the condition does not hold, and None if the storage does not know it."""
+        try:
+            self._objects.pipe_file(f"{self._root}/{name}", content, **condition)
+        except Exception as error:
+            if condition and is_failed_condition(error):
+                return False
+            if condition and is_unknown_condition(error):
+                return None
+            raise
+        return True
+
+    def can_create_exclusively(self) -> bool:
+        """Create an object twice, because some servers ignore the condition without an error."""
+        if not self._objects.async_impl:  # Unlike the cloud clients, these look for the file and then write it.
+            return False
+        name = f".tmp-{secrets.token_hex(8)}"
+        create = partial(self._request, f"write {name}", partial(self._put, name, b"", {"mode": "create"}))
+        create()
+        is_refused = create() is False
+        self.discard(name)
+        return is_refused
 
     @retry_transient
     def _download(self, names: Sequence[str]) -> None:
-        """Download the objects that have no local copy. Raise TransientStorageError if one is incomplete."""
-        missing = [name for name in names if name not in self._copies]
-        with self._translate_errors("read"):
-            for name in missing:
-                (self.path / name).parent.mkdir(parents=True, exist_ok=True)
-            self._objects.get([f"{self._root}/{name}" for name in missing], [str(self.path / name) for name in missing])
-        for name in missing:
-            copy = super().stat(name)
-            state = self.stat(name)
-            size = copy.size if copy else 0
-            expected_size = state.size if state else 0
-            if state is None or size != expected_size:
-                self.refresh(name)  # The object may have been replaced since it was listed.
-                raise TransientStorageError(
-                    f"{self.address(name)}: received {size} of {expected_size} bytes; try again"
-                )
-            self._copies[name] = state, copy
+        """Download the objects that have no local copy, and again at once those that change in the meantime."""
+        for _ in range(MAX_CONFLICTS):
+            missing = {name: state for name in names if name not in self._copies and (state := self.stat(name))}
+            if not missing:
+                return
+            with self._translate_errors("read"), ThreadPoolExecutor(DOWNLOAD_THREADS) as pool:
+                is_parallel = self._objects.async_impl and len(missing) > 1  # Other clients may not be thread-safe.
+                list(pool.map(self._get, missing) if is_parallel else map(self._get, missing))
+            for name, state in missing.items():
+                self._accept_copy(name, state)
+        raise TransientStorageError(f"{self._address}: other commands keep changing its files; try again")
 
-    def _remove_copy(self, name: str) -> None:
+    def _get(self, name: str) -> None:
+        (self.path / name).parent.mkdir(parents=True, exist_ok=True)
+        with suppress(FileNotFoundError):  # `_accept_copy` finds out whether the object was deleted.
+            self._objects.get_file(f"{self._root}/{name}", str(self.path / name))
+
+    def _accept_copy(self, name: str, state: FileState) -> None:
+        """Register a download, unless its object has changed. Raise TransientStorageError if it is incomplete."""
+        copy = super().stat(name)
+        if copy is not None and copy.size == state.size:
+            self._copies[name] = state, copy
+            return
+        self.remove_copy(name)
+        self.refresh(name)
+        if self.stat(name) == state:
+            size = copy.size if copy else 0
+            raise TransientStorageError(f"{self.address(name)}: received {size} of {state.size} bytes; try again")
+
+    def remove_copy(self, name: str) -> None:
+        """Remove the local copy of an object."""
         (self.path / name).unlink(missing_ok=True)
         self._copies.pop(name, None)
 
@@ -293,17 +449,13 @@ class ObjectStorage(Folder):
     def _translate_errors(self, action: str) -> Iterator[None]:
         """Convert the errors of a request to TransientStorageError, or to StoreError if they are permanent."""
         try:
-            with wrap_errors(StoreError, f"{self._address}: the storage, asked to {action},"):
-                self._objects.invalidate_cache()  # Cached listings go stale when other commands write.
-                yield
-        except StoreError as error:
-            cause = error.__cause__
-            is_permanent = isinstance(cause, PERMANENT_ERRORS) or type(cause).__name__.endswith(
-                CREDENTIALS_ERROR_SUFFIX
-            )
-            if is_permanent and EXPIRED_CREDENTIALS_TEXT not in str(cause):
-                raise
-            raise TransientStorageError(str(error)) from cause
+            self._objects.invalidate_cache()  # Cached listings go stale when other commands write.
+            yield
+        except Exception as cause:
+            message = f"{self._address}: the storage, asked to {action}, raised {describe_exception(cause)}"
+            if is_permanent(cause):
+                raise StoreError(message) from cause
+            raise TransientStorageError(message) from cause
 
 
 def _object_state(details: Mapping[str, Any]) -> FileState:

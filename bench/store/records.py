@@ -438,26 +438,6 @@ def with_unsaved_failures(records: Sequence[Record], failures: Sequence[Record])
     return list(by_key.values())
 
 
-def with_finished_scores(record: Record, earlier: Record) -> Record:
-    """Return the record, with missing scores and chunk times filled in from an earlier record of the same video."""
-    if record.video_sha256 != earlier.video_sha256:
-        return record
-    if not record.chunks:
-        record = replace(record, chunks=earlier.chunks, timed_on=earlier.timed_on)
-    if record.reader_revision != earlier.reader_revision:  # The earlier scores were computed on different frames.
-        return record
-    scores = dict(record.scores)
-    failed_rescoring = dict(record.failed_rescoring)
-    for name, score in record.scores.items():
-        kept = earlier.scores.get(name)
-        if score.status == "ok" or kept is None or kept.status != "ok":
-            continue
-        scores[name] = kept
-        if score.status == "failed" or (score.version, score.settings) != (kept.version, kept.settings):
-            failed_rescoring[name] = score
-    return replace(record, scores=scores, failed_rescoring=failed_rescoring)
-
-
 def _find_inconsistency(record: Record) -> str:
     """Describe the first field that is out of bounds or contradicts another, or return "" if there is none."""
     if record.seed > LARGEST_SEED:

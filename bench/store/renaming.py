@@ -71,8 +71,8 @@ def rename_models(store: Store, renames: Sequence[Rename]) -> None:
     by_method = {rename.old: rename for rename in renames}
     for record in store.records_of_methods(by_method):
         rename = by_method[record.method]
-        store.save(replace(record, method=rename.new, title=rename.title))
-    store.open(rename_in_run_info(store.info(), renames))
+        store.save_changes(replace(record, method=rename.new, title=rename.title), base=record)
+    store.update_info(lambda stored: rename_in_run_info(stored or store.info(), renames))
 
 
 def count_videos(records: Iterable[Record]) -> Counter[str]:

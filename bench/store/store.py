@@ -3,14 +3,14 @@
 A cell is one combination of model, prompt and seed. Its record is a JSON file with the video's status and scores.
 
 Every file is written atomically, and a record is written after its video. A killed run therefore leaves no incomplete
-file under a final name. Several processes may write to the same run.
+file under a final name. Several processes may write to the same run; see `bench.store.coordination`.
 """
 
 from __future__ import annotations
 
 import stat
-from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import cached_property
@@ -21,29 +21,26 @@ from bench._system.console import escape_text, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import parse_stored_path
 from bench._system.urls import find_url
-from bench.config.provenance import current_release
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
+from bench.store.coordination import Coordination
 from bench.store.external_videos import HashedFiles, size_on_disk, verify_external_video
-from bench.store.ffv1 import VideoWriter, frames_digest, read_verified_video, read_whole_video
+from bench.store.ffv1 import read_verified_video
 from bench.store.files import (
     CREATE_RUN_HINT,
-    check_format,
     file_digest,
     find_file,
-    hold_lock,
     list_visible,
     make_folders,
     path_exists,
-    read_json,
     remove_leftovers,
-    storage_error,
-    write_json,
 )
+from bench.store.first_chunks import FirstChunks
 from bench.store.folder import Folder, ObjectStorage
 from bench.store.index import INDEX_FILE, Index
+from bench.store.record_merging import has_new_video, merge_records
 from bench.store.record_secrets import RecordRedactor
-from bench.store.records import Record, read_record, with_finished_scores, write_record
+from bench.store.records import Record, read_record, write_record
 from bench.store.relocation import Relocation
 from bench.store.run_info import RunInfo, external_methods, read_info, read_secrets, write_info
 from generators.api import Frames, InitialChunk
@@ -51,15 +48,6 @@ from generators.supervision.redaction import find_secrets
 from metrics.decoding import ColorConversion, read_frames
 from metrics.decoding.sources import absolute_path, find_existing_spelling, stored_file
 from metrics.errors import VideoError
-
-START_FORMAT = 1
-"""The current value of `format` in a first chunk's JSON file. Files without this field have format 1."""
-
-REDO_FILE = "redo-{}.json"
-"""The file that exists while a `--redo all` is unfinished. Its name has the key of the command's grid."""
-
-MARK_PREFIX = ".started-"
-"""Precedes the key of a video or first chunk that is in progress. The file has one line for each unfinished attempt."""
 
 
 class Store:
@@ -73,6 +61,8 @@ class Store:
     if a file could not be read or written, in which case the file may still be valid.
 
     Attributes:
+        coordination: The locks and the files through which writers tell each other what they are doing.
+        first_chunks: The shared first chunks.
         checks_video_sizes: Whether a record counts as corrupt if its generated video is missing or truncated. A command
             that cannot regenerate the video turns this off, so that the record keeps its scores.
     """
@@ -81,6 +71,9 @@ class Store:
         self._files = files or Folder(Path(path))
         self._corruption_errors: tuple[str, ...] = ()
         self._index = Index(self.path / INDEX_FILE if files is None else None)
+        self._report_files: set[str] = set()
+        self.coordination = Coordination(self._files)
+        self.first_chunks = FirstChunks(self._files)
         self.redactor = RecordRedactor()
         self.checks_video_sizes = True
 
@@ -98,6 +91,15 @@ class Store:
         """The absolute path or URL that `open_store` accepts in other processes and on other machines."""
         return self._files.location
 
+    @property
+    def is_remote(self) -> bool:
+        """Whether the run is in object storage."""
+        return self._files.is_remote
+
+    def require_storage(self) -> None:
+        """Raise StoreError if the run's bucket does not exist."""
+        self._files.require_storage()
+
     def absolute(self) -> Store:
         """Return this store with an absolute path, so that it survives a change of the working directory."""
         store = self if self.path.is_absolute() else Store(self.path.absolute())
@@ -113,11 +115,23 @@ class Store:
         self._files.upload(name)
         return self._files.address(name)
 
+    def fetch_report_files(self, names: Iterable[str]) -> None:
+        """Download files of the earlier report. `upload_report` deletes those whose copies are gone by then."""
+        existing = [f"report/{name}" for name in names if self._files.stat(f"report/{name}") is not None]
+        self._files.fetch(*existing)
+        self._report_files.update(existing)
+
     def upload_report(self, page: Path) -> str:
-        """Upload a report page and all files in its folder, and return the page's path or URL."""
+        """Upload a report page and the new files in its folder, and return the page's path or URL."""
         if not page.is_relative_to(self.path):
             return str(page)
-        files = [path for path in sorted(page.parent.rglob("*")) if path.is_file()]
+        try:
+            for name in sorted(self._report_files):
+                if not path_exists(self.path / name):
+                    self._files.remove(name)
+        except StoreError as error:
+            log_message(f"warning: outdated files of the earlier report remain. {error}")
+        files = [path for path in sorted(page.parent.rglob("*")) if path.is_file() and path != page]
         for name in [path.relative_to(self.path).as_posix() for path in (*files, page)]:
             self._files.upload(name)
         return self._files.address(name)
@@ -130,23 +144,40 @@ class Store:
         return status is not None and stat.S_ISREG(status.st_mode)
 
     def open(self, info: RunInfo) -> tuple[str, ...]:
-        """Create the folders and write run.json, keeping its creation time. Return a message if it was corrupt."""
-        make_folders(self.path, "starts", *(f"cells/{method}" for method in info.methods))
-        remove_leftovers(self.path)
-        self.redactor.add(find_secrets(info.settings))
+        """Like `update_info`, but replace the content of run.json. Only for a folder that has no other writer."""
+        return self.update_info(lambda stored: info)
+
+    def update_info(self, change: Callable[[RunInfo | None], RunInfo]) -> tuple[str, ...]:
+        """Prepare the folder for writing, and update run.json. Return a message if that file was corrupt.
+
+        `change` gets the latest content, or None if there is none. It is called again if another writer is faster.
+        """
+        stored = None
         damage: tuple[str, ...] = ()
-        if find_file(self.path / "run.json") is not None:
+        if self.exists():
             try:
-                info = replace(info, created=self.info().created or info.created)
+                stored = self.info()
             except CorruptFileError as error:
                 damage = (str(error),)
-            else:
-                self._redact_earlier_records()
-                self._save_moved_records()
-        if external_methods(info.method_infos) and "://" not in self.location:
-            info = replace(info, locations=(*self.relocation.earlier, self.relocation.folder))
-        write_info(self.path / "run.json", info)
-        self._files.upload("run.json")
+        planned = change(stored)
+        make_folders(self.path, "starts", *(f"cells/{method}" for method in planned.methods))
+        remove_leftovers(self.path)
+        self.first_chunks.finish_pending()
+        self.redactor.add(find_secrets(planned.settings))
+        if stored is not None:
+            self._redact_earlier_records()
+            self._save_moved_records()
+
+        def rewrite() -> None:
+            latest = self.info_or_none()
+            info = planned if latest == stored else change(latest)
+            if latest is not None and latest.created:
+                info = replace(info, created=latest.created)
+            if external_methods(info.method_infos) and not self.is_remote:
+                info = replace(info, locations=(*self.relocation.earlier, self.relocation.folder))
+            write_info(self.path / "run.json", info)
+
+        self._files.update("run.json", rewrite)
         return damage
 
     def _redact_earlier_records(self) -> None:
@@ -154,30 +185,32 @@ class Store:
         if secrets := read_secrets(self.path / "run.json"):
             self.redactor.add(secrets)
             for record in self.records_of_methods(folder.name for folder in list_visible(self.path / "cells")):
-                if (redacted := self.redactor.redact(record)) != record:
-                    write_record(self.record_path(record), redacted)
-                    self._files.upload(_file_name(record, ".json"))
+                if self.redactor.redact(record) != record:
+                    self._rewrite_record(record)
 
     def _save_moved_records(self) -> None:
-        """Store the new paths of moved videos. A process that has locked a record stores the path itself."""
+        """Store the new paths of moved videos."""
         for record in self.records_without_series() if self.relocation.earlier else ():
             if record != self._index.find_without_series(self._files, _file_name(record, ".json")):
-                with self.lock(Cell(record.key, record.method, record.prompt, record.seed, start_key="")) as acquired:
-                    if acquired:
-                        write_record(self.record_path(record), self.read_record(self.record_path(record)))
+                self._rewrite_record(record)
+
+    def _rewrite_record(self, record: Record) -> None:
+        """Store a record again as it is read now, with its current path and without secrets."""
+        self._update_record(record, lambda: self.read_record(self.record_path(record)))
 
     @cached_property
     def relocation(self) -> Relocation:
         """The translation of stored paths. No local video has a place relative to a folder in object storage."""
         unmoved = Relocation(str(absolute_path(self.path)), self._index)
-        if "://" in self.location:
+        if self.is_remote:
             return unmoved
         return unmoved.trace(self._files)
 
     def info(self) -> RunInfo:
         """Return the content of run.json."""
-        self._fetch_latest("run.json")
-        info = read_info(self.path / "run.json")
+        self._files.fetch_latest("run.json")
+        with self._files.naming_addresses():
+            info = read_info(self.path / "run.json")
         return self.relocation.update_info(info) if external_methods(info.method_infos) else info
 
     def info_or_none(self) -> RunInfo | None:
@@ -191,11 +224,13 @@ class Store:
 
     def read_record(self, path: Path) -> Record:
         """Read one of this folder's records. Raise CorruptFileError if it is corrupt."""
-        record = read_record(path)
+        with self._files.naming_addresses():
+            record = read_record(path)
         return self.relocation.update_record(record) if record.source else record
 
     def _read_without_series(self, name: str) -> Record | None:
-        record = self._index.find_without_series(self._files, name)
+        with self._files.naming_addresses():
+            record = self._index.find_without_series(self._files, name)
         return self.relocation.update_record(record) if record and record.source else record
 
     def records(self) -> list[Record]:
@@ -324,34 +359,69 @@ class Store:
         """Return a message if a finished, generated video is missing or has the wrong size, otherwise ""."""
         name = _file_name(record, ".mkv")
         video = self._files.stat(name)
+        if video is None or video.size != record.video_bytes:
+            self._files.refresh(name)  # The record may be newer than the listing.
+            video = self._files.stat(name)
         if video is not None and video.size == record.video_bytes:
             return ""
         problem = "is missing" if video is None else f"has {video.size} bytes, not {record.video_bytes}"
         return f"{self._files.address(name)}: the video {problem}; `run` regenerates it"
 
     def save(self, record: Record, *, keep_video: bool = False) -> Record:
+        """Like `save_changes`, for a record that takes the place of the one that is stored now."""
+        self._files.refresh(_file_name(record, ".json"))
+        return self.save_changes(record, self.find_valid(record), keep_video=keep_video)
+
+    def save_changes(self, record: Record, base: Record | None, *, keep_video: bool = False) -> Record:
         """Store a record without secrets, after its video if it has one, and return the record that is now stored.
 
         A failed or skipped attempt never replaces a finished video or a finished score, but a failure is stored beside
-        it. `keep_video` keeps the local copy of a video in object storage, until the record is saved again.
+        it. If another writer has replaced the video, its record stays.
+
+        Args:
+            record: The result of this writer's work.
+            base: The record that was stored when the work began. Scores that others have stored since are kept.
+            keep_video: Whether to keep the local copy of a video in object storage, until the record is saved again.
         """
-        name = _file_name(record, ".json")
         video = _file_name(record, ".mkv")
-        self._files.refresh(name, video)
-        stored = self.find_valid(record)
-        if stored is not None and stored.status == "ok":
-            if record.status == "skipped":
+        has_video = record.status == "ok" and not record.source
+
+        def merge() -> Record:
+            if not record.source:
+                self._files.refresh(video)
+            stored = self.find_valid(record)
+            if has_video and stored is not None and self._has_other_writers_video(stored, record, base):
                 return stored
-            if record.status == "failed":
-                record = replace(stored, failure=record.find_failure())
-            else:
-                record = with_finished_scores(record, stored)
-        record = self.redactor.redact(record)
-        write_record(self.path / name, record)
-        if record.status == "ok" and not record.source:
-            self._files.upload(video, keep=keep_video)
-        self._files.upload(name)
-        return record
+            if has_video:
+                self._files.upload(video, keep=keep_video)
+            return merge_records(record, stored, base)
+
+        return self._update_record(record, merge)
+
+    def _update_record(self, cell: Record, merge: Callable[[], Record]) -> Record:
+        """Store the result of `merge`, which reads the latest record. Every record is written here."""
+
+        def rewrite() -> Record:
+            record = self.redactor.redact(merge())
+            write_record(self.record_path(cell), record)
+            return record
+
+        return self._files.update(_file_name(cell, ".json"), rewrite)
+
+    def _has_other_writers_video(self, stored: Record, record: Record, base: Record | None) -> bool:
+        """Return whether another writer has stored different frames since `base`, and the file still has them."""
+        if not has_new_video(stored, base) or stored.video_sha256 == record.video_sha256:
+            return False
+        name = _file_name(stored, ".mkv")
+        self._files.remove_copy(name)
+        self._files.fetch(name)
+        return file_digest(self.path / name) == stored.video_sha256
+
+    def has_video_since(self, cell: Cell, base: Record | None) -> bool:
+        """Return whether another writer has finished a video of the cell since its record was `base`."""
+        self._files.refresh(_file_name(cell, ".json"))
+        stored = self.find_valid(cell)
+        return stored is not None and has_new_video(stored, base)
 
     # -- videos ----------------------------------------------------------------------------------------------------
 
@@ -369,7 +439,9 @@ class Store:
         return self.path / (record.source or _file_name(record, ".mkv"))
 
     def has_video_file(self, record: Record) -> bool:
-        """Return whether the file of a video is on this machine. A bundle has none."""
+        """Return whether the file of a video is on this machine or in the run's bucket. A bundle has none."""
+        if self.is_remote and not record.source:
+            return self._files.stat(_file_name(record, ".mkv")) is not None
         return path_exists(stored_file(self.video_path(record)))
 
     def prepare_video_path(self, cell: Cell) -> Path:
@@ -390,8 +462,9 @@ class Store:
             return verify_external_video(replace(record, source=str(self.video_path(record))))
         path = self.video_path(record)
         self._files.fetch(_file_name(record, ".mkv"))
-        if file_digest(path) != record.video_sha256:
-            raise CorruptFileError(f"{path}: corrupt (its SHA-256 does not match the record); `run` regenerates it")
+        with self._files.naming_addresses():
+            if file_digest(path) != record.video_sha256:
+                raise CorruptFileError(f"{path}: corrupt (its SHA-256 does not match the record); `run` regenerates it")
         return path
 
     def is_overwritten(self, record: Record) -> bool:
@@ -422,7 +495,7 @@ class Store:
 
     def has_start(self, key: str) -> bool:
         """Return whether a first chunk is stored."""
-        return self._files.stat(f"starts/{key}.json") is not None
+        return self.first_chunks.exists(key)
 
     def save_start(
         self,
@@ -433,141 +506,21 @@ class Store:
         memory: str = "",
         fingerprints: Mapping[str, str] | None = None,
     ) -> None:
-        """Store a first chunk: its frames, its base frames if they differ, and finally a JSON file with the hashes."""
-        make_folders(self.path, "starts")
-        digest, base_digest = frames_digest(start.frames), frames_digest(start.base)
-        videos = {f"starts/{key}.mkv": start.frames}
-        if base_digest != digest:
-            videos[f"starts/{key}.base.mkv"] = start.base
-        for name, frames in videos.items():
-            with VideoWriter(self.path / name, fps) as writer:
-                writer.write(frames)
-            self._files.upload(name)
-        metadata = {"format": START_FORMAT, "release": current_release(), "cost": cost or {}, "memory": memory}
-        hashes = {"sha256": digest, "base_sha256": base_digest, "base_differs": base_digest != digest}
-        write_json(self.path / f"starts/{key}.json", {**metadata, **hashes, "fingerprints": fingerprints or {}})
-        self._files.upload(f"starts/{key}.json")
+        """Store a first chunk, unless another writer is first. `load_start` returns the one to continue."""
+        details = {"cost": cost or {}, "memory": memory, "fingerprints": fingerprints or {}}
+        self.first_chunks.publish(key, start, fps, details)
 
     def load_start_fingerprints(self, key: str) -> dict[str, str]:
         """Return the fingerprints of the local files that a first chunk was generated with, if they were stored."""
-        self._fetch_latest(f"starts/{key}.json")
-        try:
-            return dict(read_json(self.path / f"starts/{key}.json").get("fingerprints", {}))
-        except CorruptFileError:  # A missing or corrupt first chunk is generated when it is needed.
-            return {}
+        return dict(self.first_chunks.read_metadata(key).get("fingerprints", {}))
 
     def load_start(self, key: str) -> tuple[InitialChunk, str]:
         """Return a stored first chunk and the SHA-256 of its frames. Raise CorruptFileError on a hash mismatch."""
-        names = [f"starts/{key}{extension}" for extension in (".json", ".mkv", ".base.mkv")]
-        metadata_path, video, base_video = (self.path / name for name in names)
-        with self._files.temporary_copy(names[1]), self._files.temporary_copy(names[2]):
-            self._fetch_latest(*names)
-            metadata = read_json(metadata_path)
-            check_format(metadata_path, metadata, START_FORMAT)
-            frames = read_whole_video(video)
-            base = read_whole_video(base_video) if metadata.get("base_differs") else frames
-        digest = frames_digest(frames)
-        if (digest, frames_digest(base)) != (metadata.get("sha256"), metadata.get("base_sha256")):
-            raise CorruptFileError(f"{video}: the first chunk does not match its stored hash; `run` regenerates it")
-        return InitialChunk(frames, base), digest
+        return self.first_chunks.load(key)
 
-    # -- `--redo all` ----------------------------------------------------------------------------------------------
-
-    def find_redo(self, grid_key: str) -> str:
-        """Return the ID of an unfinished `--redo all` of the grid with this key, or "" if there is none."""
-        name = REDO_FILE.format(grid_key)
-        self._fetch_latest(name)
-        try:
-            return str(read_json(self.path / name).get("id", "")) if find_file(self.path / name) else ""
-        except CorruptFileError:  # The command starts over.
-            return ""
-
-    def begin_redo(self, grid_key: str, redo_id: str) -> None:
-        """Store that a `--redo all` has begun."""
-        write_json(self.path / REDO_FILE.format(grid_key), {"id": redo_id})
-        self._files.upload(REDO_FILE.format(grid_key))
-
-    def end_redo(self, grid_key: str) -> None:
-        """Store that a `--redo all` has tried all of its videos."""
-        self._files.remove(REDO_FILE.format(grid_key))
-
-    # -- other processes -------------------------------------------------------------------------------------------
-
-    @contextmanager
-    def lock(self, cell: Cell, *, start: bool = False, wait: bool = False) -> Iterator[bool]:
-        """Lock a cell, or its first chunk if `start` is set. Yield False if it is locked and `wait` is not set.
-
-        The holder sees everything that other processes have written for the cell. Object storage has no locks, so every
-        process acquires them. Commands should then divide the work with `--shard`.
-        """
-        folder, key = ("starts", cell.start_key) if start else (f"cells/{cell.method}", cell.key)
-        with hold_lock(self.path / folder / f".lock-{key}", wait=wait) as acquired:
-            self._files.refresh(f"{folder}/{key}.json", f"{folder}/{key}.mkv")
-            yield acquired
-
-    def add_mark(self, key: str) -> None:
-        """Mark a video or first chunk as being in progress. See `bench.execution.interruptions`."""
-        name = MARK_PREFIX + key
-        with suppress(StoreError, OSError):  # Marks affect only the order. Storing the result reports the problem.
-            self._fetch_latest(name)
-            with (self.path / name).open("ab") as mark:
-                mark.write(b"\n")
-            self._files.upload(name)
-
-    def remove_mark(self, key: str) -> None:
-        """Remove the mark of a video or first chunk, if it has one."""
-        with suppress(StoreError):
-            self._files.remove(MARK_PREFIX + key)
-
-    def find_marks(self) -> dict[str, int]:
-        """Return the number of unfinished attempts by the key of a video or first chunk."""
-        marks = {}
-        with suppress(StoreError, OSError):
-            for name in self._files.list_names(MARK_PREFIX):
-                if (state := self._files.stat(name)) is not None:
-                    marks[name.removeprefix(MARK_PREFIX)] = max(1, state.size)  # A full disk leaves it empty.
-        return marks
-
-    def remove_leftovers(self) -> None:
-        """Remove the temporary files and locks of killed processes."""
-        remove_leftovers(self.path)
-
-    def _fetch_latest(self, *names: str) -> None:
-        self._files.refresh(*names)
-        self._files.fetch(*names)
-
-    @contextmanager
-    def writing_log(self, name: str) -> Iterator[None]:
-        """Let child processes append to the local file of a log inside the block, and then store it. See `name_log`."""
-        with suppress(StoreError):  # A video must not fail because of its log.
-            self._fetch_latest(name)
-        try:
-            yield
-        finally:
-            self.save_log(name)
-
-    def save_log(self, name: str) -> None:
-        """Upload a log to object storage, if its process has printed anything."""
-        with suppress(StoreError):
-            self._files.upload(name, keep=False)
-
-    def find_log(self, name: str) -> str:
-        """Return the path or URL of a log, or "" if its process has printed nothing."""
-        return self._files.address(name) if self._files.stat(name) is not None else ""
-
-    def log(self, entries: Sequence[str]) -> None:
-        """Append the entries that run.log lacks. In object storage, concurrent commands may lose each other's."""
-        if not entries:
-            return
-        self._fetch_latest("run.log")
-        try:
-            with (self.path / "run.log").open("a+", encoding="utf-8", errors="replace", newline="\n") as log:
-                log.seek(0)
-                logged = log.read()
-                log.writelines(entry for entry in entries if entry not in logged)
-        except OSError as cause:
-            raise storage_error(f"{self.path / 'run.log'}: cannot be written ({cause.strerror})", cause) from cause
-        self._files.upload("run.log")
+    def lock(self, cell: Cell, *, start: bool = False, wait: bool = False) -> AbstractContextManager[bool]:
+        """See `Coordination.lock`."""
+        return self.coordination.lock(cell, start=start, wait=wait)
 
 
 def with_current_prompt_ids(records: Sequence[Record], info: RunInfo) -> Iterator[Record]:

@@ -18,6 +18,8 @@ from pathlib import Path
 from bench._system.console import escape_text
 from bench.errors import CorruptFileError, StoreError
 from bench.store.files import find_file, list_visible, path_exists
+from bench.store.mixed_videos import find_mixed_videos
+from bench.store.records import Record
 from bench.store.store import Store
 
 
@@ -31,6 +33,7 @@ class Verification:
         damage: A message for each corrupt file, which explains how to repair it.
         unread: A message for each file that could not be read, and that may still be valid.
         away: A message for each external video that has moved since it was scored. This is not corruption.
+        mixed: The videos that did not continue the stored first chunk.
     """
 
     records: int = 0
@@ -40,6 +43,7 @@ class Verification:
     damage: list[str] = field(default_factory=list)
     unread: list[str] = field(default_factory=list)
     away: list[str] = field(default_factory=list)
+    mixed: list[Record] = field(default_factory=list)
 
     def sentence(self) -> str:
         """Return a one-line summary of the counts."""
@@ -50,6 +54,8 @@ class Verification:
             problems.append(f"{len(self.damage)} corrupt")
         if self.unread:
             problems.append(f"{len(self.unread)} could not be read")
+        if self.mixed:
+            problems.append(f"{len(self.mixed)} with another first chunk")
         return (
             f"{self.records} records, {self.videos} videos, {self.starts} first chunks{rest}: "
             f"{', '.join(problems) or 'all intact'}"
@@ -69,7 +75,7 @@ class Verification:
 def verify(store: Store) -> Verification:
     """Read and check every file of a run."""
     if not any(find_file(store.path / name) for name in ("run.json", "cells")):
-        raise StoreError(f"{store.path}: no run found; specify a results folder")
+        raise StoreError(f"{store}: no run found; specify a results folder")
     result = Verification()
     unfinished: set[str] = set()
     methods: set[str] = set()
@@ -100,6 +106,9 @@ def verify(store: Store) -> Verification:
         with result.collect_errors():
             store.load_start(path.stem)
             result.starts += 1
+    if not result.unread:
+        with result.collect_errors():
+            result.mixed = find_mixed_videos(store)
     result.unfinished = len(unfinished)
     return result
 

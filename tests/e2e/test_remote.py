@@ -40,7 +40,7 @@ class Faulty:
 @pytest.fixture(scope="module")
 def endpoint() -> Iterator[str]:
     """Yield the address of a loopback S3 server."""
-    server = pytest.importorskip("moto.server", reason="the extra `dev` brings moto").ThreadedMotoServer(port=0)
+    server = pytest.importorskip("moto.server", reason="the extra `dev` brings moto").ThreadedMotoServer("127.0.0.1", 0)
     pytest.importorskip("s3fs", reason="the extra `remote` is not installed")
     server.start()
     host, port = server.get_host_and_port()

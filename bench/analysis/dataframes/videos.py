@@ -110,6 +110,6 @@ def _locate_video(store: Store, stored: Record) -> tuple[str, str]:
     if stored.source:
         return full_path, full_path
     relative_path = path.relative_to(store.path).as_posix()
-    if "://" in store.location:
+    if store.is_remote:
         return f"{store.location.rstrip('/')}/{relative_path}", relative_path
     return full_path, relative_path

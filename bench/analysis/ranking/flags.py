@@ -37,6 +37,7 @@ class FlagKind(Enum):
     BROKEN = auto()
     STATIC = auto()
     NO_SHARED_PROMPTS = auto()
+    PENDING = auto()
     OTHER_START = auto()
     OTHER_LENGTH = auto()
     OTHER_RESOLUTION = auto()
@@ -93,6 +94,9 @@ FLAGS: Mapping[FlagKind, Flag] = {
     FlagKind.STATIC: Flag("{what} {count}", "{clause}.", "{why}"),
     FlagKind.NO_SHARED_PROMPTS: Flag(
         "other prompts", "shares no prompt and seed with another model.", "no shared prompts", compared=False
+    ),
+    FlagKind.PENDING: Flag(
+        "pending", "the videos for a comparison with another model are still pending.", "videos are pending"
     ),
     FlagKind.OTHER_START: Flag(
         "other start", "continues a different first chunk than the other models.", "another first chunk", compared=False
@@ -198,14 +202,14 @@ DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
 
 
 def collect_flags(
-    methods: Sequence[str], records: Sequence[Record], infos: Mapping[str, MethodInfo]
+    methods: Sequence[str], records: Sequence[Record], infos: Mapping[str, MethodInfo], *, has_pending: bool = False
 ) -> dict[str, tuple[Flag, ...]]:
     """Return the flags of every model, by method name. `infos` describes the methods that are known."""
     mismatched = {kind: find_mismatched_models(records, name) for name, kind in MISMATCH_FLAGS.items()}
     records_by_method: dict[str, list[Record]] = {method: [] for method in methods}
     for record in records:
         records_by_method.setdefault(record.method, []).append(record)
-    coverage_flags = _collect_coverage_flags(records)
+    coverage_flags = _collect_coverage_flags(records, has_pending=has_pending)
 
     flags = {}
     for method, model_records in records_by_method.items():
@@ -339,7 +343,7 @@ def _flag_failed_videos(kind: FlagKind, what: str, number: int, videos: int, pre
     return _fill_flag(kind, what=what, count=f"{number}/{videos}", clause=clause, why=clause if is_unranked else "")
 
 
-def _collect_coverage_flags(records: Sequence[Record]) -> defaultdict[str, list[Flag]]:
+def _collect_coverage_flags(records: Sequence[Record], *, has_pending: bool) -> defaultdict[str, list[Flag]]:
     """Return flags for the models whose prompts and seeds differ from those of the other models, by method."""
     keys_by_method: dict[str, set[PairingKey]] = {}
     for record in records:
@@ -350,7 +354,7 @@ def _collect_coverage_flags(records: Sequence[Record]) -> defaultdict[str, list[
     flags = defaultdict(list)
     for method, keys in keys_by_method.items():
         if len(keys_by_method) > 1 and all(num_models[key] == 1 for key in keys):
-            flags[method].append(_fill_flag(FlagKind.NO_SHARED_PROMPTS))
+            flags[method].append(_fill_flag(FlagKind.PENDING if has_pending else FlagKind.NO_SHARED_PROMPTS))
         if majority - keys:
             flags[method].append(_fill_flag(FlagKind.FEWER_VIDEOS, made=len(keys & majority), usual=len(majority)))
         extra = len(keys - majority)

@@ -183,7 +183,8 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     info = results.info
     records = results.records
     incomparable = find_incomparable_metrics(records, [metric.name for metric in info.metrics])
-    flags = collect_flags(info.methods, records, results.method_infos)
+    has_pending = any(map(results.count_pending, info.methods))
+    flags = collect_flags(info.methods, records, results.method_infos, has_pending=has_pending)
     readings = {column_reading(column.name) for column in columns}
     means = index_summaries(results.summary_with(readings), readings)
     other_duration = find_mismatched_models(records, "duration")

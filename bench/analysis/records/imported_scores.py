@@ -68,7 +68,7 @@ def check_imports(files: Sequence[str], store: Store) -> None:
     """Raise ConfigError if a file contains no valid results, or if the store cannot save imports."""
     for row, path in map(parse_import_argument, files):
         check_scale(load_results(path), row)
-    if files and "://" in store.location:
+    if files and store.is_remote:
         raise ConfigError(f"{store} is in object storage, where imports cannot be saved. Pass --import to `report`")
 
 

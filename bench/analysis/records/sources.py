@@ -81,7 +81,7 @@ class Sources(RunRecords):
 
     def _is_viewable(self, record: Record) -> bool:
         store, stored = self.places[record.key]
-        if "://" in store.location or store.has_video_file(stored):
+        if store.is_remote or store.has_video_file(stored):
             return True
         return self.preview(record) is not None
 

@@ -153,7 +153,7 @@ class ProcessWorker:
         if self._child_end is not None:
             self._child_end.close()
         self._finish_output()
-        self._store.save_log(self._log_name)
+        self._store.coordination.save_log(self._log_name)
         self._free.append(self.slot)
 
     def _kill(self) -> None:

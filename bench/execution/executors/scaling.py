@@ -122,13 +122,13 @@ class WorkPlan:
         return worker_slots(run, visible_gpus, estimate_worker_bytes(self.grid))[: max(1, self.num_tasks)]
 
 
-def plan_work(work: PreparedWork, tasks: Sequence[Task]) -> WorkPlan:
-    """Return the fastest way to run these tasks that the command's options allow.
+def plan_work(work: PreparedWork, tasks: Sequence[Task], shard: Grid | None = None) -> WorkPlan:
+    """Return the fastest way to run these tasks that the command's options allow. `shard` replaces `work.part`.
 
     Raises:
         ConfigError: The job needs a GPU, but the GPUs have no room for one worker.
     """
-    grid = work.part
+    grid = shard or work.part
     run = grid.profile.run
     plan = WorkPlan(grid, estimate_time(grid, work.catalog, work.store, tasks), len(tasks))
     if not tasks or not work.scale_workers or run.has_remote_workers:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import math
 import statistics
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -19,6 +20,7 @@ from PIL import Image
 from bench._system.console import log_message, to_one_line
 from bench._system.resources import count_usable_cores
 from bench.analysis.leaderboard.report import Report
+from bench.config.provenance import current_release
 from bench.errors import ConfigError, StoreError
 from bench.reporting.figures.labels import count_lines, wrap_label
 from bench.reporting.figures.saving import save_pdf
@@ -135,6 +137,11 @@ def draw_filmstrip(report: Report, videos: Sequence[Record], previews: Previews,
     """Write `filmstrip.pdf`. Times are frame numbers if a video has no frame rate. A shorter video's row ends early."""
     if not videos:
         return
+    fingerprint = _hash_remote_inputs(report, videos)
+    path = folder.path / FILMSTRIP_FILE
+    is_unchanged = fingerprint is not None and path.is_file() and fingerprint.encode() in path.read_bytes()
+    if is_unchanged and folder.keep_existing(FILMSTRIP_FILE):
+        return
     is_timed = all(stated_rate(video) for video in videos)
     rates = [video.fps if is_timed else 1.0 for video in videos]
     ends = [(video.num_frames - 1) / rate for video, rate in zip(videos, rates, strict=True)]
@@ -149,7 +156,17 @@ def draw_filmstrip(report: Report, videos: Sequence[Record], previews: Previews,
         return
     labels = [f"{time:g} s" if is_timed else f"#{time:g}" for time in times]
     with paper_style():
-        save_pdf(_draw_rows(report, rows, labels, _wrap_prompt(videos[0].prompt.text)), FILMSTRIP_FILE, folder)
+        figure = _draw_rows(report, rows, labels, _wrap_prompt(videos[0].prompt.text))
+        save_pdf(figure, FILMSTRIP_FILE, folder, keywords=fingerprint if len(rows) == len(videos) else None)
+
+
+def _hash_remote_inputs(report: Report, videos: Sequence[Record]) -> str | None:
+    """Return a hash of all that the figure shows, or None if drawing it again downloads nothing."""
+    if not any(store.is_remote for store in report.results.sources.stores):
+        return None
+    titles = [(row.method, row.title) for row in report.rows]
+    frames = [(video.key, video.video_sha256, video.num_frames, stated_rate(video)) for video in videos]
+    return hashlib.sha256(repr((current_release(), report.highlight, titles, frames)).encode()).hexdigest()
 
 
 def _wrap_prompt(text: str) -> list[str]:

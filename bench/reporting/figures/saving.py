@@ -82,7 +82,9 @@ def save_svg(figure: Figure, stem: str, text: str, data: str, folder: ReportFold
     return SavedFigure(f"{stem}.svg", width, height, text, data)
 
 
-def save_pdf(figure: Figure, name: str, folder: ReportFolder, *, embed_fonts: bool = False) -> None:
+def save_pdf(
+    figure: Figure, name: str, folder: ReportFolder, *, embed_fonts: bool = False, keywords: str | None = None
+) -> None:
     """Save a figure as PDF at its own size. Text is drawn as outlines by default, because embedding fonts is slow."""
     import matplotlib as mpl
     from matplotlib.patheffects import Normal
@@ -93,4 +95,4 @@ def save_pdf(figure: Figure, name: str, folder: ReportFolder, *, embed_fonts: bo
             label.set_path_effects([Normal()])
     # Publishers reject Matplotlib's default, Type 3 fonts.
     with folder.replacing(name) as temporary, mpl.rc_context({"pdf.fonttype": TRUETYPE}):
-        figure.savefig(temporary, metadata=dict.fromkeys(OMITTED_METADATA[".pdf"]), dpi=300)
+        figure.savefig(temporary, metadata={**dict.fromkeys(OMITTED_METADATA[".pdf"]), "Keywords": keywords}, dpi=300)

@@ -14,6 +14,7 @@ from bench.reporting.terminal.plan_table import SCREEN_VIDEOS
 from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.table_1 import format_table_1
+from bench.store.cell import Cell
 from bench.store.files import write_text
 from bench.store.records import Record
 from bench.store.store import Store
@@ -24,7 +25,12 @@ VIDEO_TABLE = "scores-per-video.txt"
 
 
 def print_score_summary(
-    records: Sequence[Record], metrics: Sequence[MetricInfo], store: Store, screen: Screen, requested: Collection[str]
+    records: Sequence[Record],
+    metrics: Sequence[MetricInfo],
+    store: Store,
+    screen: Screen,
+    requested: Collection[str],
+    planned: Sequence[Cell | Record],
 ) -> None:
     """Print the tables, the unreadable videos and the scorecard. Without details, Table 1 replaces it if it applies.
 
@@ -34,8 +40,9 @@ def print_score_summary(
         store: Its results folder, which may have other videos too.
         screen: Where the text is printed.
         requested: The metrics that the user named. If the scorecard lacks one, the table of models precedes it.
+        planned: The videos of the scorecard. For a shard, they are those of all shards, finished or not.
     """
-    report = build_run_report(_select_videos(store, {record.key for record in records}))
+    report = build_run_report(_select_videos(store, planned))
     records = _with_time_to_failure(records, report)
     derived = [metric for metric in report.info.metrics if is_time_to_failure(metric) and metric not in metrics]
     columns = (*derived, *metrics)
@@ -69,15 +76,18 @@ def print_score_summary(
         print_output(format_scorecard(add_table_1_answer(report), screen))
 
 
-def _select_videos(store: Store, keys: Collection[str]) -> Sources:
+def _select_videos(store: Store, planned: Sequence[Cell | Record]) -> Sources:
     """Read some videos of a folder, with their series."""
     sources = gather([store], keep_variants=True)
+    keys = {video.key for video in planned}
     records = tuple(record for record in sources.records if record.key in keys)
     methods = {record.method for record in records}
+    pending_keys = keys - {record.key for record in records}
+    pending = [cell for cell in sources.info.cells if cell.partition("/")[2] in pending_keys]
     info = replace(
         sources.info,
         methods=tuple(method for method in sources.info.methods if method in methods),
-        cells=tuple(f"{record.method}/{record.key}" for record in records),
+        cells=(*(f"{record.method}/{record.key}" for record in records), *pending),
         prompts=tuple(dict.fromkeys(record.prompt for record in records)),
     )
     return replace(sources, info=info, records=records).with_common_variant()

@@ -84,7 +84,7 @@ def test_an_interrupted_video_comes_last_except_after_ctrl_c(number, scheme, ord
     command = ["score", "videos", "--plugin", "level.py", "--metrics", "level", "--out", out]
     assert [call(*command), call(*command)] == [128 + number, 0]
     assert list(map(int, Path("order").read_text().split())) == order
-    assert not open_store(out).find_marks()
+    assert not open_store(out).coordination.find_marks()
 
 
 def test_earlier_errors_are_named_before_a_video_that_keeps_ending_the_command(tmp_path, monkeypatch, capsys):

@@ -1,0 +1,55 @@
+"""Find the videos that did not continue the stored first chunk of their prompt.
+
+Up to 0.15.0, a shard could overwrite a first chunk that others had used. That can still happen on storage without
+exclusive creation, or if another kind of GPU regenerates a corrupt chunk.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+
+from bench._system.console import count_noun, escape_text
+from bench._system.portability import join_arguments
+from bench.config.profile import packaged_profiles
+from bench.store.records import Record
+from bench.store.store import Store
+
+
+def find_mixed_videos(store: Store) -> list[Record]:
+    """Return the listed videos whose first chunk was replaced. No frames are read.
+
+    A first chunk that was only deleted is no fault, as long as all videos of its prompt continue it.
+    """
+    by_prompt = defaultdict(list)
+    for record in store.records_without_series():
+        if record.status == "ok" and record.start:
+            by_prompt[record.prompt.text, record.seed, record.height, record.width].append(record)
+    digests = store.first_chunks.list_digests()
+    stored = set(digests)
+    has_all_chunks = len(digests) == len(by_prompt)
+    mixed = []
+    for records in by_prompt.values():
+        if has_all_chunks or len({record.start for record in records}) > 1:
+            mixed += [record for record in records if record.start not in stored]
+    return mixed
+
+
+def name_mixed_videos(records: Sequence[Record]) -> list[str]:
+    """Return a line with the number of these videos, and a line that names each."""
+    lines = [f"{count_noun(len(records), 'video')} did not continue the stored first chunk:"]
+    for record in records:
+        file = f"cells/{record.method}/{record.key}.mkv"
+        lines.append(escape_text(f"  {record.method} · {record.prompt.id} · seed {record.seed} ({file})"))
+    return lines
+
+
+def format_repair_command(store: Store) -> str:
+    """Return the command that regenerates the mixed videos. It takes all other settings from run.json."""
+    info = store.info()
+    words = ["python", "-m", "bench", "run", "--out", str(store), "--redo", "mixed"]
+    if info.profile in packaged_profiles():
+        words += ["--profile", info.profile]
+    for plugin in info.plugins:
+        words += ["--plugin", escape_text(plugin)]
+    return join_arguments(words)
