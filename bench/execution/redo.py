@@ -52,18 +52,21 @@ def resume_redo(work: PreparedWork, shard: Grid) -> tuple[Grid, str]:
     return shard, f"{progress}, and is resumed. To start over instead, delete {work.store}/{files}"
 
 
-def begin_redo(work: PreparedWork, redo_id: str) -> None:
-    """Store that a `--redo all` has begun."""
-    work.store.coordination.save_redo(_name_file(work), Redo(redo_id, compute_grid_key(work.grid), work.shard))
+def begin_redo(work: PreparedWork, grid: Grid) -> None:
+    """Store that a `--redo all` has begun, unless it is resumed."""
+    if grid.redo_id not in grid.resumed_ids:
+        work.store.coordination.save_redo(_name_file(work), Redo(grid.redo_id, compute_grid_key(work.grid), work.shard))
 
 
-def end_redo(work: PreparedWork, redo_id: str) -> None:
+def end_redo(work: PreparedWork) -> None:
     """Store that a `--redo all` has tried all of its videos. The last shard removes the files of all shards."""
     coordination = work.store.coordination
-    if work.is_shard:
-        coordination.save_redo(
-            _name_file(work), Redo(redo_id, compute_grid_key(work.grid), work.shard, is_finished=True)
-        )
+    own_name = _name_file(work)
+    own = coordination.find_redos().get(own_name)
+    if own is not None and not own.whole_grid:  # An earlier release has begun it, and kept no track of other shards.
+        coordination.remove_redo(own_name)
+    elif own is not None and work.is_shard:
+        coordination.save_redo(own_name, replace(own, is_finished=True))
         work.store.refresh()  # Of two shards that end together, at least one now sees the other.
     related = _select_related(work, coordination.find_redos())
     _, num_shards = work.shard

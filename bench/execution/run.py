@@ -100,7 +100,7 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
         if work.is_shard and tasks and (warning := store.coordination.describe_unsafe_storage()):
             log_message(f"warning: {warning}")
         if grid.redo == "all":
-            begin_redo(work, grid.redo_id)
+            begin_redo(work, grid)
         update_records(grid, catalog, pending.renamed, store)
         warnings = save_skipped(grid, pending.skipped, store)
         notes = (
@@ -136,7 +136,7 @@ def execute(work: PreparedWork, progress: Progress | None = None, *, is_command_
     summary = replace(summary, logs=list_failure_logs(shard, records, outcomes, store))
     store.save_index()
     if grid.redo == "all":
-        end_redo(work, grid.redo_id)
+        end_redo(work)
     return add_shard_progress(summary, work, grid) if work.is_shard else summary
 
 

@@ -102,11 +102,13 @@ def test_a_command_restores_its_metric_in_an_overwritten_run_json(bench, monkeyp
 def mix_first_chunks(bench, methods, options=""):
     """Let `methods` continue a first chunk that is then overwritten, and return the output of the run of Pan."""
     Path("prompts.txt").write_text("a red circle\na blue square\n")
-    command = f"{RUN} --prompts prompts.txt --seeds 7 --out out --quiet {options}"
-    bench(f"{command} --methods {methods}")
+    command = f"{RUN} --prompts prompts.txt --seeds 7 --out out --quiet --methods"
+    bench(f"{command} pan")  # With a plugin, the first chunks would be drawn in a process that lacks the stand-in.
+    bench(f"{command} {methods} {options}")
     min(Path("out/starts").glob("*.json")).unlink()
     bench.gpu = 1
-    return bench(f"{command} --methods pan")
+    bench(f"{command} pan --redo all")
+    return bench(f"{command} pan {options}")
 
 
 def find_advice(output):
