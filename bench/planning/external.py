@@ -1,7 +1,7 @@
 """Plan the scoring of external videos, which were generated outside the benchmark."""
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -17,14 +17,16 @@ from bench.inputs.manifest import VideoEntry
 from bench.inputs.prompt_schedules import Generator
 from bench.inputs.switch_frames import SourceVideo, resolve_switches
 from bench.planning.common_format import VideoSpec, describe_differences, nearly_equal, suggest_format_options
+from bench.planning.copied_videos import find_originals, find_unfinished_models
 from bench.planning.exact_flow import without_unrequested_flow
 from bench.planning.grid import Grid, external_key, metric_settings
-from bench.planning.model_names import find_moved_models, name_models
+from bench.planning.model_names import ModelNames, find_moved_models, name_models
 from bench.planning.options import ScoreOptions
 from bench.planning.reuse.earlier_options import keep_stated_rates
 from bench.planning.reuse.replacements import note_replacements
 from bench.planning.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
+from bench.store.moves import translate
 from bench.store.run_info import generated_methods
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, read_frames
@@ -94,20 +96,17 @@ def plan_external(
     """
     if options.rate and options.seams:
         raise ConfigError("--seams and --chunk cannot be combined with --rate, which drops frames. Remove one of them.")
-    run = store.info_or_none()
     if not options.fps:
         videos = keep_stated_rates(videos, store, lambda path: store.hash_if_readable(path, options.num_frames).sha256)
     videos = _resolve_prompt_times(videos, options)
-    names = name_models(videos, options, store)
-    named_videos = list(zip(videos, names.methods, strict=True))
-    has_generated_videos = run is not None and bool(generated_methods(run))
-    assignments, notes = (
-        assign_to_run(named_videos, run)
-        if run is not None and has_generated_videos
-        else (assign_standalone(named_videos, run), ())
-    )
-    reject_duplicates(assignments)
+    originals = find_originals(store, {absolute_path(video.path) for video in videos})
+    names = name_models(videos, options, store, originals)
+    assignments, notes = _assign_videos(videos, names, store)
     cells, duplicate_notes = _build_cells(assignments, options, store)
+    if unfinished := find_unfinished_models(store, cells, names.folders, is_shard=bool(options.shard)):
+        names = name_models(videos, options, store, originals | unfinished)
+        assignments, notes = _assign_videos(videos, names, store)
+        cells, duplicate_notes = _build_cells(assignments, options, store)
     prompts = {assignment.prompt.text_hash: assignment.prompt for assignment in assignments if assignment.prompt.text}
     moved, copy_notes = find_moved_models(store, cells, names)
     metrics, flow_note = without_unrequested_flow(metric_settings(catalog, profile), profile, options, store)
@@ -128,7 +127,7 @@ def plan_external(
         folders=names.folders,
         renames=(*names.renames, *moved),
     )
-    all_notes = [*notes, *duplicate_notes, *copy_notes, flow_note]
+    all_notes = [*notes, *duplicate_notes, *copy_notes, *_note_unproven_moves(names, store), flow_note]
     for renames, reason in ((names.renames, "to tell the folders apart"), (moved, "because its videos have moved")):
         all_notes += [
             f"the model {rename.old} is renamed to {escape_text(rename.title)}, {reason}" for rename in renames
@@ -136,6 +135,36 @@ def plan_external(
     all_notes += [_note_pairing_by_name(cells), _note_format_differences(cells, store)]
     all_notes += note_replacements(grid, store, options.redo)
     return grid, [note for note in all_notes if note]
+
+
+def _assign_videos(
+    videos: Sequence[VideoEntry], names: ModelNames, store: Store
+) -> tuple[Sequence[Assignment], Sequence[str]]:
+    """Return the model, prompt and seed of each video, and notes for the user."""
+    run = store.info_or_none()
+    named_videos = list(zip(videos, names.methods, strict=True))
+    assignments, notes = (
+        assign_to_run(named_videos, run)
+        if run is not None and generated_methods(run)
+        else (assign_standalone(named_videos, run), ())
+    )
+    reject_duplicates(assignments)
+    return assignments, notes
+
+
+def _note_unproven_moves(names: ModelNames, store: Store) -> Iterator[str]:
+    """Yield a note for each new model whose folder a stored model would have, had it moved with the results folder."""
+    run = store.info_or_none()
+    if run is None or not run.locations:
+        return
+    stored_folders = set(run.folders.values())
+    for folder in names.folders.values():
+        original = translate(folder, store.relocation.folder, run.locations[-1])
+        if folder not in stored_folders and original in stored_folders - set(names.folders.values()):
+            yield escape_text(
+                f"{folder} may be a new version of {original}, but has none of its videos. Both models are kept. "
+                "To show only one, use `report --methods`"
+            )
 
 
 def _resolve_prompt_times(videos: Sequence[VideoEntry], options: ScoreOptions) -> list[VideoEntry]:

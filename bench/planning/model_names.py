@@ -49,8 +49,13 @@ class ModelNames:
     renames: Sequence[Rename]
 
 
-def name_models(videos: Sequence[VideoEntry], options: ScoreOptions, store: Store) -> ModelNames:
-    """Name the model of each video. Raise ConfigError if `--method` or `--title` does not suit the videos."""
+def name_models(
+    videos: Sequence[VideoEntry], options: ScoreOptions, store: Store, copies: Mapping[str, set[Path]]
+) -> ModelNames:
+    """Name the model of each video. Raise ConfigError if `--method` or `--title` does not suit the videos.
+
+    `copies` has the videos that belong to a stored model despite their paths; see `bench.planning.copied_videos`.
+    """
     run = store.info_or_none()
     folders = list_model_folders(videos)
     unnamed = [
@@ -62,14 +67,12 @@ def name_models(videos: Sequence[VideoEntry], options: ScoreOptions, store: Stor
     if run is not None and not options.method:
         # The earlier names of renamed models still work, so other folders must not take them.
         former_names = set(chain(*run.former_names.values())) - set(run.methods)
-        paths = _list_video_paths(store, former_names, videos)
-        paths = _follow_copies(store, paths, {absolute_path(video.path) for video in videos})
+        paths = _list_video_paths(store, run, former_names, videos) | dict(copies)
     if run is not None and unnamed:
         folder_by_video = {absolute_path(videos[index].path): folders[index] for index in unnamed}
         stored_folders = _locate_stored_models(run, paths, folder_by_video)
-        if store.relocation.earlier:  # A model that keeps the original's videos gives up the copy's folder.
-            located = {name: str(folder.resolve()) for name, folder in stored_folders.items() if name in run.folders}
-            run = replace(run, folders={**run.folders, **located})
+        located = {name: str(stored_folders[name].resolve()) for name in copies if name in run.folders}
+        run = replace(run, folders={**run.folders, **located})
         renames = _rename_namesakes(run, stored_folders, folders, options.reference, taken=paths.keys())
         run = rename_in_run_info(run, renames)
         for rename in renames:
@@ -172,12 +175,17 @@ def _is_missing(record: Record) -> bool:
     return not path_exists(stored_file(Path(record.source)))
 
 
-def _list_video_paths(store: Store, former_names: set[str], videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
+def _list_video_paths(
+    store: Store, run: RunInfo, former_names: set[str], videos: Sequence[VideoEntry]
+) -> dict[str, set[Path]]:
     """Return the paths of each stored model's external videos, and their new paths if all have moved to one folder."""
     records = [*store.records_without_series(), *store.records_of_methods(former_names)]
     external = [record for record in records if record.source]
     records_by_method = group_by(external, lambda record: record.method)
-    paths = {method: {Path(record.source) for record in own} for method, own in records_by_method.items()}
+    paths = {
+        method: {Path(store.relocation.get_place(record)) for record in own}
+        for method, own in records_by_method.items()
+    }
 
     missing_sizes = {record.video_bytes for record in external if _is_missing(record)}
     if not missing_sizes:
@@ -187,40 +195,16 @@ def _list_video_paths(store: Store, former_names: set[str], videos: Sequence[Vid
         path = absolute_path(video.path)
         if path.is_dir() or (path.is_file() and size_on_disk(path) in missing_sizes):
             digests_by_folder[folder][path] = store.hash_if_readable(path, None).sha256
+    owners = {Path(folder): method for method, folder in run.folders.items()}
     for method, own in records_by_method.items():
         old_videos = count_videos(own)
-        for digests in digests_by_folder.values():
-            if old_videos <= Counter(digests.values()) and all(map(_is_missing, own)):
+        for folder, digests in digests_by_folder.items():
+            is_free = owners.get(folder.resolve(), method) == method
+            if is_free and old_videos <= Counter(digests.values()) and all(map(_is_missing, own)):
+                if method in run.folders:
+                    owners[folder.resolve()] = method
                 paths[method].update(path for path, digest in digests.items() if digest in old_videos)
     return paths
-
-
-def _follow_copies(store: Store, paths: Mapping[str, set[Path]], named: set[Path]) -> dict[str, set[Path]]:
-    """Return each stored model's paths with those `named` videos that are its own in another copy of the project.
-
-    This project's videos are the model's even if they were regenerated, and the original's only if they are unchanged.
-    If a command names both, they are two models, and the stored model keeps the videos that it has scored.
-    """
-    relocation = store.relocation
-    if not relocation.earlier:
-        return dict(paths)
-    hashes = {Path(record.source): record.video_sha256 for record in store.records_without_series()}
-    unclaimed = named.difference(*paths.values())
-    followed = {}
-    for method, own in paths.items():
-        copies: dict[Path, Path] = {}  # Both map a named path to the stored one.
-        originals: dict[Path, Path] = {}
-        for path in own:
-            copies |= dict.fromkeys(unclaimed.intersection(map(Path, relocation.list_copies(str(path)))), path)
-            originals |= dict.fromkeys(unclaimed.intersection(map(Path, relocation.list_originals(str(path)))), path)
-        if named.intersection(copies.values()):  # Some records point to the original, because their copies differ.
-            followed[method] = own.difference(originals.values()).union(originals)
-            continue
-        followed[method] = own.union(copies)
-        are_unchanged = all(relocation.has_hash(str(other), hashes.get(path, "")) for other, path in originals.items())
-        if are_unchanged and not named.intersection(originals.values()):
-            followed[method].update(originals)
-    return followed
 
 
 def _stored_titles(run: RunInfo | None) -> dict[str, str]:

@@ -61,7 +61,9 @@ def open_runs(runs: Sequence[str], out: str | None) -> Iterator[list[Store]]:
 def open_records(run: str) -> Store:
     """Open a folder, URL or bundle in order to read its records. The videos of a bundle are not unpacked."""
     if not is_bundle(run):
-        return open_store(run)
+        store = open_store(run)
+        store.reads_scores_only = True
+        return store
     require_local_input(run)
     folder, remove = create_local_folder()
     with remove:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import time
 from dataclasses import dataclass
 from pathlib import Path
 
 from bench._system.console import escape_text
 from bench.errors import CorruptFileError, StoreError, raise_if_transient
-from bench.store.files import file_digest, find_file
+from bench.store.files import file_digest, find_file, retry_transient
 from bench.store.records import Record
 from metrics.decoding import DEFAULT_FPS, frame_files
 from metrics.decoding.rates import DELAY_STEPS, with_rounding
@@ -38,6 +39,22 @@ class HashedFiles:
 def size_on_disk(path: Path) -> int:
     """Return the size in bytes of a video file, or of the images in a folder."""
     return sum(file.stat().st_size for file in _list_files(path))
+
+
+@retry_transient
+def has_stored_size(path: str, record: Record) -> bool:
+    """Return whether a video is readable, and is as large as the video whose hash a record has."""
+    try:
+        return bool(record.video_sha256) and size_on_disk(Path(path)) == record.video_bytes
+    except (VideoError, OSError) as error:
+        raise_if_transient(error)
+        return False
+
+
+def video_exists(path: str) -> bool:
+    """Return whether a video or folder exists. The parent of a video is a file if an array holds several videos."""
+    # Unlike pathlib, os.path takes a path without permission, such as another user's original, for a missing one.
+    return os.path.exists(path) or os.path.isfile(Path(path).parent)  # noqa: PTH110, PTH113
 
 
 def _list_files(path: Path) -> list[Path]:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from bench._compat.earlier_titles import title_hidden_row
+from bench._compat.shared_folders import may_be_displaced
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, to_one_line
 from bench._system.portability import join_arguments
 from bench.store.records import Record
@@ -112,7 +113,7 @@ def find_hidden_videos(store: Store, info: RunInfo, listed: Sequence[Record]) ->
         if record.status == "ok" and record.key in foreign
     ]
     earlier = [record for record in store.list_earlier_records(info) if record.status == "ok"]
-    earlier = _drop_rescored_files(store, earlier, listed)
+    earlier = _drop_rescored_files(store, info, earlier, listed)
     taken_names = set(info.methods)
     for method in dict.fromkeys(record.method for record in earlier):
         model = _ModelHistory(info, method, [record for record in listed if record.method == method], taken_names)
@@ -120,13 +121,16 @@ def find_hidden_videos(store: Store, info: RunInfo, listed: Sequence[Record]) ->
     return hidden
 
 
-def _drop_rescored_files(store: Store, earlier: Sequence[Record], listed: Sequence[Record]) -> list[Record]:
+def _drop_rescored_files(
+    store: Store, info: RunInfo, earlier: Sequence[Record], listed: Sequence[Record]
+) -> list[Record]:
     """Drop the records of external videos that were scored again later, or deleted. `earlier` is oldest first."""
     seen = {name for record in listed if record.source for name in (record.source, record.video_sha256)} - {""}
     seen.update(*(store.relocation.list_counterparts(record.source) for record in listed if record.source))
+    shown_hashes = {record.video_sha256 for record in listed}
     kept = []
     for record in reversed(earlier):
-        if not record.source:
+        if not record.source or (record.video_sha256 not in shown_hashes and may_be_displaced(record, info)):
             kept.append(record)
         elif seen.isdisjoint((record.source, record.video_sha256)) and stored_file(Path(record.source)).exists():
             seen.update(filter(None, (record.source, record.video_sha256)))

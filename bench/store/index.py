@@ -18,7 +18,7 @@ import msgspec
 from bench._system.garbage_collection import gc_disabled
 from bench.config.provenance import current_release
 from bench.errors import StoreError, raise_if_transient
-from bench.store.external_videos import TIMESTAMP_RESOLUTION, HashedFiles, hash_video, stat_fingerprint
+from bench.store.external_videos import TIMESTAMP_RESOLUTION, HashedFiles, has_stored_size, hash_video, stat_fingerprint
 from bench.store.files import atomic_write, find_file, read_bytes, retry_transient
 from bench.store.folder import FileState, Folder
 from bench.store.records import Record, read_record
@@ -99,6 +99,10 @@ class Index:
             except (VideoError, OSError) as error:
                 raise_if_transient(error)
         return HashedFiles("", "", "")
+
+    def has_video(self, path: str, record: Record) -> bool:
+        """Return whether a path holds the video that a record has scored. A file of another size is not read."""
+        return has_stored_size(path, record) and self.hash_if_readable(Path(path), None).sha256 == record.video_sha256
 
     def save(self) -> None:
         """Write the index file if many files had to be read. If writing fails, the next command reads them again.

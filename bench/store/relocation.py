@@ -1,27 +1,37 @@
 """Find the external videos of a results folder that was moved or copied together with them.
 
-Records hold absolute paths, and run.json lists the locations that the folder has had. A video is looked for at the same
-place relative to the folder. As in a project that never moved, whoever reads its frames first verifies its hash.
+Records hold absolute paths. After `cp -r /exp1 /exp2`, the folder /exp2/results reads them as follows:
+
+    Stored path        Circumstance                  Place              Path of the record
+    /exp1/ours/a.mp4   unchanged in the copy         /exp2/ours/a.mp4   /exp2/ours/a.mp4
+    /exp1/ours/b.mp4   regenerated in the copy       /exp2/ours/b.mp4   /exp1/ours/b.mp4
+    /exp1/base/a.mp4   scored only after the copy    /exp1/base/a.mp4   /exp1/base/a.mp4
+    /data/wan/a.mp4    outside the project           /data/wan/a.mp4    /data/wan/a.mp4
+
+A video's *place* is the path at which its model now keeps it. Scoring the file at that place replaces the record.
+
+1. A model moves as a whole, and never into the folder of another model. See `bench.store.moves`.
+2. A record follows to its place only if the file there has the record's hash.
+3. The next command that writes stores the new paths and location. From then on, the move leads only into the folders
+   that a model already has, so it does not apply to the videos that are added later.
 """
 
-# ruff: noqa: PTH110
-# Unlike pathlib, os.path takes a path without permission, such as another user's original, for a missing one.
-
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from bench._system.portability import make_relative, parse_stored_path
+from bench._compat.shared_folders import restore_displaced_scores
+from bench._system.containers import group_by
+from bench._system.portability import parse_stored_path
 from bench.errors import CorruptFileError
+from bench.store.external_videos import has_stored_size, video_exists
 from bench.store.folder import Folder
 from bench.store.index import Index
+from bench.store.moves import Model, MoveFinder, is_same_folder, translate
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, external_methods, read_info
-
-SAMPLED_VIDEOS = 8
-"""The number of videos per model that decide whether the videos have moved with their results folder."""
 
 
 @dataclass(frozen=True)
@@ -31,116 +41,103 @@ class Relocation:
     Attributes:
         folder: The absolute path of the results folder.
         index: The cache of the videos' hashes.
-        earlier: The locations from which the folder has come with its videos.
-        is_settled: Whether a command has already stored the current paths. Any other path was then named on purpose.
+        trusts_sizes: Whether a file's size stands in for its hash, for commands that only read scores.
+        earlier: The locations from which the folder has come with its videos, the latest last.
+        models: The external models by name, after the move. It is empty if the folder has never moved.
     """
 
     folder: str
     index: Index
+    trusts_sizes: bool = False
     earlier: tuple[str, ...] = ()
-    is_settled: bool = False
+    models: Mapping[str, Model] = field(default_factory=dict)
 
     def trace(self, files: Folder) -> "Relocation":
-        """Return a copy with the folder's earlier locations. There are none if it has left its videos behind."""
+        """Return a copy that knows the places of the videos that run.json lists."""
         try:
-            info = read_info(files.path / "run.json")
+            info = restore_displaced_scores(read_info(files.path / "run.json"), files, self.index)
         except CorruptFileError:  # The folder is new, or `Store.info` reports the error.
             return self
+        if info.locations == (self.folder,):
+            return self
+        records = group_by(self._read_external_records(files, info), lambda record: record.method)
+        models = {name: _describe_model(own, info) for name, own in records.items()}
         locations = info.locations
-        samples = [] if self.folder in locations else self._sample_records(files, info)
-        known = dict.fromkeys([*locations, *self._infer_locations(samples)])
-        earlier = tuple(path for path in known if os.path.realpath(path) != os.path.realpath(self.folder))
-        moved = replace(self, earlier=earlier, is_settled=self.folder in locations[-1:])
-        return moved if self.folder in locations or any(map(moved._has_followed, samples)) else self
+        if self._has_new_location(info):
+            models, origins = MoveFinder(self.folder, info, self.index).move_models(models)
+            locations = (*locations, *origins) if origins else ()
+        earlier = tuple(path for path in dict.fromkeys(locations) if not is_same_folder(path, self.folder))
+        return replace(self, earlier=earlier, models=models)
 
-    def _sample_records(self, files: Folder, info: RunInfo) -> list[Record]:
-        """Return the first records of each external model that have a hash, with their stored paths."""
-        samples = []
-        for method in sorted(external_methods(info.method_infos)):
-            cells = [cell for cell in info.cells if cell.startswith(f"{method}/")]
-            for cell in cells[:SAMPLED_VIDEOS]:
+    def _has_new_location(self, info: RunInfo) -> bool:
+        return not (info.locations and is_same_folder(info.locations[-1], self.folder))
+
+    def _read_external_records(self, files: Folder, info: RunInfo) -> list[Record]:
+        methods = external_methods(info.method_infos)
+        records = []
+        for cell in info.cells:
+            if cell.partition("/")[0] in methods:
                 with suppress(CorruptFileError):  # `verify` reports corrupt records.
-                    samples.append(self.index.find_without_series(files, f"cells/{cell}.json"))
-        return [record for record in samples if record and record.video_sha256]
+                    records.append(self.index.find_without_series(files, f"cells/{cell}.json"))
+        return [record for record in records if record and parse_stored_path(record.source).is_absolute()]
 
-    def _has_followed(self, record: Record) -> bool:
-        """Return whether a video has moved with the results folder. Only its hash can show that."""
-        source = self.update_record(record).source
-        return source != record.source and self.has_hash(source, record.video_sha256)
+    def get_place(self, record: Record) -> str:
+        """Return the path at which a record's model now keeps its video. The file may have changed, or be missing."""
+        model = self.models.get(record.method)
+        return model.places.get(record.source, record.source) if model else record.source
 
     def update_record(self, record: Record) -> Record:
-        """Return a record with the current path of its video. Without a stored hash, the path stays."""
-        source = self._locate(record.source, record.video_sha256)
-        return record if source == record.source else replace(record, source=source)
+        """Return a record with the current path of its video."""
+        model = self.models.get(record.method)
+        if model and record.source in model.places:
+            candidates = [model.places[record.source]]
+        elif self.earlier and not video_exists(record.source):  # Records that run.json no longer lists keep old paths.
+            candidates = self.list_copies(record.source)
+        else:
+            return record
+        for path in candidates:
+            if path != record.source and self._has_video(path, record):
+                return replace(record, source=path)
+        return record
+
+    def _has_video(self, path: str, record: Record) -> bool:
+        return has_stored_size(path, record) if self.trusts_sizes else self.index.has_video(path, record)
 
     def update_info(self, info: RunInfo) -> RunInfo:
-        """Return the content of run.json with the current paths of videos and of the models' folders."""
+        """Return the content of run.json with the current paths of the models' folders and of the stated rates."""
         folders = dict(info.folders)
-        has_just_moved = info.locations[-1:] != (self.folder,)
-        for method, folder in info.folders.items():
-            if (has_just_moved or not _exists(folder)) and (found := self._list_existing(folder)):
-                folders[method] = os.path.realpath(found[0])
-        rates = {self._locate(path, sha256): (sha256, fps) for path, (sha256, fps) in info.stated_rates.items()}
-        return replace(info, folders=folders, stated_rates=rates)
+        if self._has_new_location(info):
+            folders |= {name: model.folder for name, model in self.models.items() if name in folders}
+        rates = dict(info.stated_rates)
+        for model in self.models.values():
+            for path, place in model.places.items():
+                if path != place and path in info.stated_rates:
+                    rates[place] = info.stated_rates[path]
+                    if not video_exists(path):
+                        rates.pop(path, None)
+        return replace(info, folders={name: path for name, path in folders.items() if path}, stated_rates=rates)
 
     def list_counterparts(self, path: str) -> list[str]:
         """Return a path, and then the same place in the project's other locations, whether or not it exists."""
-        return [path, *self.list_copies(path), *self.list_originals(path)]
+        return [path, *self.list_copies(path), *(translate(path, self.folder, old) for old in self.earlier)]
 
     def list_copies(self, path: str) -> list[str]:
         """Return where a path of an earlier location would be now."""
-        return [_move(path, old, self.folder) for old in self.earlier]
-
-    def list_originals(self, path: str) -> list[str]:
-        """Return where a current path would have been in each earlier location."""
-        return [_move(path, self.folder, old) for old in self.earlier]
-
-    def _locate(self, path: str, sha256: str) -> str:
-        """Return the current path of a video. If it exists in several locations, its hash decides."""
-        if not (self.earlier and sha256 and parse_stored_path(path).is_absolute()):
-            return path
-        found = self._list_existing(path) or [path]
-        if len(found) == 1:
-            return found[0]
-        return next((candidate for candidate in found if self.has_hash(candidate, sha256)), found[0])
-
-    def has_hash(self, path: str, sha256: str) -> bool:
-        """Return whether a video is readable and has this hash."""
-        return self.index.hash_if_readable(Path(path), None).sha256 == sha256
-
-    def _list_existing(self, path: str) -> list[str]:
-        copies = reversed(self.list_copies(path))
-        candidates = [path, *copies] if self.is_settled else [*copies, path]
-        return list(filter(_exists, dict.fromkeys(candidates)))
-
-    def _infer_locations(self, samples: Sequence[Record]) -> Iterator[str]:
-        """Yield the locations that explain where the videos are now.
-
-        Up to 0.14.0, run.json listed none. A listed one may also lead through a link that the videos' paths do not use.
-        """
-        sources = {record.source for record in samples}
-        for record in samples:
-            for candidate in _join_endings(Path(self.folder), Path(record.source)):
-                if candidate in sources:  # The video has not moved, or this one belongs to another record.
-                    break
-                location = _move(self.folder, candidate, record.source)
-                is_unrelated_copy = _exists(record.source) and not os.path.exists(Path(location, "run.json"))
-                if not is_unrelated_copy and self.has_hash(candidate, record.video_sha256):
-                    yield location
-                    break
+        return [translate(path, old, self.folder) for old in self.earlier]
 
 
-def _join_endings(folder: Path, video: Path) -> Iterator[str]:
-    """Yield the existing paths that join a folder or its ancestor to an ending of a video's path, the nearest first."""
-    for root in (folder, *folder.parents):
-        yield from filter(_exists, (str(root.joinpath(*video.parts[start:])) for start in range(1, len(video.parts))))
+def _describe_model(records: Sequence[Record], info: RunInfo) -> Model:
+    """Return a model as it was in the latest stored location, where some of its records may not have followed."""
+    folder = info.folders.get(records[0].method, "")
+    parents = {Path(record.source).parent for record in records}
 
+    def is_own(path: str) -> bool:
+        parent = Path(path).parent
+        return Path(os.path.realpath(parent)).is_relative_to(folder) if folder else parent in parents
 
-def _move(path: str, start: str, end: str) -> str:
-    """Make a path relative to the folder `start`, and resolve it from the folder `end`."""
-    return os.path.normpath(Path(end, make_relative(path, start)))
-
-
-def _exists(path: str) -> bool:
-    """Return whether a video or folder exists. The parent of a video is a file if an array holds several videos."""
-    return os.path.exists(path) or os.path.isfile(Path(path).parent)  # noqa: PTH113
+    places = {}
+    for record in records:
+        copies = (translate(record.source, old, info.locations[-1]) for old in info.locations[:-1])
+        has_arrived = bool(folder) and is_own(record.source)
+        places[record.source] = record.source if has_arrived else next(filter(is_own, copies), record.source)
+    return Model(records, places, folder)

@@ -17,6 +17,7 @@ from functools import cached_property
 from pathlib import Path
 
 from bench._compat.earlier_scores import EarlierScores, holds_earlier_scores
+from bench._compat.shared_folders import restore_displaced_scores
 from bench._system.console import escape_text, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import parse_stored_path
@@ -65,6 +66,7 @@ class Store:
         first_chunks: The shared first chunks.
         checks_video_sizes: Whether a record counts as corrupt if its generated video is missing or truncated. A command
             that cannot regenerate the video turns this off, so that the record keeps its scores.
+        reads_scores_only: Whether the caller neither writes nor reads frames, so that moved videos need not be hashed.
     """
 
     def __init__(self, path: Path | str, files: Folder | None = None) -> None:
@@ -76,6 +78,7 @@ class Store:
         self.first_chunks = FirstChunks(self._files)
         self.redactor = RecordRedactor()
         self.checks_video_sizes = True
+        self.reads_scores_only = False
 
     @property
     def path(self) -> Path:
@@ -178,6 +181,7 @@ class Store:
             write_info(self.path / "run.json", info)
 
         self._files.update("run.json", rewrite)
+        vars(self).pop("relocation", None)  # The move is stored, and must not apply to new records.
         return damage
 
     def _redact_earlier_records(self) -> None:
@@ -201,7 +205,7 @@ class Store:
     @cached_property
     def relocation(self) -> Relocation:
         """The translation of stored paths. No local video has a place relative to a folder in object storage."""
-        unmoved = Relocation(str(absolute_path(self.path)), self._index)
+        unmoved = Relocation(str(absolute_path(self.path)), self._index, trusts_sizes=self.reads_scores_only)
         if self.is_remote:
             return unmoved
         return unmoved.trace(self._files)
@@ -210,7 +214,7 @@ class Store:
         """Return the content of run.json."""
         self._files.fetch_latest("run.json")
         with self._files.naming_addresses():
-            info = read_info(self.path / "run.json")
+            info = restore_displaced_scores(read_info(self.path / "run.json"), self._files, self._index)
         return self.relocation.update_info(info) if external_methods(info.method_infos) else info
 
     def info_or_none(self) -> RunInfo | None:

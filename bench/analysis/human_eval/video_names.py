@@ -29,6 +29,8 @@ class VideoNames:
         for key, (_, stored) in sources.places.items():
             self._by_stored_key.setdefault(stored.key, []).append(key)
             self._by_version_key[make_version_key(stored)] = key
+            if stored.source and key != stored.key:  # Several versions of a model share this external video.
+                self._by_version_key[key] = key
             self._content_by_alias[make_alias(stored)] = identify_video(stored)
         finished = [record for record in sources.records if record.status == "ok"]
         self._shown_by_content = group_by(finished, identify_video)

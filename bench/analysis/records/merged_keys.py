@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from bench._system.containers import group_by
 from bench.analysis.records.results_folder import RunRecords
 from bench.planning.grid import content_key
 from bench.store.records import Record
@@ -34,12 +35,24 @@ def make_version_key(stored: Record) -> str:
     return f"{stored.key}-{version[:8]}"
 
 
+def _list_external_version_keys(run: RunRecords) -> dict[str, str]:
+    """Return the version key of each external video. Two versions can share a video, so all of their videos count."""
+    keys = {}
+    for records in group_by((record for record in run.records if record.source), lambda record: record.method).values():
+        version = content_key({"videos": sorted((record.prompt_key, record.video_sha256) for record in records)})
+        for record in records:
+            _, stored = run.places[record.key]
+            keys[record.key] = f"{stored.key}-{version[:8]}"
+    return keys
+
+
 def match_version_keys(runs: Sequence[RunRecords]) -> list[RunRecords]:
     """Return the runs with the version keys that a bundle among them uses, so that its videos are listed once."""
     stored_keys = {record.key for run in runs for record in run.records}
     matched = []
     for run in runs:
         version_keys = {record.key: make_version_key(record) for record in run.records if record.fingerprints}
+        version_keys |= _list_external_version_keys(run)
         matched.append(rename_keys(run, {key: new for key, new in version_keys.items() if new in stored_keys}))
     return matched
 
@@ -48,10 +61,11 @@ def choose_final_keys(merged: RunRecords) -> dict[str, str]:
     """Map the key that each video got during the merge to its final key."""
     planned_keys = [cell.partition("/")[2] for cell in merged.info.cells]
     num_versions = Counter(split_numbered_key(key)[0] for key in planned_keys)
+    external_keys = _list_external_version_keys(merged)
     final_keys = {}
     taken = set()
     for key, (_, stored) in merged.places.items():
-        final_key = make_version_key(stored)
+        final_key = external_keys.get(key) or make_version_key(stored)
         if num_versions[stored.key] < 2 and key != final_key:
             final_key = stored.key
         if final_key in taken:  # Neither version has a video or fingerprints.

@@ -1,18 +1,26 @@
 """Merge the records of several runs into one table. Different models with the same name are renamed.
 
-Models with a video in common are merged, unless their code or checkpoints differ. Other models with the same name get
-their folder's name added. A finished video or score takes the place of an error, in any order of the folders. If two
-folders have different finished results for one video, the first folder's is shown.
+Models with a video in common are merged, unless their code or checkpoints differ, or one has replaced an external video
+of the other. Other models with the same name get their folder's name added.
+
+A finished video or score takes the place of an error, in any order of the folders. If two folders
+have different finished results for one video, the first folder's is shown.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from bench._system.console import abbreviate, escape_text
+from bench._system.console import abbreviate, count_noun, escape_text
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.merged_keys import match_version_keys
-from bench.analysis.records.model_versions import is_other_part, list_different_files, select_videos, separate_versions
+from bench.analysis.records.model_versions import (
+    count_replaced_videos,
+    is_other_part,
+    list_different_files,
+    select_videos,
+    separate_versions,
+)
 from bench.analysis.records.results_folder import RunRecords
 from bench.config.prompt import Prompt
 from bench.store.records import Record, StoredScore
@@ -149,9 +157,16 @@ def _describe_other_versions(
     first_hashes = {record.key: record.video_sha256 for record in finished if record.fingerprints}
     for method in other.info.methods:
         videos = select_videos(other, method)
+        records = [record for record in other.records if record.method == method]
+        num_replaced = 0 if method in matches else count_replaced_videos(first, method, other, method)
         if method not in matches and (names := list_different_files(select_videos(first, method), videos)):
             warning = (
                 f"{videos[0].title} comes from different versions of {abbreviate(names)} in {first_label} and "
+                f"{other_label}, so each version has its own row."
+            )
+        elif 0 < num_replaced < len(records):  # Models without a common video are simply namesakes.
+            warning = (
+                f"{records[0].title} has {count_noun(num_replaced, 'different video')} in {first_label} and "
                 f"{other_label}, so each version has its own row."
             )
         elif any(first_hashes.get(video.key, video.video_sha256) != video.video_sha256 for video in videos):

@@ -1,11 +1,13 @@
 """Tell the versions of a model apart when runs are merged. Their videos have the same keys if only a file differs."""
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import count, product
 
 from baselines.adapters.program.command import KEY_VALUES
-from bench.analysis.records.merged_keys import rename_keys
+from bench._system.portability import parse_stored_path
+from bench.analysis.records.merged_keys import rename_keys, split_numbered_key
 from bench.analysis.records.results_folder import RunRecords
 from bench.config.profile import Settings
 from bench.identity.comparison import list_differences, list_mixed_files, shorten_outside_path
@@ -35,9 +37,33 @@ def _choose_keys(first: RunRecords, other: RunRecords, method: str, owners: Mapp
             continue
         renamed = [replace(record, key=new_keys.get(record.key, record.key)) for record in select_videos(other, method)]
         rivals = {owners[key] for key in new_keys.values() if key in owners}
+        if any(count_replaced_videos(first, rival, other, method) for rival in rivals):
+            continue
         if not any(list_different_files(select_videos(first, rival), renamed) for rival in rivals):
             break
     return new_keys
+
+
+def count_replaced_videos(first: RunRecords, first_method: str, other: RunRecords, method: str) -> int:
+    """Count a model's external videos for which the first run's model has another video, by file name or by seed."""
+    if _list_stored_keys(first, first_method) == _list_stored_keys(other, method):  # They are shards, or equal.
+        return 0
+    first_hashes, hashes = _group_hashes(first, first_method), _group_hashes(other, method)
+    replaced: set[str] = set()
+    for sample in hashes.keys() & first_hashes.keys():
+        if not first_hashes[sample] <= hashes[sample]:
+            replaced |= hashes[sample] - first_hashes[sample]
+    return len(replaced)
+
+
+def _group_hashes(run: RunRecords, method: str) -> dict[tuple[str, str | int], set[str]]:
+    """Return the hashes of a model's external videos by prompt and file name, and also by prompt and seed."""
+    hashes: dict[tuple[str, str | int], set[str]] = defaultdict(set)
+    for record in run.records:
+        if record.method == method and record.source and record.video_sha256:
+            hashes[record.prompt_key, parse_stored_path(record.source).name].add(record.video_sha256)
+            hashes[record.prompt_key, record.seed].add(record.video_sha256)
+    return hashes
 
 
 def _align_copies(first: RunRecords, other: RunRecords, method: str) -> dict[str, str]:
@@ -139,6 +165,10 @@ def list_different_files(first: Sequence[Record], other: Sequence[Record]) -> li
 def select_videos(run: RunRecords, method: str) -> list[Record]:
     """Return the videos of a model that have fingerprints."""
     return [record for record in run.records if record.method == method and record.fingerprints]
+
+
+def _list_stored_keys(run: RunRecords, method: str) -> set[str]:
+    return {split_numbered_key(key)[0] for key in _list_keys(run, method)}
 
 
 def _list_keys(run: RunRecords, method: str) -> list[str]:

@@ -108,6 +108,7 @@ class Sources(RunRecords):
         for warning in (*self.import_warnings, *self.describe_versions(), *describe_interim_saves(self.records)):
             log_message(f"warning: {warning}")
         places = [self.places[record.key] for record in self.records]
+        places = [(store, replace(stored, source=store.relocation.get_place(stored))) for store, stored in places]
         if paths := [escape_text(stored.source) for store, stored in places if store.is_overwritten(stored)]:
             log_message(
                 f"warning: {count_noun(len(paths), 'video has', 'videos have')} changed since scoring: "

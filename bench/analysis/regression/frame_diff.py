@@ -52,7 +52,7 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
                 f"--reference needs the videos, but the bundle {argument} has none. Pass the results folder instead"
             )
     metrics = [_load_metric(name) for name in margins]
-    versions = runs.open_versions(old, new, all_runs=options.all_runs)
+    versions = runs.open_versions(old, new, all_runs=options.all_runs, reads_frames=True)
     results = Results(versions)
     pairs = [
         (old_video, new_video)

@@ -19,6 +19,7 @@ from bench.analysis.records.first_frames import list_rates
 from bench.analysis.records.seeds import use_name_as_prompt
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.regression.added_metrics import is_added
+from bench.analysis.regression.ambiguous_names import Selection, check_ambiguous_names
 from bench.analysis.regression.outdated_frames import OUTDATED_FRAMES, OUTDATED_OBSTACLE, flag_outdated
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import is_defined
@@ -73,11 +74,13 @@ def _locate_version(argument: str) -> tuple[str, str]:
     )
 
 
-def open_versions(*arguments: str, named: Collection[str] = (), all_runs: bool = False) -> Sources:
+def open_versions(
+    *arguments: str, named: Collection[str] = (), all_runs: bool = False, reads_frames: bool = False
+) -> Sources:
     """Open one or two arguments of the form `RUN`, `RUN:MODEL` or `MODEL` as the old and the new version.
 
     A run with several models needs `:MODEL`. If only one argument has it, the other run's model of the same name is
-    used. See `combine_versions` for `named`, and `gather` for `all_runs`.
+    used. See `combine_versions` for `named`, and `gather` for `all_runs`. Pass `reads_frames` to decode the videos.
 
     Raises:
         ConfigError: The model is ambiguous or unknown.
@@ -85,8 +88,9 @@ def open_versions(*arguments: str, named: Collection[str] = (), all_runs: bool =
     """
     locations, models = zip(*map(_locate_version, arguments), strict=True)
     wanted = ",".join(f'"{model}"' for model in models if model)
+    open_run = open_store if reads_frames else open_records
     opened = {
-        location: gather([open_records(location)], keep_variants=True, all_runs=all_runs, wanted=wanted)
+        location: gather([open_run(location)], keep_variants=True, all_runs=all_runs, wanted=wanted)
         for location in dict.fromkeys(locations)
     }
     runs = [opened[location] for location in locations]
@@ -101,8 +105,9 @@ def open_versions(*arguments: str, named: Collection[str] = (), all_runs: bool =
             raise ConfigError(
                 f"{argument}: choose one of the models {available}, such as {location}:{run.info.methods[0]}"
             )
+    name_notes = check_ambiguous_names(list(map(Selection, runs, locations, models, methods)))
     versions = combine_versions(*zip(runs, methods, arguments, strict=True), named=named)
-    return replace(versions, hidden_notes=_describe_hidden_videos(runs, methods, locations))
+    return replace(versions, hidden_notes=(*name_notes, *_describe_hidden_videos(runs, methods, locations)))
 
 
 def _describe_hidden_videos(

@@ -1,0 +1,167 @@
+"""A copied experiment never gets the scores of another. The random sequences are in test_moved_projects.py."""
+
+import json
+import shutil
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+import bench
+from bench._system.containers import group_by
+from bench.analysis.records.sources import gather
+from bench.errors import ConfigError
+from bench.store import index
+from bench.store.bundles import open_records
+from bench.store.records import read_record, write_record
+from bench.store.store import Store
+from tests.e2e.score.experiments import load_levels, score_levels
+from tests.support.video_files import write_gray_videos
+
+
+@pytest.fixture(autouse=True)
+def _work_in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def branch(old, new, transfer=shutil.copytree, **options):
+    """Score exp1, turn it into exp2, and regenerate videos there."""
+    score_levels("exp1", write_gray_videos("exp1/ours", old), **options)
+    transfer("exp1", "exp2")
+    write_gray_videos("exp2/ours", new)
+
+
+def list_projects(project):
+    return [Path(record.source).parts[-3] for record in Store(f"{project}/results").records()]
+
+
+@pytest.mark.parametrize(
+    ("transfer", "unchanged"), [(shutil.move, 1), (shutil.move, 10), (shutil.copytree, 10), (shutil.copytree, None)]
+)
+def test_a_copy_replaces_its_model_whichever_video_is_unchanged(transfer, unchanged):
+    new = [level if level == unchanged else level + 20 for level in range(1, 11)]
+    branch(range(1, 11), new, transfer)
+    score_levels("exp2", "exp2/ours")
+    assert load_levels("exp2") == {"ours": sorted(new)}
+
+
+def test_both_rows_are_kept_if_nothing_shows_a_move(capsys):
+    branch([1, 2], [3, 4], shutil.move)
+    score_levels("exp2", "exp2/ours")
+    assert load_levels("exp2") == {"exp1": [1, 2], "exp2": [3, 4]}
+    assert "Both models are kept" in capsys.readouterr().err
+
+
+def test_a_record_does_not_follow_to_another_video_of_the_same_size(capsys):
+    branch([1, 2], [1, 2], shutil.move)
+    video = Path("exp2/ours/1.mkv")
+    video.write_bytes(video.read_bytes()[::-1])
+    assert list_projects("exp2") == ["exp2", "exp1"]
+    gather([Store("exp2/results")]).log_warnings()
+    assert f"changed since scoring: {video.resolve()}" in capsys.readouterr().err
+
+
+def test_videos_may_arrive_after_the_move_is_stored():
+    score_levels("exp1", write_gray_videos("exp1/base", [5]))
+    Path("exp1/base").rename("in transit")
+    branch([1], [1], shutil.move)
+    score_levels("exp2", "exp2/ours")
+    Path("in transit").rename("exp2/base")
+    assert list_projects("exp2") == ["exp2", "exp2"]
+
+
+def test_a_move_survives_an_interruption_between_the_records_and_run_json():
+    branch([1, 2], [1, 2])
+    score_levels("exp2", "exp2/ours")
+    shutil.copy("exp1/results/run.json", "exp2/results")
+    score_levels("exp2", write_gray_videos("exp1/ours", [3, 4]))
+    assert load_levels("exp2") == {"exp1": [3, 4], "exp2": [1, 2]}
+
+
+def test_a_copy_that_takes_the_path_of_its_original_keeps_its_row():
+    branch([1, 2], [1, 3])
+    score_levels("exp2", "exp2/ours", "exp1/ours")
+    shutil.rmtree("exp1")
+    Path("exp2").rename("exp1")
+    for levels in ([1, 3], [4, 5]):
+        score_levels("exp1", write_gray_videos("exp1/ours", levels))
+        assert load_levels("exp1", all_runs=True) == {"exp1": [1, 2], "exp2": levels}
+
+
+def test_the_gate_refuses_a_former_name_that_compares_videos_with_themselves():
+    branch([1, 2], [3, 4])
+    score_levels("exp2", "exp2/ours", "exp1/ours")
+    with pytest.raises(ConfigError, match="Choose exp2/results:exp1 or exp2/results:exp2"):
+        bench.compare("exp1/results:ours", "exp2/results:ours")
+    note = "exp2/results:ours selects the model exp1, but also fits exp2."
+    assert note in bench.compare("exp2/results:ours", "exp2/results:exp2").notes
+    assert bench.compare("exp2/results:ours", "exp2/results:ours").passed
+    deliberate = bench.compare("exp1/results:ours", "exp2/results:exp1")
+    assert deliberate.passed
+    assert "also fits" not in str(deliberate.notes)
+
+
+@pytest.mark.usefixtures("blank_figures")
+def test_two_versions_have_the_same_rows_and_keys_in_any_order_and_in_a_bundle():
+    branch([1, 2], [1, 3])
+    score_levels("exp2", "exp2/ours")
+    bench.report("exp1/results", "exp2/results", out="report", bundle="both.zip", compact=True)
+
+    def load_rows(*folders):
+        rows = group_by(gather(list(map(open_records, folders))).records, lambda record: record.method).values()
+        return sorted(sorted((record.scores["brightness"].value, record.key) for record in row) for row in rows)
+
+    rows = load_rows("exp1/results", "exp2/results")
+    assert sorted([level for level, _ in row] for row in rows) == [[1, 2], [1, 3]]
+    assert rows == load_rows("exp2/results", "exp1/results") == load_rows("exp2/results", "both.zip")
+
+
+def test_a_copy_with_additional_videos_is_the_same_version():
+    branch([1, 2], [1, 2, 3])
+    score_levels("exp2", "exp2/ours")
+    assert load_levels("exp1", "exp2") == {"ours": [1, 2, 3]}
+
+
+@pytest.mark.parametrize("transfer", [shutil.move, shutil.copytree])
+def test_loading_reads_one_video_per_model(transfer, monkeypatch):
+    branch([1, 2, 3], [1, 2, 3], transfer)
+    hashed = []
+    hash_video = index.hash_video
+    monkeypatch.setattr(index, "hash_video", lambda path, length: hashed.append(path) or hash_video(path, length))
+    load_levels("exp2")
+    assert len(hashed) == 1
+
+
+@pytest.mark.parametrize("new", [[1, 3], [3, 4]])
+def test_the_scores_that_release_0_15_displaced_are_shown_again(new):
+    branch([1, 2], new)
+    score_levels("exp2", "exp2/ours", "exp1/ours")
+    shutil.rmtree("exp1")
+    for file in Path("exp2/results/cells/exp1").glob("*.json"):
+        record = read_record(file)
+        write_record(file, replace(record, source=str(Path("exp2/ours", Path(record.source).name).resolve())))
+    score_levels("exp2", "exp2/ours", method="exp1")
+    info = json.loads(Path("exp2/results/run.json").read_text())
+    info["folders"]["exp1"] = info["folders"]["exp2"]
+    Path("exp2/results/run.json").write_text(json.dumps(info))
+
+    assert load_levels("exp2", all_runs=True) == {"exp1": [1, 2], "exp2": new}
+    score_levels("exp2", write_gray_videos("exp2/ours", [5, 6]))
+    assert load_levels("exp2") == {"exp1": [1, 2], "exp2": [5, 6]}
+
+
+@pytest.mark.parametrize(("folder", "is_visible"), [("job2/ours", True), ("job2/ours", False), ("scratch", False)])
+def test_a_shard_joins_a_model_that_has_no_record_yet(folder, is_visible):
+    score_levels(".", write_gray_videos("job1/ours", [1, 2, 3, 4]), shard="1/2")
+    Path("results/cells").rename("in progress")
+    if not is_visible:
+        shutil.rmtree("job1")
+    score_levels(".", write_gray_videos(folder, [1, 2, 3, 4]), shard="2/2")
+    shutil.copytree("in progress", "results/cells", dirs_exist_ok=True)
+    assert load_levels(".") == {"ours": [1, 2, 3, 4]}
+
+
+def test_a_shard_of_other_videos_is_another_model():
+    score_levels(".", write_gray_videos("job1/ours", [1, 2, 3, 4]), shard="1/2")
+    score_levels(".", write_gray_videos("job2/ours", [1, 2, 3, 9]), shard="2/2")
+    assert load_levels(".").keys() == {"job1", "job2"}
