@@ -128,7 +128,11 @@ def _add_hidden_videos(info: RunInfo, videos: Sequence[HiddenVideo]) -> RunInfo:
             methods.insert(methods.index(method) + 1, video.row)
             method_settings[video.row] = video.settings or method_settings.get(method, {})
             if method in method_infos:
-                method_infos[video.row] = replace(method_infos[method], name=video.row, title=video.title)
+                row_info = replace(method_infos[method], name=video.row, title=video.title)
+                mode, current_mode = (method_settings.get(row, {}).get("shared_start") for row in (video.row, method))
+                if "continue" in (mode, current_mode):  # FreeNoise continues the first chunk only in this mode.
+                    row_info = replace(row_info, continues_start=mode == "continue")
+                method_infos[video.row] = row_info
     has_new_prompts = len(prompts) > len(info.prompts)
     return replace(
         info,
