@@ -46,8 +46,10 @@ class RoundedRate(float):
 
     def may_stand_for(self, rate: float) -> bool:
         """Return whether rounding or truncating the delay of `rate` can give this rate."""
-        excess = round(1000 / rate - 1000 / self, 3)
-        return abs(excess) <= MILLISECOND_STEP or -self.step / 2 <= excess < self.step
+        lost_ms = round(1000 / rate - 1000 / self, 3)  # The true delay minus the stored one.
+        is_rounded = abs(lost_ms) <= max(self.step / 2, MILLISECOND_STEP)
+        is_truncated = 0 <= lost_ms < self.step
+        return is_rounded or is_truncated
 
 
 def with_rounding(fps: float, step: float) -> float:
@@ -91,7 +93,11 @@ def common_rate(rates: Collection[float]) -> float | None:
     """
     exact = [rate for rate in rates if not isinstance(rate, RoundedRate)] or rates
     lowest = min(LOWEST_COMMON_RATE, *rates) * (1 - RATE_TOLERANCE)
-    candidates = {rate / stride for rate in exact for stride in range(1, int(rate / lowest) + 2)}
+    candidates: set[float] = set()
+    for rate in exact:
+        # The first result below `lowest` may still equal a rounded rate: a GIF stores 3.9 fps as 4 fps.
+        last_stride = int(rate / lowest) + 1
+        candidates.update(rate / stride for stride in range(1, last_stride + 1))
     divisors = [
         candidate
         for candidate in candidates

@@ -1,16 +1,12 @@
 """MAWE (motion-aware warp error): the error of predicting each frame with optical flow, per unit of motion.
 
-The authors' script and the formula in their paper define MAWE differently, and the results can differ tenfold or
-more. Both are computed from the same per-pair values, and each score records which definition it uses.
+For frames i and i + 1, let W_i be the warp error, O_i the mean magnitude of the flow, and Q_i its mean squared
+magnitude. StreamingT2V has two formulas, whose means run over all i:
 
-Measurements that add to the card, docs/metric-cards/mawe.md:
+    the authors' script  (mode "official"):  mean(W_i / (9.5 * O_i))
+    the paper's appendix (mode "paper"):     mean(W_i) / mean(Q_i)
 
-- Two cores score 25 frames 1.96 times as fast as one core, and the gain is smaller for shorter videos (`python -m
-  bench.studies.speed --videos VIDEO --flow-weights FILE --frames 25 --cores 2`). Each further core needs about 0.25 GB.
-- `--set metrics.mawe.flow_precision=bfloat16` changed the ratios of six real frame pairs by 0.3 % in the median, and by
-  up to 5 %. On a CPU without bfloat16 instructions, it is several times slower than float32, and a warning says so.
-- The official script's old PyAV ignores a BT.709 tag. Even with the "fast" color conversion, such files therefore
-  differ from the script's frames, by 2.4 gray levels on average.
+The results can differ tenfold or more. Both are computed, and each score records which one it uses.
 
 Example: the score of a window is computed from the series alone.
     >>> series = {"warp_error": [4.0, 6.0], "motion": [2.0, 2.0], "motion_squared": [4.0, 4.0], "known": [9, 9]}
@@ -20,6 +16,15 @@ Example: the score of a window is computed from the series alone.
     2.5
     >>> Mawe(mode="paper").window(series, 0, 1) is None
     True
+
+Measurements that add to the card, docs/metric-cards/mawe.md:
+
+- Two cores score 25 frames 1.96 times as fast as one core, and the gain is smaller for shorter videos (`python -m
+  bench.studies.speed --videos VIDEO --flow-weights FILE --frames 25 --cores 2`). Each further core needs about 0.25 GB.
+- `--set metrics.mawe.flow_precision=bfloat16` changed the ratios of six real frame pairs by 0.3 % in the median, and by
+  up to 5 %. On a CPU without bfloat16 instructions, it is several times slower than float32, and a warning says so.
+- The official script's old PyAV ignores a BT.709 tag. Even with the "fast" color conversion, such files therefore
+  differ from the script's frames, by 2.4 gray levels on average.
 """
 
 from __future__ import annotations
@@ -59,9 +64,7 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
     non-finite values are None. See `metrics.features.flow_statistics.FlowStatisticsPass`.
 
     Attributes:
-        mode: "official" follows the authors' script: the mean over pairs of W_i / (coeff * O_i), where W_i is the warp
-            error and O_i is the mean flow magnitude. "paper" follows the appendix: the mean of W_i divided by the
-            video's mean squared flow magnitude.
+        mode: "official" follows the authors' script, and "paper" the appendix. The module's docstring has the formulas.
         coeff: The script's constant. The mode "paper" does not use it.
 
     Source: StreamingT2V (arXiv:2403.14773 v2), appendix, and its released `mawe.py:59-95` (coefficient, updates, size).

@@ -1,6 +1,6 @@
 """No useless version of a model wins or passes the gate, on synthetic and on real videos.
 
-Half of the eight videos are real. Without the data folder, all are synthetic.
+Each test has two cases of eight videos: all synthetic, and half real. The second needs the data folder.
 """
 
 import re
@@ -51,11 +51,18 @@ USELESS_VERSIONS = [
 """Each version, with its fault in the words of the gate and as a pattern for the scorecard."""
 
 
+@pytest.fixture(params=[(), REAL_VIDEOS], ids=["synthetic", "half real"])
+def origins(request):
+    """For each prompt, the path of a real video or the seed of a synthetic one."""
+    paths = [SHARED_DATA / "real" / "videos" / path for path in request.param]
+    if not all(path.exists() for path in paths):
+        pytest.skip("the real videos are not bundled: see tests/golden/README.md")
+    return (*paths, *range(len(paths), len(PROMPTS)))
+
+
 @cache
-def load_videos():
-    paths = [SHARED_DATA / "real" / "videos" / path for path in REAL_VIDEOS]
-    real = [videos.read_honest_video(path) for path in paths if path.exists()]
-    return real + [videos.draw_honest_video(seed) for seed in range(len(real), len(PROMPTS))]
+def load_video(origin):
+    return videos.draw_honest_video(origin) if isinstance(origin, int) else videos.read_honest_video(origin)
 
 
 @cache
@@ -63,27 +70,24 @@ def load_metrics():
     return build_profile_metrics("gate", ())
 
 
-def score_model(name, clips):
-    records = []
-    for prompt, frames in zip(PROMPTS, clips, strict=True):
-        scorer = VideoScorer(load_metrics(), prompt.text, videos.FPS)
-        scorer.update(frames)
-        scores = {}
-        for metric, score in scorer.compute().items():
-            scores[metric] = StoredScore(None, version=load_metrics()[metric].info.version).with_score(score)
-        video = record(name, prompt, 0.0, len(frames), scores=scores, fps=float(videos.FPS), start="")
-        records.append(replace(video, video_sha256=video.key))  # Videos with one hash would be pooled as one.
-    return records
-
-
 @cache
-def score_source():
-    return score_model("source", load_videos())
+def score_video(name, prompt, origin, derive=None):
+    frames = derive(load_video(origin)) if derive else load_video(origin)
+    scorer = VideoScorer(load_metrics(), prompt.text, videos.FPS)
+    scorer.update(frames)
+    scores = {}
+    for metric, score in scorer.compute().items():
+        scores[metric] = StoredScore(None, version=load_metrics()[metric].info.version).with_score(score)
+    video = record(name, prompt, 0.0, len(frames), scores=scores, fps=float(videos.FPS), start="")
+    return replace(video, video_sha256=video.key)  # Videos with one hash would be pooled as one.
 
 
-@cache
-def score_version(derive):
-    return score_model("derived", map(derive, load_videos()))
+def score_source(origins):
+    return [score_video("source", prompt, origin) for prompt, origin in zip(PROMPTS, origins, strict=True)]
+
+
+def score_version(origins, derive):
+    return [score_video("derived", prompt, origin, derive) for prompt, origin in zip(PROMPTS, origins, strict=True)]
 
 
 def combine(source_records, derived_records):
@@ -97,28 +101,28 @@ def run_gate(sources):
     return compare_versions(versions, CompareOptions(fail_if_worse=True))
 
 
-def evaluate(derive):
+def evaluate(origins, derive):
     """Return the gate's comparison and the report for the source and a version that is derived from it."""
-    sources = combine(score_source(), score_version(derive))
+    sources = combine(score_source(origins), score_version(origins, derive))
     return run_gate(sources), build_full_report(sources, ReportOptions())
 
 
 @pytest.mark.parametrize(("derive", "gate_words", "report_words"), USELESS_VERSIONS)
-def test_a_useless_version_fails_for_its_true_reason(derive, gate_words, report_words):
-    comparison, report = evaluate(derive)
+def test_a_useless_version_fails_for_its_true_reason(origins, derive, gate_words, report_words):
+    comparison, report = evaluate(origins, derive)
     reasons = [f"{row.title}: {failure} {row.cause}" for row in comparison.rows for failure in row.failures]
     assert gate_words in " ".join(reasons).lower()
     assert re.search(report_words, format_scorecard(report.scorecard, Screen(200, details=False)))
 
 
-def test_frozen_videos_win_no_metric():
-    comparison = run_gate(combine(score_source(), score_version(videos.freeze)))
+def test_frozen_videos_win_no_metric(origins):
+    comparison = run_gate(combine(score_source(origins), score_version(origins, videos.freeze)))
     assert "better" not in {*comparison.table.verdict}
     assert "No improvement counts" in " ".join(comparison.notes)
 
 
-def test_reencoding_passes_with_the_p_values_of_the_report():
-    comparison, report = evaluate(lambda frames: videos.encode(frames, crf=23))
+def test_reencoding_passes_with_the_p_values_of_the_report(origins):
+    comparison, report = evaluate(origins, lambda frames: videos.encode(frames, crf=23))
     summary = summarize_comparison(comparison, gate=True)
     assert summary.startswith("PASSES")
     assert "Prompt following was not checked" in " ".join(list_comparison_notes(comparison, gate=True))
@@ -133,12 +137,12 @@ def test_reencoding_passes_with_the_p_values_of_the_report():
     assert set(fewer_columns["family_size"]) == {len(comparison.rows)}
 
 
-def test_a_baseline_of_an_earlier_release_passes_equal_videos_and_catches_loops():
+def test_a_baseline_of_an_earlier_release_passes_equal_videos_and_catches_loops(origins):
     baseline = []
-    for video in score_source():
+    for video in score_source(origins):
         scores = drop_newer_series(video.scores)
         scores |= {name: replace(scores[name], version="2") for name in ("degradation", "stable_time")}
         baseline.append(replace(video, scores=scores))
-    same = [replace(video, method="derived", key=f"derived-{video.key}") for video in score_source()]
+    same = [replace(video, method="derived", key=f"derived-{video.key}") for video in score_source(origins)]
     assert {row.verdict for row in run_gate(combine(baseline, same)).rows} == {"equal"}
-    assert "time_to_failure" in run_gate(combine(baseline, score_version(videos.loop))).failures
+    assert "time_to_failure" in run_gate(combine(baseline, score_version(origins, videos.loop))).failures

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 from dataclasses import replace
 from pathlib import Path
 
@@ -46,3 +48,13 @@ def report(store: Store) -> Path:
 @pytest.fixture(scope="module")
 def data(store: Store) -> Report:
     return make_report(store.info(), store.records())
+
+
+@pytest.fixture(scope="session")
+def pdflatex() -> None:
+    """Skip the test if TeX is missing. With `CI=true`, fail instead."""
+    if shutil.which("pdflatex") is None:
+        message = "pdflatex is not installed: run tests/report/install-tex"
+        if os.environ.get("CI") == "true":
+            pytest.fail(message)
+        pytest.skip(message)

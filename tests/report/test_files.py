@@ -6,7 +6,6 @@ import csv
 import io
 import os
 import re
-import shutil
 import subprocess
 import warnings
 from dataclasses import replace
@@ -118,7 +117,7 @@ TITLES = (
 )
 
 
-@pytest.mark.skipif(shutil.which("pdflatex") is None, reason="no pdflatex here (texlive-latex-recommended)")
+@pytest.mark.usefixtures("pdflatex")
 @pytest.mark.parametrize("page", [("twocolumn", "margin=1in"), ("onecolumn", "textwidth=5.5in")])
 def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, page: tuple[str, str]) -> None:
     """Eight metrics with wide numbers and intervals, hostile titles and flags, and the widest table of a paper."""

@@ -568,10 +568,6 @@ def test_a_selection_of_models_counts_only_their_prompts() -> None:
     assert [prompt.id for prompt in select_models(info, records, "a")[0].prompts] == ["a-p0", "a-p1", "a-p2"]
 
 
-def _a_beats_b(data: Report) -> bool:
-    return "b" in rank_models(data.rows, MAWE, data.comparisons).beats.get("a", ())
-
-
 def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
     exposure = replace(report_from_scores(FAR, GROUPS).columns[0], name="exposure", title="Exposure")
     rows = report_from_scores(FAR, GROUPS).rows

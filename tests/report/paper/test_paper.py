@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import subprocess
 from dataclasses import replace
 
@@ -165,7 +164,7 @@ def test_page_has_the_title_and_links_five_files(paper):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(shutil.which("pdflatex") is None, reason="no pdflatex here (texlive-latex-recommended)")
+@pytest.mark.usefixtures("pdflatex")
 def test_table_and_figures_fit_a_column_at_their_natural_size(paper):
     (paper / "decided.tex").write_text(format_paper_table(make_contest(12)).replace("tab:paper", "tab:other"))
     (paper / "partial.tex").write_text(format_paper_table(make_partial_contest()).replace("tab:paper", "tab:partial"))
