@@ -10,7 +10,7 @@ from bench.analysis.sentences.names import format_model_list, format_range
 from bench.analysis.temporal.windows import column_metric
 from bench.config.profile import Settings
 from bench.inputs.prompt_lists import list_packaged_sets, read_prompts
-from bench.store.external_videos import truncation_flag
+from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, settings_of_runs
 from metrics.api import MetricInfo
@@ -48,8 +48,16 @@ def describe_shortening(rows: Sequence[TableRow], records: Sequence[Record]) -> 
     if len(shortened) < len(finished):
         affected = {record.method for record in shortened}
         videos = f"Longer videos of {format_model_list([row.title for row in rows if row.method in affected])}"
-    lengths = [record.num_frames for record in shortened]
-    return f"{videos} were shortened to their first {format_range(str(min(lengths)), str(max(lengths)))} frames."
+    return f"{videos} were shortened to their first {_describe_length(shortened)}."
+
+
+def _describe_length(records: Sequence[Record]) -> str:
+    """Return the number of frames, or else the duration, which videos of different frame rates can share."""
+    frames = {record.num_frames for record in records}
+    if len(frames) == 1 or not all(map(stated_rate, records)):
+        return f"{format_range(str(min(frames)), str(max(frames)))} frames"
+    seconds = [round(record.num_frames / stated_rate(record), 1) for record in records]
+    return format_range(f"{min(seconds):g}", f"{max(seconds):g}") + " s"
 
 
 def describe_toys(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:

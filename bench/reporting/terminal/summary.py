@@ -9,6 +9,7 @@ from bench.analysis.leaderboard.places import MARKS_BY_PLACE
 from bench.analysis.leaderboard.report import Report, build_run_report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.leaderboard.table_1 import Table1
+from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
@@ -306,6 +307,8 @@ def _has_marks_in_words(report: Report, column: MetricInfo) -> bool:
 
 def _list_further_remarks(report: Report, table: Table1, model: TableRow) -> Iterator[str]:
     """Yield the other marks of Table 1 as places, and the other MAWE. A column for it would move later columns."""
+    if not any(map(is_derived_formula, table.paper_columns)):  # Programs rely on these rows as they are.
+        return
     columns = [column for column in table.columns if not _has_marks_in_words(report, column)]
     for place, mark in MARKS_BY_PLACE.items():
         if titles := [column.title for column in columns if model.marks.get(column.name) == mark]:

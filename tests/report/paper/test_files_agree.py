@@ -77,3 +77,9 @@ def test_every_caption_says_whether_the_videos_were_shortened(length, limit, sen
     for name in (*PAPER_TABLES, "curves"):
         assert sentence in formats[name], name
         assert ("shortened" in formats[name]) == ("shortened" in sentence), name
+
+
+def test_shortened_videos_of_different_frame_rates_are_described_in_seconds():
+    sources = build_report(make_video("a"), make_video("b", fps=20.0)).results.sources
+    sources = keep_first_frames(sources, 80, {name: plugin.cls for name, plugin in METRICS.items()})
+    assert build_full_report(sources, ReportOptions()).shortening_note.endswith("their first 4 s.")

@@ -45,7 +45,7 @@ def test_a_row_with_missing_videos_has_their_count(values):
 def test_an_error_is_called_an_error():
     formats = write_formats(build_from_values({"partial": [None, 4.0] * 6, "whole": STEADY}))
     for name in ("terminal", "pipe", "page"):
-        assert re.search(r" 6 errors(;| *$)", find_row(formats[name], "Partial")), name
+        assert find_row(formats[name], "Partial").rstrip().endswith("6 errors"), name
 
 
 def test_pending_videos_are_counted_even_if_all_models_lack_them_but_are_no_finding():
