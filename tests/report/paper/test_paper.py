@@ -205,7 +205,7 @@ def test_bold_title_of_a_panel_stays_inside_the_figure(tmp_path, monkeypatch):
 
 def test_filmstrip_shows_the_frames_at_its_time_labels(store, tmp_path, monkeypatch, blank_figures):
     figures = []
-    monkeypatch.setattr(filmstrip, "save_pdf", lambda figure, *_: figures.append(figure))
+    monkeypatch.setattr(filmstrip, "save_pdf", lambda figure, *_, **__: figures.append(figure))
     write_report(store, folder=tmp_path, options=ReportOptions(filmstrip="otter", methods="beta=Ours,alpha"))
     (axes,) = figures[0].axes
     prompt, first, second, *times = (text.get_text() for text in axes.texts)
