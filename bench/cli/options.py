@@ -112,7 +112,8 @@ RUN_SETTINGS: Mapping[str, Callable[..., Any]] = {
         WORKERS,
         "--address",
         metavar="ADDRESS",
-        help="The Ray cluster: local starts one, auto joins a running one, or HOST:PORT. Default: local.",
+        help="The Ray cluster: local starts one, auto joins a running one, or HOST:PORT. "
+        "Default: RAY_ADDRESS, or else local.",
     ),
     "cpus_per_worker": grouped_option(
         WORKERS, "--cpus-per-worker", type=int, metavar="N", help="CPU cores that each Ray worker reserves."

@@ -16,6 +16,9 @@ from bench.errors import ConfigError
 OFFLINE_VARIABLE = "HF_HUB_OFFLINE"
 """The environment variable that keeps the Hugging Face client offline. Only `fetch` downloads."""
 
+USER_OFFLINE_VARIABLE = "LONGVIDEO_BENCH_USER_OFFLINE"
+"""The value that `OFFLINE_VARIABLE` had before the benchmark set it."""
+
 OUR_PACKAGES = ("baselines", "generators", "metrics", "prompts")
 """The benchmark's top-level packages other than `bench`."""
 
@@ -43,7 +46,12 @@ _SET_ASIDE: dict[str, ModuleType] = {}
 
 def stay_offline() -> None:
     """Keep this process and its workers offline permanently. Call this before `huggingface_hub` is imported."""
-    os.environ[OFFLINE_VARIABLE] = "1"
+    os.environ.update({USER_OFFLINE_VARIABLE: get_user_offline_value(), OFFLINE_VARIABLE: "1"})
+
+
+def get_user_offline_value() -> str:
+    """Return the value that the user has given `OFFLINE_VARIABLE`, or "" if there is none."""
+    return os.environ.get(USER_OFFLINE_VARIABLE, os.environ.get(OFFLINE_VARIABLE, ""))
 
 
 def stop_busy_waiting() -> None:
@@ -78,7 +86,7 @@ def offline() -> Iterator[None]:
     was_offline = constants.HF_HUB_OFFLINE
     constants.HF_HUB_OFFLINE = True
     try:
-        with temporary_env(**{OFFLINE_VARIABLE: "1"}):
+        with temporary_env(**{USER_OFFLINE_VARIABLE: get_user_offline_value(), OFFLINE_VARIABLE: "1"}):
             yield
     finally:
         constants.HF_HUB_OFFLINE = was_offline

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+import os
 from dataclasses import dataclass, replace
 from importlib.metadata import EntryPoint
 from pathlib import Path
@@ -11,6 +13,7 @@ import baselines
 from baselines.adapters.program.command import Command
 from bench.config.catalog import Plugin
 from bench.config.discovery import UserModule
+from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.loading import import_entry_point, import_plugin_file, import_user_module
 from bench.config.importing.scopes import get_scope
 from bench.errors import PluginError, TransientStorageError
@@ -27,7 +30,7 @@ class MethodSource:
         kind: Whether `location` is an entry point's "MODULE:CLASS", a plugin file, or a module in `baselines/`.
         info: The method's description, or None for the first-chunk model.
         digest: The hash of a plugin file or of a module's `files`.
-        code: The content of a plugin file. The user may edit the file while the command runs.
+        code: The content of a plugin file or one-file module. The user may edit the file while the command runs.
         files: The Python files of a module in `baselines/`.
         declared_name: The name in the class's `@method`, if a section of the profile gives the method another one.
     """
@@ -40,6 +43,17 @@ class MethodSource:
     code: bytes = b""
     files: tuple[Path, ...] = ()
     declared_name: str = ""
+
+    def relocate(self) -> MethodSource:
+        """Return the source for another machine, whose `baselines/` may be elsewhere, or may lack a one-file module."""
+        if self.kind != "module":
+            return self
+        planned = Path(self.location)
+        own = PACKAGE_ROOT / "baselines" / planned.name
+        path = planned if os.access(planned, os.R_OK) and not own.exists() else own
+        if self.code and not (path.is_file() and path.read_bytes() == self.code):
+            return replace(self, kind="file", location=str(own))
+        return replace(self, location=str(path), files=tuple(path / file.relative_to(planned) for file in self.files))
 
     def import_class(self) -> type[Any]:
         """Import the class in this process.
@@ -80,7 +94,10 @@ def locate_method(plugin: Plugin[MethodInfo]) -> MethodSource:
     if path is None:
         return replace(locate_class(plugin.cls, from_section=bool(plugin.digest)), info=plugin.info)
     if plugin.is_discovered:
-        return MethodSource("user", "module", str(path), plugin.info, plugin.digest, files=plugin.files)
+        code = path.read_bytes() if path.is_file() else b""
+        if hashlib.sha256(code).hexdigest() != plugin.digest:  # It is a package, or was edited since its import.
+            code = b""
+        return MethodSource("user", "module", str(path), plugin.info, plugin.digest, code, files=plugin.files)
     return MethodSource("user", "file", str(path), plugin.info, plugin.digest, code=plugin.code)
 
 

@@ -70,7 +70,8 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
         gpus_per_worker: The number of GPUs per worker, or a fraction to share one GPU. 0 means one GPU if `device` is
             "cuda", otherwise none.
         address: The Ray cluster: "local" starts one, "auto" joins the one running on this machine, or "HOST:PORT".
-        cpus_per_worker: CPU cores that each Ray worker reserves; 0 for `threads`.
+            If it is empty, `RAY_ADDRESS` is tried before "local". A connection from `ray.init` takes precedence.
+        cpus_per_worker: CPU cores that each Ray worker reserves; 0 for at most `threads`, depending on the nodes.
         memory_gb: Memory that each Ray worker reserves, in units of 1e9 bytes; 0 for no reservation.
         max_retries: How often a video is retried after its process has died or its GPU has broken.
         color_conversion: How external videos are converted from YUV to RGB: "exact", or "fast" as in PyAV and decord.
@@ -91,7 +92,7 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
     weights_dir: str = ""
     also: tuple[str, ...] = ()
     gpus_per_worker: NonNegativeFloat = 0.0
-    address: str = "local"
+    address: str = ""
     cpus_per_worker: NonNegativeInt = 0
     memory_gb: NonNegativeFloat = 0.0
     max_retries: NonNegativeInt = 2

@@ -15,7 +15,7 @@ from functools import partial
 
 from bench._system.resources import count_usable_cores
 from bench.config.catalog import Catalog
-from bench.execution.executors import open_executor
+from bench.execution.executors import open_pool
 from bench.execution.reference_scoring import (
     NO_PARTNER,
     PairScorer,
@@ -64,7 +64,7 @@ def compare_with_reference(
         note(f"comparing with the videos of {pairs.row}: {len(tasks)} to do")
         if grid.profile.run.has_remote_workers or grid.placement.avoids_caller:
             store_loss = partial(store_failure, grid=grid, planner=planner, store=store)
-            with open_executor(grid, store, len(tasks)) as pool:
+            with open_pool(grid, catalog, store, tasks) as pool:
                 for _ in pool.run(tasks, note, store_failure=store_loss):
                     pass  # The workers store the scores.
             store.refresh()

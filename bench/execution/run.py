@@ -20,7 +20,7 @@ from pathlib import Path
 
 from bench._system.console import log_message
 from bench.config.importing.scopes import get_plugin_variables
-from bench.execution.executors import open_executor
+from bench.execution.executors import open_pool
 from bench.execution.executors.local_workers import note_idle_gpus
 from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import open_scaled_pool, plan_work
@@ -184,8 +184,8 @@ def _open_pool(
     work: PreparedWork, shard: Grid, grid: Grid, tasks: list[Task], progress: Progress
 ) -> AbstractContextManager[Pool]:
     """Open the profile's executor. If nothing is generated, choose the workers by the amount of work instead."""
-    if not tasks or grid.sources:
-        return open_executor(grid, work.store, len(tasks))
+    if not tasks or grid.sources or grid.profile.run.has_remote_workers:
+        return open_pool(grid, work.catalog, work.store, tasks)
     plan = plan_work(work, tasks, shard)
     plan.announce()
     metrics = {name: plan.grid.metrics[name] for name in grid.metrics}

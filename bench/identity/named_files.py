@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice, pairwise
 from os.path import dirname, expanduser, getsize, isabs, isdir, isfile, normpath
@@ -17,7 +17,7 @@ from pathlib import Path
 
 from bench._system.containers import list_strings
 from bench._system.portability import make_relative
-from bench.config.importing.file_log import LOG_EXTENSIONS, OUTPUT_EXTENSIONS
+from bench.config.importing.file_log import CHECKPOINT_EXTENSIONS, LOG_EXTENSIONS, OUTPUT_EXTENSIONS
 from bench.config.importing.local_imports import find_script_imports
 from bench.config.profile import Settings
 from bench.identity.comparison import Fingerprints, is_checkpoint, is_inside, strip_location
@@ -53,6 +53,18 @@ def select_inputs(fingerprints: Fingerprints) -> Fingerprints:
         for name, fingerprint in fingerprints.items()
         if name in inputs or any(is_inside(strip_location(file), strip_location(name)) for file in inputs)
     }
+
+
+def without_outputs(files: Mapping[str, Path]) -> dict[str, Path]:
+    """Return named files without possible outputs: of a folder, only code, weights and their configurations stay."""
+    kept = dict(files)
+    for folder in filter(isdir, files.values()):
+        content = {name: path for name, path in files.items() if path.is_relative_to(folder)}
+        extensions = {".py"}
+        if any(map(is_checkpoint, content)):
+            extensions |= CHECKPOINT_EXTENSIONS | CONFIGURATION_EXTENSIONS
+        kept = {name: path for name, path in kept.items() if name not in content or path.suffix in extensions}
+    return kept
 
 
 def find_setting_files(settings: Settings, own_folders: Sequence[Path]) -> dict[str, Path]:

@@ -13,9 +13,10 @@ from typing import Any
 
 from baselines.adapters.program.command import Command
 from bench._system.console import abbreviate, escape_text
+from bench._system.containers import list_strings as list_setting_strings
 from bench.config.discovery import format_origin, list_code_files
 from bench.config.importing.conflicts import explain_failed_import, find_conflicts
-from bench.config.importing.file_log import FileLog, normalize_path
+from bench.config.importing.file_log import WEIGHT_EXTENSIONS, FileLog, normalize_path
 from bench.config.importing.file_versions import UNKNOWN, FileVersion, is_unchanged, read_state
 from bench.config.importing.local_imports import find_local_imports, is_local, list_imports, list_strings
 from bench.config.importing.modules import LIBRARIES, RESERVED_PACKAGES, changed_since_start, get_file
@@ -30,7 +31,7 @@ from bench.identity.comparison import (
     list_differences,
     strip_location,
 )
-from bench.identity.named_files import find_program_files, find_setting_files
+from bench.identity.named_files import IGNORED_SETTINGS, find_program_files, find_setting_files, without_outputs
 from bench.identity.program_libraries import select_program_libraries
 from metrics.api import MetricInfo
 
@@ -95,6 +96,33 @@ class Identity:
         named = find_local_imports(self._sources, self._scope.roots, RESERVED_PACKAGES)
         return [*self._log.used, *map(normalize_path, named.values())]
 
+    def list_input_files(self) -> dict[str, Path]:
+        """Return the files that another machine needs to compute the same results, by their names in messages."""
+        files = without_outputs(self.files)
+        if issubclass(self._cls, Command):  # Its folder may be relative to the home or to the working directory.
+            files = {str(Path(self._settings["cwd"], name)): path for name, path in files.items()}
+        for path in self._log.used.keys() - set(files.values()) - self._log.written:  # Its import has read them.
+            files[strip_location(self._name_used_file(path))] = path
+        module = self._cls.__module__
+        is_installed = self._scope is not None and self._log.source is None
+        file = self._sources[0] if self._sources else get_file(sys.modules.get(module))
+        if is_installed and file is not None:  # Each machine may have it in another folder of `sys.path`.
+            files.pop(file.name, None)
+            files[module.replace(".", "/") + ("/__init__.py" if file.stem == "__init__" else file.suffix)] = file
+        elif self._list_package_files():  # They include the source under its full name.
+            files = {name: path for name, path in files.items() if "/" in name or path not in self._sources}
+        return files
+
+    def list_texts(self) -> list[str]:
+        """Return the strings in the settings and in the plugin's source, without defaults that settings replace."""
+        values = [value for name, value in self._settings.items() if name not in IGNORED_SETTINGS]
+        return list(dict.fromkeys([*list_setting_strings(values), *self._list_literals()]))
+
+    def list_mentioned_checkpoints(self) -> dict[str, Path]:
+        """Return the checkpoints whose paths appear in the plugin's source."""
+        names = [text for text in self._list_literals() if text.endswith(tuple(WEIGHT_EXTENSIONS))]
+        return {name: normalize_path(path) for name, path in find_setting_files({"": names}, [self._home]).items()}
+
     @cached_property
     def _sources(self) -> list[Path]:
         """The local file that defines the class, if there is one."""
@@ -103,9 +131,15 @@ class Identity:
 
     def _list_literal_weights(self) -> list[str]:
         """Return the safetensors files that the source names, except as defaults. Any library may open them."""
-        literals = [text for source in self._sources for text in list_strings(source) if text.endswith(".safetensors")]
-        defaults = [field.default for field in dataclasses.fields(self._cls)] if literals and self._settings else []
-        return [text for text in literals if text not in defaults]
+        return [text for text in self._list_literals() if text.endswith(".safetensors")]
+
+    def _list_literals(self) -> list[str]:
+        literals = [text for source in self._sources for text in list_strings(source)]
+        defaults = (
+            [field.default for field in dataclasses.fields(self._cls)] if dataclasses.is_dataclass(self._cls) else []
+        )
+        replaceable = {default for default in defaults if isinstance(default, str)}
+        return [text for text in literals if text not in replaceable]
 
     def _list_package_files(self) -> dict[str, Path]:
         """Return the user's package in `baselines/` that defines the method, followed by its Python files."""
@@ -184,7 +218,7 @@ class Identity:
         self._started = self._find_files()
         if self._scope is not None:
             self._scope.register()
-        versions = _read_versions(self._started)
+        versions = read_versions(self._started)
         # Large files are hashed now, because training may overwrite them while the first video is generated.
         self._log.named |= {path: version for path, version in versions.items() if version.fingerprint}
         self._folder_names = {name: path.resolve().name for name, path in self._started.items() if path.is_dir()}
@@ -277,7 +311,7 @@ class Identity:
                 candidates = [normalize_path(folder / name) for folder in (self._home, Path())]
                 files[name] = next(filter(read_state, candidates), candidates[0])
         missing = {name: path for name, path in files.items() if path not in self._current}
-        self._current |= {path: version.fingerprint for path, version in _read_versions(missing).items()}
+        self._current |= {path: version.fingerprint for path, version in read_versions(missing).items()}
         self._current |= {path: path.resolve().name for path in missing.values() if path.is_dir()}
         return {name: self._current[path] for name, path in files.items() if self._current.get(path)}
 
@@ -344,7 +378,7 @@ def _list_newer_files(files: Mapping[str, Path], result: Path) -> list[str]:
     return [f"the modification time of {name}" for name in states if states[name].modified_ns > written.modified_ns]
 
 
-def _read_versions(files: Mapping[str, Path]) -> dict[Path, FileVersion]:
+def read_versions(files: Mapping[str, Path]) -> dict[Path, FileVersion]:
     """Return the version of each regular file."""
     sizes = {path: state.size for path in files.values() if (state := read_state(path))}
     samples_only = sum(sizes.values()) > MAX_HASHED_BYTES

@@ -236,7 +236,7 @@ def test_setting_of_a_failed_command_is_not_stored(
     assert not before or call(*words, "scuts", "--profile", "mini") == 0
     with monkeypatch.context() as patch:
         rejecting = Mock(side_effect=ConfigError("nobody answers"))
-        patch.setattr("bench.execution.executors.scaling.open_executor", rejecting)
+        patch.setattr("bench.execution.executors.open_executor", rejecting)
         assert call(*words, "scuts", "--profile", "mini", "--executor", "ray", "--redo", "all") == 2
     assert Store("out").exists() == before
     assert not before or Store("out").info().settings["run"]["executor"] != "ray"

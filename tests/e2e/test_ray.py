@@ -20,12 +20,11 @@ import pytest
 
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.config.provenance import installed_version
-from bench.errors import BenchError, ConfigError, StoreError
-from bench.execution.executors.ray import check_node, connect, count_workers_on_node
+from bench.errors import BenchError, ConfigError
+from bench.execution.executors.ray import connect, count_workers_on_node
 from bench.execution.run import execute
 from bench.execution.summary import RunSummary
-from bench.planning.grid import Grid, plan, run_info
+from bench.planning.grid import Grid, plan
 from bench.planning.prepare import PreparedWork
 from bench.store.files import file_digest
 from bench.store.store import Store
@@ -293,7 +292,7 @@ def test_a_run_converges_under_random_faults(tmp_path, cluster, monkeypatch):
 
 
 def test_a_worker_that_cannot_start_reports_the_cause(here, cluster, monkeypatch):
-    monkeypatch.setattr("bench.execution.executors.pool.MAX_FAILED_STARTS", 1)
+    monkeypatch.setattr("bench.execution.executors.ray_pool.MAX_FAILED_STARTS", 1)
     Path("plugin.py").write_text(f"{PLUGIN}{BRIGHTNESS}\nif os.getpid() != {os.getpid()}: import only_on_the_driver")
     with pytest.raises(BenchError, match=r"could not start: .*plugin.py.*No module named 'only_on_the_driver'"):
         ran("out", f"run.address={cluster.address}", "run.workers=1", "run.metrics=['brightness']")
@@ -398,27 +397,19 @@ def test_a_cluster_that_does_not_start_gives_a_one_line_error(
     def init(**settings: object) -> None:
         raise raised
 
+    monkeypatch.setenv("RAY_AUTH_MODE", "disabled")
     monkeypatch.setattr("ray.init", init)
     with pytest.raises(ConfigError, match=words), connect("local", 1, {"CPU": 1}):
         pass
 
 
-def test_a_node_that_does_not_see_the_folder_or_has_another_version_is_named(here: Path) -> None:
-    version, node = installed_version("longvideo-bench"), socket.gethostname()
-    grid, store = write_first_chunks("out", seeds=1), Store("out")
-    with pytest.raises(
-        StoreError, match=rf"node {node} does not see the run in .*/out\. Set --out to a folder that all"
-    ):
-        check_node(store, "2030-01-01", version)
-    store.open(run_info(grid, find_plugins(plugins()), "out"))
-    created = store.info().created
-    assert check_node(store, created, version) == node
-    with pytest.raises(StoreError, match="does not see"):
-        check_node(store, "2030-01-01", version)
-    with pytest.raises(
-        ConfigError, match=rf"node {node} has longvideo-bench {version}; install the driver's version, 0\.0\.1"
-    ):
-        check_node(store, created, "0.0.1")
+def test_the_callers_connection_and_variables_are_used_and_it_stays_open(here, cluster):
+    import ray
+
+    Path("plugin.py").write_text(PLUGIN.replace("default_rng(request.seed)", "default_rng(int(os.environ['MY_SEED']))"))
+    with ray.init(address=cluster.address, runtime_env={"env_vars": {"MY_SEED": "7"}}):
+        assert ran("out", "run.workers=1").ok == 2
+        assert ray.is_initialized()
 
 
 @pytest.mark.parametrize(

@@ -151,7 +151,7 @@ def test_remote_name_with_dots_cannot_escape_the_folder(tmp_path: Path) -> None:
 
 def test_stored_cluster_address_is_ignored() -> None:
     settings = msgspec.to_builtins(load_profile("mini", ["run.executor=ray", "run.address=192.0.2.1:10001"]))
-    assert restore_profile(settings, [], "run").run.address == "local"
+    assert restore_profile(settings, [], "run").run.address == ""
 
 
 @pytest.mark.parametrize("value", ["1e99999999", "1" + "0" * 400, "1" + "0" * 5000, "[" * 5000])

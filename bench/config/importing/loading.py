@@ -17,6 +17,7 @@ from bench.config.discovery import UserModule
 from bench.config.environment import OUR_PACKAGES, plain_arguments
 from bench.config.importing.conflicts import explain_failed_import
 from bench.config.importing.file_log import normalize_path
+from bench.config.importing.file_versions import HASH_DIGITS
 from bench.config.importing.local_imports import list_imports
 from bench.config.importing.modules import is_shared_name
 from bench.config.importing.scopes import ImportScope, note_program_modules
@@ -34,6 +35,7 @@ def import_plugin_file(file: str, source: bytes, digest: str) -> list[type[Any]]
     path = normalize_path(file)
     scope = ImportScope(path, [path.resolve().parent], key=path, searches_working_directory=True)
     scope.files.add_code(path)
+    scope.files.used[path].fingerprint = digest[:HASH_DIGITS]  # This machine's file may differ from `source`.
     module = ModuleType(f"bench_plugin_{digest[:16]}")
     module.__file__ = str(path)
 

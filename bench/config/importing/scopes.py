@@ -246,6 +246,11 @@ def get_plugin_variables() -> dict[str, str]:
     return {name: new for changes in _PROCESS.variables.values() for name, (_, new) in changes.items() if new}
 
 
+def list_program_roots() -> list[Path]:
+    """Return the folders in which the calling program finds local modules."""
+    return _PROCESS.list_program_roots()
+
+
 def list_plugin_folders() -> list[str]:
     """Return the entries of `sys.path` that plugins have left there."""
     return [entry for entry in sys.path if _PROCESS.lent_folders.get(entry) is entry]

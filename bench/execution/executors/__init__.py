@@ -2,28 +2,43 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from functools import cache
 
 from bench._system.resources import count_usable_cores
+from bench.config.catalog import Catalog
 from bench.execution.executors.gpus import check_gpu_index, visible_gpus
 from bench.execution.executors.local_workers import choose_slots
+from bench.execution.executors.node_inputs import Workload, collect_workload
 from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
 from bench.planning.grid import Grid
+from bench.planning.task import Task
 from bench.store.store import Store
 
 
-def open_executor(grid: Grid, store: Store, tasks: int) -> AbstractContextManager[Pool]:
-    """Open the pool of workers that the profile selects, with at most one worker per task."""
+def open_pool(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> AbstractContextManager[Pool]:
+    """Call `open_executor` for these tasks."""
+    is_remote = tasks and grid.profile.run.has_remote_workers
+    return open_executor(grid, store, len(tasks), collect_workload(grid, catalog, store, tasks) if is_remote else None)
+
+
+def open_executor(
+    grid: Grid, store: Store, tasks: int, workload: Workload | None = None
+) -> AbstractContextManager[Pool]:
+    """Open the pool of workers that the profile selects, with at most one worker per task.
+
+    `workload` has the inputs for which the nodes of a cluster are checked.
+    """
     run = grid.profile.run
     if tasks:
         check_gpu_index(run, visible_gpus)
     if run.executor == "ray" and tasks:
-        from bench.execution.executors.ray import open_actor_pool
+        from bench.execution.executors.ray_pool import open_actor_pool
 
-        return open_actor_pool(grid, store, tasks)
+        return open_actor_pool(grid, store, tasks, workload or Workload())
     is_serial = run.executor == "serial"
     if not tasks or (is_serial and not grid.placement.avoids_caller):
         # The worker outlives its losses, because it remembers which methods must not be loaded here again.

@@ -15,6 +15,7 @@ from bench.execution.executors.budget import (
     estimate_worker_bytes,
 )
 from bench.execution.executors.gpus import assign_gpus, check_gpu_index, find_busy_gpus, visible_gpus
+from bench.execution.executors.ray import choose_address
 from bench.planning.grid import Grid
 from bench.planning.readiness import GIGABYTE
 
@@ -90,7 +91,7 @@ def describe_workers(run: RunSettings, tasks: int, worker_bytes: int = GENERATIN
         return 1, "this process"
     if run.executor == "ray":
         workers = f"{run.workers}" if run.workers else "as many as fit"
-        return run.workers or 1, f"workers of a Ray cluster ({run.address}): {workers}"
+        return run.workers or 1, f"workers of a Ray cluster ({choose_address(run)}): {workers}"
     slots = worker_slots(run, visible_gpus, worker_bytes)[: max(1, tasks)]
     description = describe_processes(slots)
     if len(slots) < min(tasks, len(_list_requested_slots(run, visible_gpus))):

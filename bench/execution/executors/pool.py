@@ -248,12 +248,12 @@ class Pool:
             # On a cluster, a worker may only be waiting for the resources that the running ones hold.
             if not any(task is not None for _, task in self._busy.values()):
                 option = format_longer_limit(self._grid.profile.run.timeout)
-                self._count_failed_start(f"{timeout}. If nothing hangs, pass {option}")
+                self._count_failed_start(worker, f"{timeout}. If nothing hangs, pass {option}")
         except WorkerLost as lost:
             self._end_lost_worker(worker, Failure("loading", lost.cause, str(lost)))
-            self._count_failed_start(str(lost))
+            self._count_failed_start(worker, str(lost))
 
-    def _count_failed_start(self, reason: str) -> None:
+    def _count_failed_start(self, worker: WorkerHandle, reason: str) -> None:
         self._failed_starts += 1
         if self._failed_starts == MAX_FAILED_STARTS:
             raise BenchError(f"{MAX_FAILED_STARTS} workers died during startup. The last one: {reason}")

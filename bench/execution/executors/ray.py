@@ -1,8 +1,4 @@
-r"""Run tasks on a Ray cluster, with one actor per worker that keeps its weights loaded.
-
-The driver owns the queue, and the actors end with it. Only tasks and records are sent over the network. Workers write
-frames directly to the results folder, which must be visible to every node. Each worker checks this before its first
-task.
+r"""Connect to a Ray cluster or start one, and count the workers that fit on its nodes.
 
 A cluster that is started with `ray start` makes these contacts, even with usage statistics turned off:
 
@@ -13,12 +9,13 @@ A cluster that is started with `ray start` makes these contacts, even with usage
 | A lookup of the route to 8.8.8.8, without a packet | On one machine, set `RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER=0`. |
 
 On Slurm, export `RAY_AUTH_MODE=token`, set `HEAD` to the job's first node, and start this command. It is untested.
+It ends with `ray stop`, which would also end your other Ray jobs on a shared node.
 
     srun --nodes=4 --tasks-per-node=1 --cpus-per-task=64 --gpus-per-task=8 \
         ray symmetric-run --address $HEAD:6379 --min-nodes 4 --num-cpus=64 --num-gpus=8 -- \
         python -m bench run --profile table1 --executor ray --address $HEAD:6379 --out /shared/table1
 
-Source: Ray 2.60, docs.ray.io, "Actors" (fault tolerance, resources, lifetimes) and "Token authentication".
+Source: Ray 2.60, docs.ray.io, "Token authentication".
 
 Example:
     >>> count_workers_on_node({"CPU": 1.0, "GPU": 0.5}, {"CPU": 8.0, "GPU": 2.0})
@@ -33,27 +30,18 @@ import os
 import secrets
 import signal
 import socket
-from collections.abc import Iterator, Mapping
-from concurrent.futures import Future, wait
-from contextlib import ExitStack, contextmanager, redirect_stdout
-from dataclasses import replace
-from itertools import takewhile
-from pathlib import Path
+import sys
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from typing import Any
 from unittest import mock
 
-from bench._system.console import log_message, to_one_line
-from bench._system.processes import SHUTDOWN_SECONDS
+from bench._system.console import log_message
 from bench._system.resources import count_usable_cores
 from bench.config.environment import temporary_env
 from bench.config.profile import RunSettings
-from bench.config.provenance import installed_version
-from bench.errors import ConfigError, StoreError
-from bench.execution.executors.pool import Pool, WorkerLost
-from bench.execution.worker import Worker
-from bench.planning.grid import Grid
-from bench.planning.task import Outcome, Task
-from bench.store.store import Store, open_store
+from bench.errors import BenchError, ConfigError
+from bench.execution.executors.budget import ACTIVATION_BYTES, WITH_TORCH, count_fitting_workers
 
 POLL_SECONDS = 2.0
 """The interval at which the cluster is checked for capacity for more workers."""
@@ -73,117 +61,101 @@ MULTI_NODE_VARIABLE = "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER"
 GIGABYTE = 1e9
 
 
-@contextmanager
-def open_actor_pool(grid: Grid, store: Store, tasks: int) -> Iterator[Pool]:
-    """Open a pool with the requested number of actors. By default, the pool follows the cluster's capacity."""
-    run = grid.profile.run
-    need = worker_resources(run)
-    worker_grid = replace(grid, cells=())
-    # Ray prints a paragraph about each lost worker to stdout. The pool's notes already report the loss.
-    with Path(os.devnull).open("w") as devnull, redirect_stdout(devnull), connect(run.address, run.workers, need):
-        if not cluster_capacity(need) and run.address != "local" and _has_autoscaler():
-            _wait_for_node(need)
-        require_capacity(need)
-        with Pool(
-            grid,
-            spawn=lambda: ActorHandle(worker_grid, store, need),
-            size=lambda: max(1, min(run.workers or cluster_capacity(need), tasks)),
-            poll_seconds=POLL_SECONDS,
-            workers_differ="GPU" in need or run.address != "local",
-        ) as pool:
-            yield pool
+class Cluster:
+    """The cluster of a run: the caller's connection, or else `run.address`, `RAY_ADDRESS` or a new local cluster.
 
+    Args:
+        connection: Closes the connection, unless it is the caller's.
+        only_scores: Whether the workers generate nothing.
 
-class RayWorker:
-    """The actor class, which wraps a `Worker` on a cluster node."""
+    Attributes:
+        is_local: Whether this run has started the cluster.
+        excluded: The IDs of the nodes that get no workers.
+    """
 
-    def __init__(self, grid: Grid, location: str) -> None:
-        # When the driver dies, Ray sends SIGTERM and turns it into an exception in the running task, which would be
-        # recorded as a failure of the method. With the default handler, the video simply stays unfinished.
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
-        self._worker = Worker(grid, open_store(location, records=False))
-
-    def check_setup(self, created: str, version: str | None) -> str:
-        """Run `check_node` on this node and return the node's name."""
-        return check_node(self._worker.store, created, version)
-
-    def run(self, task: Task) -> Outcome:
-        """Run a task."""
-        return self._worker.run(task)
-
-    def close(self) -> None:
-        """End the processes of the worker's methods."""
-        self._worker.close()
-
-
-class ActorHandle:
-    """The driver's handle to an actor, which starts as soon as a node has the resources for it."""
-
-    def __init__(self, grid: Grid, store: Store, need: Mapping[str, float]) -> None:
-        import ray
-
-        reserved = {"num_cpus": need["CPU"], "num_gpus": need.get("GPU", 0.0), "memory": need.get("memory")}
-        # The pool replaces lost actors, so Ray must not restart them.
-        self._actor = ray.remote(RayWorker).options(max_restarts=0, **reserved).remote(grid, store.location)
-        self._created = store.info().created
-        self._node = ""
-
-    def submit(self, task: Task | None) -> Future[Any]:
-        """Send a task, or have the actor check its node if `task` is None."""
-        if task is None:
-            object_ref = self._actor.check_setup.remote(self._created, installed_version("longvideo-bench"))
-        else:
-            object_ref = self._actor.run.remote(task)
-        future: Future[Any] = object_ref.future()
-        return future
-
-    def result(self, future: Future[Any]) -> Outcome | None:
-        """Wait for a task and return its outcome, or None for the initial check."""
-        import ray
-
+    def __init__(self, run: RunSettings, connection: ExitStack, *, only_scores: bool) -> None:
+        self.is_local = False
+        self.excluded: list[str] = []
+        self._run = run
+        self._connection = connection
+        self._only_scores = only_scores
+        self._may_fall_back = not run.address and not _is_connected()
         try:
-            response: str | Outcome = future.result()
-        except ray.exceptions.RayTaskError as error:
-            raise error.cause from error
-        except ray.exceptions.RayError as error:
-            raise WorkerLost(_describe_actor_loss(error, self._node)) from error
-        if isinstance(response, str):
-            self._node = response
-            return None
-        return response
+            self._open(choose_address(run))
+        except ConfigError as error:
+            self.fall_back(error)
 
-    def end(self, *, now: bool) -> None:
-        """Kill the actor. Unless `now` is set, the processes of its methods exit first."""
-        import ray
+    def _open(self, address: str) -> None:
+        if not _is_connected():
+            self.is_local = address == "local"
+            least = fit_resources(self._run, [], only_scores=self._only_scores)
+            self._connection.enter_context(connect(address, self._run.workers, least))
+        elif self._run.address not in ("", "auto", address):
+            log_message(f"warning: ignoring the address {self._run.address}: ray.init has connected to {address}")
+        if not self.count_workers() and not self.is_local and has_autoscaler():
+            _wait_for_node(self.choose_resources())
+        require_capacity(self.choose_resources())
 
-        if not now:
-            wait([self._actor.close.remote().future()], timeout=2 * SHUTDOWN_SECONDS)
-        ray.kill(self._actor, no_restart=True)
+    def fall_back(self, error: BenchError) -> None:
+        """Replace a cluster that only `RAY_ADDRESS` has selected with a local one. For any other, raise the error."""
+        if self.is_local or not self._may_fall_back:
+            raise error
+        log_message(f"warning: starting a local cluster, because the one in RAY_ADDRESS cannot do the work: {error}")
+        self._connection.close()
+        self.excluded.clear()
+        self._open("local")
+
+    def _read_resources(self) -> dict[str, dict[str, float]]:
+        return {node["NodeID"]: node["Resources"] for node in _live_nodes() if node["NodeID"] not in self.excluded}
+
+    def choose_resources(self) -> dict[str, float]:
+        """Return the resources that a new worker reserves."""
+        return fit_resources(self._run, self._read_resources().values(), only_scores=self._only_scores)
+
+    def list_usable_nodes(self) -> dict[str, int]:
+        """Return the ID of each node that is large enough for a worker, with the number of workers that fit."""
+        nodes = self._read_resources()
+        need = fit_resources(self._run, nodes.values(), only_scores=self._only_scores)
+        return {node: count for node in nodes if (count := count_workers_on_node(need, nodes[node]))}
+
+    def count_workers(self) -> int:
+        """Return how many workers fit on the usable nodes, regardless of what currently runs there."""
+        return sum(self.list_usable_nodes().values())
 
 
-def _describe_actor_loss(error: Exception, node: str) -> str:
-    """Describe how an actor was lost."""
-    from ray import exceptions
-
-    if not node:  # The actor has not answered yet.
-        return f"could not start: {_extract_cause(error)}"
-    if isinstance(error, exceptions.OutOfMemoryError):
-        return f"killed on node {node} by Ray's memory monitor, because memory ran out: try fewer --workers"
-    if isinstance(error, exceptions.ActorUnavailableError):
-        return f"unreachable on node {node}"
-    if isinstance(error, exceptions.RayActorError):
-        return f"died on node {node}" + (", which was preempted" if error.preempted else "")
-    return f"lost on node {node} ({type(error).__name__})"
+def choose_address(run: RunSettings) -> str:
+    """Return the address of the cluster that a run tries first."""
+    if _is_connected():
+        return str(sys.modules["ray"].get_runtime_context().gcs_address)
+    return run.address or os.environ.get("RAY_ADDRESS") or "local"
 
 
-def _extract_cause(error: Exception) -> str:
-    """Return the end of Ray's error message, which follows the indented traceback or details of the actor."""
-    lines = str(error).strip().splitlines()
-    last_lines = list(takewhile(lambda line: not line.startswith((" ", "\t")), reversed(lines)))
-    return to_one_line(" ".join(last_lines[::-1] or lines[-1:])) or type(error).__name__
+def _is_connected() -> bool:
+    ray = sys.modules.get("ray")
+    return ray is not None and bool(ray.is_initialized())
 
 
-# -- the cluster -------------------------------------------------------------------------------------------------------
+def fit_resources(run: RunSettings, nodes: Iterable[Mapping[str, float]], *, only_scores: bool) -> dict[str, float]:
+    """Return the `worker_resources`, with a default number of CPUs that leaves no GPU and no small node unused.
+
+    Generation on a CPU keeps `run.threads`, because it always runs that many threads.
+    """
+    need = worker_resources(run)
+    if run.cpus_per_worker or not ("GPU" in need or only_scores):
+        return need
+    shares = []
+    for node in nodes:
+        cpus = node.get("CPU", 0.0)
+        if "GPU" in need:
+            workers = count_workers_on_node({"GPU": need["GPU"]}, node)
+        else:
+            fitting = count_fitting_workers(int(node.get("memory", 0)), WITH_TORCH.resident_bytes + ACTIVATION_BYTES)
+            workers = min(int(cpus), run.workers or fitting)
+        if cpus and workers:
+            shares.append(cpus / workers)
+    share = min(run.threads, min(shares, default=1))
+    # Ray accepts a fraction only below 1, and with up to four decimals.
+    return need | {"CPU": int(share) if share >= 1 else int(share * 10_000) / 10_000}
 
 
 def worker_resources(run: RunSettings) -> dict[str, float]:
@@ -209,19 +181,20 @@ def require_capacity(need: Mapping[str, float]) -> None:
         return
     largest = {name: max(node["Resources"].get(name, 0.0) for node in _live_nodes()) for name in ("CPU", "GPU")}
     raise ConfigError(
-        f"a worker needs {_describe_resources(need)}, which no node of the cluster has. The maximum per node is "
+        f"a worker needs {describe_resources(need)}, which no node of the cluster has. The maximum per node is "
         f"{largest['CPU']:g} CPUs and {largest['GPU']:g} GPUs. Lower --gpus-per-worker or --cpus-per-worker, or use "
         "--set run.device=cpu"
     )
 
 
-def _describe_resources(need: Mapping[str, float]) -> str:
+def describe_resources(need: Mapping[str, float]) -> str:
+    """Describe the resources of a worker."""
     gpus = f", {need['GPU']:g} GPUs" if "GPU" in need else ""
     memory = f", {need['memory'] / GIGABYTE:g} GB of memory" if "memory" in need else ""
     return f"{need['CPU']:g} CPUs{gpus}{memory}"
 
 
-def _has_autoscaler() -> bool:
+def has_autoscaler() -> bool:
     """Return whether an autoscaler manages the nodes.
 
     A managed node has a type from the cluster's configuration. Version 2 of the autoscaler puts it in a label.
@@ -242,7 +215,7 @@ def _wait_for_node(need: Mapping[str, float]) -> None:
     import ray
 
     log_message(
-        f"note: no node has {_describe_resources(need)} yet. Waiting up to {SCALE_UP_SECONDS / 60:g} minutes for the "
+        f"note: no node has {describe_resources(need)} yet. Waiting up to {SCALE_UP_SECONDS / 60:g} minutes for the "
         "cluster to add one; press Ctrl-C if it does not autoscale."
     )
     request = ray.util.placement_group([dict(need)])
@@ -250,20 +223,6 @@ def _wait_for_node(need: Mapping[str, float]) -> None:
         ray.wait([request.ready()], timeout=SCALE_UP_SECONDS)
     finally:
         ray.util.remove_placement_group(request)
-
-
-def check_node(store: Store, created: str, version: str | None) -> str:
-    """Check that this node sees the driver's run and has the same package version. Return the node's name."""
-    node = socket.gethostname()
-    run = store.info_or_none()
-    if run is None or run.created != created:
-        raise StoreError(
-            f"node {node} does not see the run in {store.location}. Set --out to a folder that all nodes share under "
-            "the same path, or to an s3:// address"
-        )
-    if (node_version := installed_version("longvideo-bench")) != version:
-        raise ConfigError(f"node {node} has longvideo-bench {node_version}; install the driver's version, {version}")
-    return node
 
 
 @contextmanager
@@ -282,16 +241,17 @@ def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[N
             stack.enter_context(_without_outside_contact())
             local_options = {
                 "include_dashboard": False,
-                "num_cpus": max(count_usable_cores(), workers * int(need["CPU"])),
+                "num_cpus": max(count_usable_cores(), max(1, workers) * int(need["CPU"])),
                 "resources": {"TPU": 0},  # On a machine with TPUs, detecting them queries Google's metadata server.
             }
+        stack.callback(ray.shutdown)
         on_termination = signal.getsignal(signal.SIGTERM)
         try:
             ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, **local_options)
         except Exception as cause:  # On an overloaded machine, Ray raises a plain Exception.
             first_line = (str(cause).strip().splitlines() or [type(cause).__name__])[0]
-            raise ConfigError(f"--address {address}: cannot connect to a Ray cluster ({first_line})") from cause
-        stack.callback(ray.shutdown)
+            advice = "" if address == "local" else ". Run the command on one of its nodes, with the cluster's token"
+            raise ConfigError(f"--address {address}: cannot connect to a Ray cluster ({first_line}){advice}") from cause
         if callable(on_termination) and signal.getsignal(signal.SIGTERM) != on_termination:
             signal.signal(signal.SIGTERM, on_termination)  # Ray's handler would exit without saying how to resume.
         yield
@@ -335,6 +295,9 @@ def _set_ray_defaults(address: str) -> None:
     os.environ.setdefault("RAY_worker_niceness", "0")  # Timings must be comparable with those of local processes.
     if address == "local" and "RAY_AUTH_MODE" not in os.environ:
         os.environ.update(RAY_AUTH_MODE="token", RAY_AUTH_TOKEN=secrets.token_hex(32))
+        if ray_core := sys.modules.get("ray._raylet"):  # It has already read both variables.
+            ray_core.Config.initialize("")
+            ray_core.AuthenticationTokenLoader.instance().reset_cache()
 
 
 def _live_nodes() -> list[dict[str, Any]]:

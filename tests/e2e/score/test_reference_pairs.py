@@ -129,10 +129,10 @@ def test_lpips_threads_fit_into_the_memory_budget():
 def test_on_a_cluster_the_workers_compare_and_the_head_loads_no_metric(monkeypatch):
     """A worker process on this machine stands in for the Ray actors."""
 
-    def open_cluster(grid, store, tasks):
+    def open_cluster(grid, store, tasks, workload):
         return Pool(grid, spawn=lambda: ProcessWorker(grid, store, [None]), size=lambda: 1)
 
     write_rows("ab")
-    monkeypatch.setattr("bench.execution.executors.ray.open_actor_pool", open_cluster)
+    monkeypatch.setattr("bench.execution.executors.ray_pool.open_actor_pool", open_cluster)
     monkeypatch.setattr(Psnr, "beside", lambda *_: pytest.fail("the head node loaded a metric"))
     assert fast_scores("fast", reference="base", executor="ray").value.tolist() == [RIGHT_PARTNER] * 2
