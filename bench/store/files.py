@@ -445,7 +445,7 @@ def remove_leftovers(folder: Path) -> None:
 def _remove_if_abandoned(path: Path) -> None:
     temporary = path.with_name(path.name.removesuffix(WRITER_LOCK)) if path.name.startswith(".tmp-") else path
     if path.name.startswith(f".tmp-{_machine_id()}."):
-        if _has_running_writer(path):
+        if may_have_other_writer(path):
             return
         lock = temporary.with_name(temporary.name + WRITER_LOCK)
         with suppress(OSError), _lock(lock).acquire(blocking=False):
@@ -459,16 +459,25 @@ def _remove_if_abandoned(path: Path) -> None:
             path.unlink()
 
 
-def _has_running_writer(temporary: Path) -> bool:
-    """Return whether another process still writes a file of this machine. Two mounts may not share their locks."""
+def make_writer_tag() -> str:
+    """Return a unique part of a file name, which also identifies this machine and process."""
+    return f"{_machine_id()}.{os.getpid()}.{secrets.token_hex(4)}"
+
+
+def may_have_other_writer(path: Path) -> bool:
+    """Return whether the process in a path's `make_writer_tag` may still run. Its lock may be invisible from here."""
     import psutil
 
-    match = re.match(r"\.tmp-\w+\.([0-9]{1,9})\.", temporary.name)
-    if match is None or int(match[1]) == os.getpid():
+    tag = re.search(r"-(?P<machine>[0-9a-f]{12})\.(?P<pid>[0-9]{1,9})\.", path.name)
+    if tag is None:
+        return False
+    if tag["machine"] != _machine_id():
+        return time.time() - path.stat().st_mtime <= ABANDONED_AFTER_SECONDS
+    if int(tag["pid"]) == os.getpid():
         return False
     try:
-        process = psutil.Process(int(match[1]))
-        has_reused_id = process.create_time() > temporary.stat().st_mtime + 1  # Both times may be rounded.
+        process = psutil.Process(int(tag["pid"]))
+        has_reused_id = process.create_time() > path.stat().st_mtime + 1  # Both times may be rounded.
         return not has_reused_id and process.status() != psutil.STATUS_ZOMBIE
     except psutil.Error:
         return False
@@ -480,7 +489,7 @@ def _temporary_path(folder: Path, name: str) -> Path:
     Earlier releases remove every unlocked ".tmp-MACHINE-*" file at once. With a dot after the machine, they treat the
     file as another machine's and leave it alone for a day.
     """
-    return folder / f".tmp-{_machine_id()}.{os.getpid()}.{secrets.token_hex(4)}~{name}"
+    return folder / f".tmp-{make_writer_tag()}~{name}"
 
 
 @cache

@@ -33,6 +33,8 @@ from bench.store.files import (
     find_file,
     hold_lock,
     is_visible,
+    make_writer_tag,
+    may_have_other_writer,
     read_bytes,
     remove_unlocked,
     retry_transient,
@@ -182,9 +184,10 @@ def create_local_folder() -> tuple[Path, ExitStack]:
     """Create a temporary folder, and return it with a context that removes it. Also remove abandoned ones."""
     parent = Path(tempfile.gettempdir())
     for folder in parent.glob(f"{LOCAL_FOLDER_PREFIX}*/"):
-        if remove_unlocked(_lock_path(folder)):
-            shutil.rmtree(folder, ignore_errors=True)
-    path = parent / f"{LOCAL_FOLDER_PREFIX}{secrets.token_hex(8)}"
+        with suppress(FileNotFoundError):  # Its process has just ended.
+            if not may_have_other_writer(folder) and remove_unlocked(_lock_path(folder)):
+                shutil.rmtree(folder, ignore_errors=True)
+    path = parent / f"{LOCAL_FOLDER_PREFIX}{make_writer_tag()}"
     cleanup = ExitStack()
     cleanup.enter_context(hold_lock(_lock_path(path)))
     path.mkdir(mode=0o700)

@@ -13,6 +13,7 @@ import pytest
 from bench.store.ffv1 import VideoWriter, encode_video
 from bench.store.files import file_digest, remove_leftovers
 from bench.store.first_chunks import FirstChunks
+from bench.store.folder import LOCAL_FOLDER_PREFIX, create_local_folder
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from generators.api import InitialChunk
@@ -104,3 +105,14 @@ def test_a_starting_command_spares_the_file_of_a_writer_whose_lock_it_cannot_see
         writer.kill()
     remove_leftovers(tmp_path)
     assert list(tmp_path.iterdir()) == []
+
+
+def test_the_local_copies_of_another_node_survive_in_a_shared_temporary_folder(tmp_path, monkeypatch):
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    running, abandoned = (tmp_path / f"{LOCAL_FOLDER_PREFIX}0123456789ab.{pid}.abcd" for pid in (1, 2))
+    running.mkdir()
+    abandoned.mkdir()
+    os.utime(abandoned, (0, 0))
+    _, cleanup = create_local_folder()
+    cleanup.close()
+    assert list(tmp_path.iterdir()) == [running]
