@@ -37,7 +37,7 @@ DOWNLOAD = """python -c 'import s3fs; s3fs.S3FileSystem().get("results/table1", 
     scope="module",
     params=[
         pytest.param(("svd,still,pan", "--prompts 2 --frames 24"), id="three models"),
-        pytest.param((",".join(PAPER_MODELS), "--prompts 2 --frames 48"), id="nine models", marks=pytest.mark.by_hand),
+        pytest.param((",".join(PAPER_MODELS), "--prompts 2 --frames 32"), id="nine models", marks=pytest.mark.by_hand),
     ],
 )
 def serial_run(request, tmp_path_factory):
