@@ -15,6 +15,7 @@ from baselines.adapters.program.command import Command
 from bench._system.console import abbreviate, escape_text
 from bench._system.containers import list_strings as list_setting_strings
 from bench.config.discovery import format_origin, list_code_files
+from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.conflicts import explain_failed_import, find_conflicts
 from bench.config.importing.file_log import WEIGHT_EXTENSIONS, FileLog, normalize_path
 from bench.config.importing.file_versions import UNKNOWN, FileVersion, is_unchanged, read_state
@@ -109,9 +110,9 @@ class Identity:
         if is_installed and file is not None:  # Each machine may have it in another folder of `sys.path`.
             files.pop(file.name, None)
             files[module.replace(".", "/") + ("/__init__.py" if file.stem == "__init__" else file.suffix)] = file
-        elif self._list_package_files():  # They include the source under its full name.
-            files = {name: path for name, path in files.items() if "/" in name or path not in self._sources}
-        return files
+        in_baselines = {path for path in files.values() if path.is_relative_to(PACKAGE_ROOT / "baselines")}
+        files = {name: path for name, path in files.items() if path not in in_baselines}
+        return files | {path.relative_to(PACKAGE_ROOT).as_posix(): path for path in in_baselines}
 
     def list_texts(self) -> list[str]:
         """Return the strings in the settings and in the plugin's source, without defaults that settings replace."""

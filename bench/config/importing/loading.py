@@ -35,7 +35,9 @@ def import_plugin_file(file: str, source: bytes, digest: str) -> list[type[Any]]
     path = normalize_path(file)
     scope = ImportScope(path, [path.resolve().parent], key=path, searches_working_directory=True)
     scope.files.add_code(path)
-    scope.files.used[path].fingerprint = digest[:HASH_DIGITS]  # This machine's file may differ from `source`.
+    version = scope.files.used[path]
+    if version.fingerprint and path.read_bytes() != source:  # The file is a stale copy, or was edited after planning.
+        version.fingerprint = digest[:HASH_DIGITS]
     module = ModuleType(f"bench_plugin_{digest[:16]}")
     module.__file__ = str(path)
 

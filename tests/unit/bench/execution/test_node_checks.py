@@ -25,6 +25,7 @@ from bench.execution.executors.node_inputs import (
     list_source_files,
 )
 from bench.execution.executors.ray_actor import CACHE_VARIABLES, choose_caches, read_installation
+from bench.identity.plugin import Identity
 from bench.planning.grid import plan, run_info
 from bench.planning.task import Task
 from bench.store.external_videos import video_digest
@@ -79,6 +80,23 @@ def test_a_node_may_lack_a_checkpoint_that_the_method_could_download(project, na
     (difference,) = find_differences(inputs)
     write(name, "1")
     assert difference.is_decisive() == is_decisive
+
+
+def test_sent_code_keeps_its_fingerprint_beside_a_stale_file(project):
+    grid, _ = project
+    source = grid.sources["mine"]
+    write("my.py", "stale")
+    identity = Identity(source.import_class(), grid.methods["mine"])
+    identity.start()
+    assert source.digest.startswith(identity.get_fingerprints()["my.py"])
+
+
+def test_files_in_baselines_are_named_from_the_installation(tmp_path, monkeypatch):
+    monkeypatch.setattr("bench.identity.plugin.PACKAGE_ROOT", tmp_path)
+    write("baselines/mine/method.py", method_source(header="import node_steps"))
+    write("baselines/mine/node_steps.py", "STEPS = 1")
+    identity = Identity(find_plugins(["baselines/mine/method.py"]).methods["mine"].cls, {})
+    assert sorted(identity.list_input_files()) == ["baselines/mine/method.py", "baselines/mine/node_steps.py"]
 
 
 def test_finished_videos_do_not_need_their_model(project):
