@@ -38,7 +38,7 @@ STANDARD_OUTPUT = "-"
     "--fail-if-worse",
     is_flag=True,
     help="Exit with 1 if NEW is significantly worse, has newly broken videos, or lacks scores. "
-    "An inconclusive result exits with 0.",
+    "An inconclusive result exits with 0, unless there are too few prompts to detect any loss.",
 )
 @click.option(
     "--margin",

@@ -30,6 +30,7 @@ from bench.planning.time_estimate import TimeEstimate
 from bench.planning.unusable_metrics import find_unusable_metrics
 from bench.reporting.terminal.plan_table import format_path
 from bench.reporting.terminal.screen import detect_screen
+from bench.store.mixed_videos import describe_repair
 from bench.store.store import Store
 
 MAX_LISTED_VIDEOS = 5
@@ -49,6 +50,8 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     grid, redo_note = resume_redo(work, work.part)
     if redo_note:
         yield redo_note
+    if grid.sources and not grid.redo and (repair := describe_repair(store)):
+        yield f"warning: {repair}"
     pending = find_pending_work(grid, work.catalog, store)
     missing = [task.cell.external for task in pending.tasks if task.cell.external and not task.cell.external.content]
     pending.tasks = [task for task in pending.tasks if task.cell.external is None or task.cell.external.content]

@@ -142,7 +142,9 @@ def _describe_progress(work: PreparedWork, redos: Mapping[str, Redo], records: M
     videos = f"{count} of {len(work.part.cells)} videos"
     if redos.keys() == {_name_file(work)}:
         return f"an earlier --redo all was interrupted after {videos}"
-    return f"a --redo all in shards is unfinished after {videos}"  # These shards may still be running.
+    begun = ["{}/{}".format(*redo.shard) for redo in redos.values() if not redo.is_finished]  # They may still run.
+    where = f", in shard {abbreviate(sorted(begun), 8)}" if begun else ""
+    return f"a --redo all is unfinished after {videos}{where}"
 
 
 def _describe_unfinished(
@@ -163,5 +165,6 @@ def _describe_unfinished(
         num_shards = max(redo.shard[1] for redo in finished.values())
         remaining = _list_remaining_shards(_select_related(work, redos), num_shards)
         advice = f"To finish it, pass --redo all with --shard {abbreviate(remaining, 8)}"
+        advice += f". To keep their earlier videos instead, delete {work.store}/{REDO_PREFIX}*.json"
         return f"{_describe_progress(work, finished, records)}. {advice}" if remaining else ""
     return "a --redo all with other options, such as --shard or --methods, is unfinished. Repeat it to finish it"

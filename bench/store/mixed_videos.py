@@ -44,6 +44,15 @@ def name_mixed_videos(records: Sequence[Record]) -> list[str]:
     return lines
 
 
+def describe_repair(store: Store) -> str:
+    """Return one line with the number of mixed videos and the command that repairs them, or "" if there are none."""
+    count = len(find_mixed_videos(store))
+    if not count:
+        return ""
+    videos = count_noun(count, "video")
+    return f"{videos} did not continue the stored first chunk. To repair this, run: {format_repair_command(store)}"
+
+
 def format_repair_command(store: Store) -> str:
     """Return the command that regenerates the mixed videos. It takes all other settings from run.json."""
     info = store.info()

@@ -17,12 +17,13 @@ A video's *place* is the path at which its model now keeps it. Scoring the file 
 """
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from bench._compat.shared_folders import restore_displaced_scores
+from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.containers import group_by
 from bench._system.portability import parse_stored_path
 from bench.errors import CorruptFileError
@@ -124,6 +125,22 @@ class Relocation:
     def list_copies(self, path: str) -> list[str]:
         """Return where a path of an earlier location would be now."""
         return [translate(path, old, self.folder) for old in self.earlier]
+
+
+def describe_replaced_videos(records: Iterable[tuple[Relocation, Record]]) -> list[str]:
+    """Return a warning if some records have not followed a move, because another video is at their place."""
+    places = set()
+    for relocation, record in records:
+        place = relocation.get_place(record)
+        if record.video_sha256 and place != record.source and video_exists(place):
+            places.add(escape_text(place))
+    if not places:
+        return []
+    videos = count_noun(len(places), "video was", "videos were")
+    return [
+        f"{videos} replaced in this copy of the project: {abbreviate(sorted(places), 3)}. The scores still belong to "
+        "the old videos. Pass the new videos to `score` to update them."
+    ]
 
 
 def _describe_model(records: Sequence[Record], info: RunInfo) -> Model:

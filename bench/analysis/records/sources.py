@@ -31,7 +31,9 @@ from bench.identity.mixtures import describe_mixed_scores, describe_mixed_videos
 from bench.store.external_videos import truncation_flag
 from bench.store.hidden_videos import HiddenVideo, describe_hidden_videos
 from bench.store.interim_saves import describe_interim_saves
+from bench.store.mixed_videos import describe_repair
 from bench.store.records import Record
+from bench.store.relocation import describe_replaced_videos
 from bench.store.store import Store
 from generators.api import Frames
 
@@ -101,11 +103,19 @@ class Sources(RunRecords):
         mixed_models = [*describe_mixed_videos(self.records), *describe_mixed_weights(self.info, self.records)]
         return [*self.merge_warnings, *mixed_models, *describe_mixed_scores(self.records)]
 
+    def describe_replaced_videos(self) -> list[str]:
+        """Return a warning if a copied project has other videos than those that were scored."""
+        places = (self.places[record.key] for record in self.records if record.source)
+        return describe_replaced_videos((store.relocation, stored) for store, stored in places)
+
     def log_warnings(self) -> None:
         """Warn about imported results, mixed versions, interim saves, hidden videos, and overwritten videos."""
         for note in self.hidden_notes:
             log_message(f"note: {note}")
         for warning in (*self.import_warnings, *self.describe_versions(), *describe_interim_saves(self.records)):
+            log_message(f"warning: {warning}")
+        repairs = [describe_repair(store) for store in self.stores if store.first_chunks.list_digests()]
+        for warning in filter(None, (*self.describe_replaced_videos(), *repairs)):
             log_message(f"warning: {warning}")
         places = [self.places[record.key] for record in self.records]
         places = [(store, replace(stored, source=store.relocation.get_place(stored))) for store, stored in places]

@@ -107,7 +107,8 @@ def open_versions(
             )
     name_notes = check_ambiguous_names(list(map(Selection, runs, locations, models, methods)))
     versions = combine_versions(*zip(runs, methods, arguments, strict=True), named=named)
-    return replace(versions, hidden_notes=(*name_notes, *_describe_hidden_videos(runs, methods, locations)))
+    notes = (*name_notes, *versions.describe_replaced_videos(), *_describe_hidden_videos(runs, methods, locations))
+    return replace(versions, hidden_notes=notes)
 
 
 def _describe_hidden_videos(

@@ -25,6 +25,7 @@ from bench.store.cell import Cell
 from bench.store.external_videos import outdated_reason
 from bench.store.hidden_videos import find_foreign_records, find_hidden_videos
 from bench.store.records import Record
+from bench.store.relocation import describe_replaced_videos
 from bench.store.renaming import restore_former_models
 from bench.store.run_info import RunInfo
 from bench.store.store import Store, open_store
@@ -122,6 +123,7 @@ def plan_stored(catalog: Catalog, profile: Profile, options: ScoreOptions, store
         example = "For example, " if len(reasons) > 1 else ""
         log_message(f"warning: {videos} scores, but cannot get new ones. {example}{reasons[0]}")
     notes = [escape_text(f"left out {record.source}: {record.reason}") for record in failed if record.source]
+    notes += describe_replaced_videos((store.relocation, record) for record in finished if record.source)
     if num_hidden:
         notes.append(f"left out {count_noun(num_hidden, 'earlier video')} that only `report --all-runs` shows")
     if not all(record.video_sha256 for record in finished):

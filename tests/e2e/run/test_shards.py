@@ -62,7 +62,7 @@ def test_an_unfinished_redo_is_noticed_and_resumed_with_any_shards(bench, final_
     bench.fatal_seed = 4
     bench(f"{STILL} --redo all --shard 2/3", code=143)
     bench.fatal_seed = None
-    assert "unfinished after 3 of 6 videos. To finish it, pass --redo all again" in bench(STILL)
+    assert "unfinished after 3 of 6 videos, in shard 2/3. To finish it, pass --redo all again" in bench(STILL)
     generated = []
     for shard in final_shards:
         bench(f"{STILL} --redo all --shard {shard}")
@@ -147,6 +147,13 @@ def test_an_interrupted_repair_is_finished_by_the_same_command(bench, monkeypatc
     bench(command)
     assert not bench.generated
     assert all("scuts" in record.scores for record in Store("out").records())
+
+
+@pytest.mark.usefixtures("blank_figures")
+def test_the_plan_and_the_report_warn_of_mixed_videos(bench):
+    mix_first_chunks(bench, "still")
+    for command in (f"{STILL} --dry-run", "report out"):
+        assert "1 video did not continue the stored first chunk. To repair this, run: " in bench(command)
 
 
 def test_a_repair_runs_no_code_that_only_the_folder_names(bench):
