@@ -34,10 +34,11 @@ FORK = multiprocessing.get_context("fork")
 METHODS = ("one", "two", "three")
 METRICS = ("flickering", "exposure")
 WRITERS = (
-    ("--shard", "1/2", "--metrics", "flickering"),
-    ("--shard", "2/2", "--metrics", "flickering"),
-    ("--methods", "two,three", "--metrics", "exposure"),  # It shares first chunks and videos with both shards.
+    ("--shard", "1/3", "--metrics", "flickering"),
+    ("--shard", "3/3", "--metrics", "flickering"),
+    ("--methods", "two", "--metrics", "exposure"),
 )
+"""Each writer needs both first chunks. The last one also shares a video with each shard."""
 
 
 class Machine:
@@ -47,13 +48,14 @@ class Machine:
     connection = None
 
 
-def take_turn(is_write):
+def take_turn(operation):
     if Machine.connection is not None:
-        Machine.connection.send(is_write)
+        Machine.connection.send(operation)
         Machine.connection.recv()
 
 
 def draw(self, request):
+    take_turn("draw")
     frames = np.full((2, 16, 24, 3), len(request.prompt), np.uint8)
     frames[:, 0, 0] = Machine.number
     return InitialChunk(frames, frames[:, ::2, ::2])
@@ -76,22 +78,22 @@ class Bucket(fsspec.AbstractFileSystem):
         return {"size": len(content), "ETag": hashlib.sha256(content).hexdigest()}
 
     def info(self, path):
-        take_turn(is_write=False)
+        take_turn("read")
         return self.describe(path)
 
     def find(self, path, detail):
-        take_turn(is_write=False)
+        take_turn("read")
         return {str(file): self.describe(file) for file in sorted(Path(path).rglob("*")) if file.is_file()}
 
     def get_file(self, path, local):
-        take_turn(is_write=False)
+        take_turn("read")
         shutil.copyfile(path, local)
 
     def put_file(self, local, path):
         self.pipe_file(path, Path(local).read_bytes())
 
     def pipe_file(self, path, content, mode="overwrite", **condition):
-        take_turn(is_write=True)
+        take_turn("write")
         if Path(path).exists() and (
             mode == "create" or condition not in ({}, {"IfMatch": self.describe(path)["ETag"]})
         ):
@@ -100,7 +102,7 @@ class Bucket(fsspec.AbstractFileSystem):
         Path(path).write_bytes(content)
 
     def rm_file(self, path):
-        take_turn(is_write=True)
+        take_turn("write")
         Path(path).unlink()
 
 
@@ -109,7 +111,7 @@ def watch_folder(event, arguments):
     if event in ("open", "os.remove", "os.rename", "os.link"):
         path = str(arguments[1 if event in ("os.rename", "os.link") else 0])
         if "shared-run/" in path and not Path(path).name.startswith((".tmp-", ".lock-")):
-            take_turn(is_write=event != "open" or bool(arguments[2] & os.O_APPEND))
+            take_turn("write" if event != "open" or arguments[2] & os.O_APPEND else "read")
 
 
 def refuse_lock(*_):
@@ -146,16 +148,23 @@ def interleave(out, rng, lifetimes):
     number = None
     switch_rate = rng.choice([1, 0.3, 0.05])
     while writers:
-        if number not in writers or rng.random() < switch_rate:
-            number = rng.choice(sorted(writers))
+        # Drawing takes long, so the writers then race to publish their first chunks.
+        ready = [other for other, (_, _, message) in sorted(writers.items()) if message != "draw"]
+        if not ready:
+            for other, (process, connection, _) in writers.items():
+                connection.send(None)
+                writers[other] = process, connection, connection.recv()
+            continue
+        if number not in ready or rng.random() < switch_rate:
+            number = rng.choice(ready)
         process, connection, message = writers.pop(number)
         if isinstance(message, tuple):
             results[number] = message
-        elif lifetimes[number] >= message:
-            lifetimes[number] -= message
+        elif lifetimes[number] or message == "read":
+            lifetimes[number] -= message == "write"
             connection.send(None)
             writers[number] = process, connection, connection.recv()
-            for path in Path("shared-run/starts").glob("[!.]*") if message else ():
+            for path in Path("shared-run/starts").glob("[!.]*") if message == "write" else ():
                 content = path.read_bytes()
                 assert published.setdefault(path, content) == content, f"{path} was overwritten"
             continue
@@ -200,7 +209,7 @@ def main(storage):
         for code, output in results.values():
             assert code == 0, output
         check(out)
-        if len(results) == len(WRITERS) and step % 3 != 2:
+        if len(results) == len(WRITERS):
             return
 
 
