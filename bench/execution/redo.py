@@ -167,4 +167,6 @@ def _describe_unfinished(
         advice = f"To finish it, pass --redo all with --shard {abbreviate(remaining, 8)}"
         advice += f". To keep their earlier videos instead, delete {work.store}/{REDO_PREFIX}*.json"
         return f"{_describe_progress(work, finished, records)}. {advice}" if remaining else ""
+    if all(redo.is_finished for redo in begun.values()):
+        return ""
     return "a --redo all with other options, such as --shard or --methods, is unfinished. Repeat it to finish it"

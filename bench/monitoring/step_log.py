@@ -115,7 +115,7 @@ class StepLog:
         """Return a warning if the ranks' videos may not add up to one validation set, and otherwise ""."""
         entries = self._read()
         ranks = Counter(entry.writer.rank for entry in entries if entry.writer)
-        world_sizes = {entry.writer.world_size for entry in entries if entry.writer}
+        world_sizes = {entry.writer.world_size for entry in entries if entry.writer and entry.writer.world_size}
         if len(world_sizes) > 1:
             return (
                 "its mean includes runs with different numbers of ranks. If one of them was abandoned, delete "
@@ -153,9 +153,11 @@ class StepLog:
                     earlier_writers[entry.prompt].add(entry.writer)
         # Only a predecessor of the same rank proves a restart. Other ranks may just have finished early.
         is_restart = writer.world_size > 1 and any(other.rank == writer.rank for other in ended)
+        has_shrunk = any(other.rank >= writer.world_size for other in ended)
         for others in earlier_writers.values():
-            is_resized = any(other.world_size != writer.world_size for other in others)
-            has_moved = is_restart and all(other.rank != writer.rank for other in others)
+            sizes = {other.world_size for other in others} - {0}  # Releases up to 0.15.0 stored none.
+            is_resized = has_shrunk or bool(sizes - {writer.world_size})
+            has_moved = (is_restart or not sizes) and all(other.rank != writer.rank for other in others)
             if is_resized or has_moved:
                 return ended
         return set()
@@ -180,7 +182,7 @@ class StepLog:
         content = read_json(self._path)
         check_format(self._path, content, FORMAT)
         try:
-            return _infer_world_size(msgspec.convert(content.get("entries"), list[LogEntry]))
+            return msgspec.convert(content.get("entries"), list[LogEntry])
         except msgspec.ValidationError as error:
             raise CorruptFileError(f"{self._path} is corrupt ({error}): delete it and log the step again") from error
 
@@ -190,15 +192,6 @@ class StepLog:
         entries = [LogEntry(record.prompt.text, record.seed, record.video_sha256) for record in records]
         latest = {entry.file_name: entry for entry in entries}
         return [entry for name, entry in latest.items() if (self.folder / name).exists()]
-
-
-def _infer_world_size(entries: list[LogEntry]) -> list[LogEntry]:
-    """Fill in the number of ranks, which earlier releases did not store, from the highest rank."""
-    size = 1 + max((entry.writer.rank for entry in entries if entry.writer), default=0)
-    for index, entry in enumerate(entries):
-        if entry.writer and not entry.writer.world_size:
-            entries[index] = replace(entry, writer=replace(entry.writer, world_size=size))
-    return entries
 
 
 def _prompt_hash(prompt: str) -> str:

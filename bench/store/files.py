@@ -69,6 +69,9 @@ LINKS_UNSUPPORTED = (
 WRITER_LOCK = ".lock"
 """Suffix of the lock file that the writer of a temporary file holds."""
 
+MAX_TEMPORARY_ENDING = 50
+"""The number of characters that a temporary file takes from its final name. The result fits into 255 bytes."""
+
 ABANDONED_AFTER_SECONDS = 86400.0
 """The time without a change after which another machine's temporary file is removed."""
 
@@ -489,7 +492,8 @@ def _temporary_path(folder: Path, name: str) -> Path:
     Earlier releases remove every unlocked ".tmp-MACHINE-*" file at once. With a dot after the machine, they treat the
     file as another machine's and leave it alone for a day.
     """
-    return folder / f".tmp-{make_writer_tag()}~{name}"
+    ending = name[-MAX_TEMPORARY_ENDING:]
+    return folder / f".tmp-{make_writer_tag()}~{ending}"
 
 
 @cache

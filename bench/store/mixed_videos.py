@@ -21,11 +21,13 @@ def find_mixed_videos(store: Store) -> list[Record]:
 
     A first chunk that was only deleted is no fault, as long as all videos of its prompt continue it.
     """
+    if not store.first_chunks.list_digests():
+        return []
     by_prompt = defaultdict(list)
     for record in store.records_without_series():
         if record.status == "ok" and record.start:
             by_prompt[record.prompt.text, record.seed, record.height, record.width].append(record)
-    digests = store.first_chunks.list_digests()
+    digests = store.first_chunks.list_digests()  # After the records, because other writers may add both.
     stored = set(digests)
     has_all_chunks = len(digests) == len(by_prompt)
     mixed = []

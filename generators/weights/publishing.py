@@ -77,6 +77,8 @@ def _seal_draft(draft: Path) -> None:
     with file_list.open("r+", encoding="utf-8") as listing:  # This mode fails if the draft was removed.
         listing.writelines(f"{file.relative_to(draft).as_posix()}\n" for file in files)
     for file in (*files, file_list):
+        if file.is_symlink():  # Its target belongs to someone else.
+            continue
         with suppress(OSError):  # Some file systems have no modes.
             shutil.copymode(file_list, file)
         with file.open("r+b") as stream:

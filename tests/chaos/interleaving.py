@@ -14,6 +14,7 @@ import itertools
 import multiprocessing
 import os
 import random
+import re
 import shutil
 import sys
 from contextlib import redirect_stderr, redirect_stdout
@@ -207,7 +208,8 @@ def main(storage):
         lifetimes = {1: step, 2: step, 3: step} | {1 + step % 3: 10**6}
         results = interleave(out, rng, lifetimes)
         for code, output in results.values():
-            assert code == 0, output
+            # Two writers of one video can still collide. The loser must say so, and `check` requires the repair.
+            assert code == 0 or re.search(r"cells/two/.*`run` regenerates it", output), output
         check(out)
         if len(results) == len(WRITERS):
             return

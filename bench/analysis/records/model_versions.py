@@ -50,9 +50,12 @@ def count_replaced_videos(first: RunRecords, first_method: str, other: RunRecord
         return 0
     first_hashes, hashes = _group_hashes(first, first_method), _group_hashes(other, method)
     replaced: set[str] = set()
+    shared = set().union(*hashes.values()) & set().union(*first_hashes.values())
     for sample in hashes.keys() & first_hashes.keys():
-        if not first_hashes[sample] <= hashes[sample]:
-            replaced |= hashes[sample] - first_hashes[sample]
+        _, name_or_seed = sample
+        renumbered = shared if isinstance(name_or_seed, int) else set()  # An added file shifts the automatic seeds.
+        if first_hashes[sample] - hashes[sample] - renumbered:
+            replaced |= hashes[sample] - first_hashes[sample] - renumbered
     return len(replaced)
 
 

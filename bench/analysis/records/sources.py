@@ -114,7 +114,7 @@ class Sources(RunRecords):
             log_message(f"note: {note}")
         for warning in (*self.import_warnings, *self.describe_versions(), *describe_interim_saves(self.records)):
             log_message(f"warning: {warning}")
-        repairs = [describe_repair(store) for store in self.stores if store.first_chunks.list_digests()]
+        repairs = [describe_repair(store) for store in self.stores]
         for warning in filter(None, (*self.describe_replaced_videos(), *repairs)):
             log_message(f"warning: {warning}")
         places = [self.places[record.key] for record in self.records]

@@ -21,6 +21,7 @@ from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
 from bench.planning.options import RunOptions
 from bench.store.mixed_videos import find_mixed_videos
 from bench.store.records import Record
+from bench.store.run_info import list_video_sets
 from bench.store.store import Store
 from generators.supervision.redaction import has_hidden
 
@@ -54,7 +55,8 @@ class Repair:
         methods = list(dict.fromkeys(record.method for record in records))
         metrics = self._select_metrics()
         prompts = {repr(record.prompt.identity): record.prompt for record in records}
-        stored = self._restore_settings(methods, metrics)
+        example = next(iter(self._mixed.values()), records[0])
+        stored = self._restore_settings(example, methods, metrics)
         return replace(
             self._options,
             methods=",".join(methods),
@@ -95,12 +97,20 @@ class Repair:
                 log_message(f"note: for {metric.name} of the new videos, repeat your command with {option} afterward")
         return names
 
-    def _restore_settings(self, methods: Sequence[str], metrics: Sequence[str]) -> dict[str, object]:
-        """Return the stored settings as overrides, except those that the user's own profile sets."""
-        stored = self._info.settings
+    def _restore_settings(self, example: Record, methods: Sequence[str], metrics: Sequence[str]) -> dict[str, object]:
+        """Return the stored settings as overrides, except those that the user's own profile sets.
+
+        A later command may have had another format or first chunk, so these settings come from one of the videos.
+        """
+        stored = dict(self._info.settings)
+        for video_set in list_video_sets(self._info):
+            if example.key in video_set.keys:
+                stored |= {
+                    name: {**stored.get(name, {}), **video_set.settings.get(name, {})} for name in ("run", FIRST_CHUNK)
+                }
         run = stored.get("run", {})
         general = {f"run.{name}": run[name] for name in STORED_RUN_SETTINGS if name in run}
-        general |= {f"video.{name}": value for name, value in stored.get("video", {}).items()}
+        general |= {f"video.{name}": getattr(example, name) for name in ("num_frames", "height", "width", "fps")}
         if run.get("executor") == "serial":
             general["run.executor"] = "serial"
         overrides = {key: value for key, value in general.items() if not is_set_by_user(key, self._options.profile, ())}

@@ -75,6 +75,7 @@ def test_a_redo_that_was_never_interrupted_is_not_resumed(bench):
     for shard, count in (("1/3", 2), ("1/3", 2), ("1/1", 6)):
         bench(f"{STILL} --redo all --shard {shard}")
         assert len(bench.generated) == count
+        assert "--redo" not in bench(f"{STILL} --methods still,pan")
 
 
 def test_the_unfinished_redo_of_an_earlier_release_is_noticed(bench):
@@ -156,6 +157,13 @@ def test_the_plan_and_the_report_warn_of_mixed_videos(bench):
         assert "1 video did not continue the stored first chunk. To repair this, run: " in bench(command)
 
 
+def test_a_repair_restores_the_settings_of_an_earlier_command(bench):
+    mix_first_chunks(bench, "still", "--set methods.other.class=pan")
+    bench(f"{STILL} --set methods.other.class=pan --methods other --frames 18 --set first_chunk.guidance_scale=2")
+    bench(find_advice(bench("verify out", code=4)))
+    assert bench.generated == [7]
+
+
 def test_a_repair_runs_no_code_that_only_the_folder_names(bench):
     Path("walk.py").write_text(WALK)
     mix_first_chunks(bench, "walk", "--plugin walk.py")
@@ -163,7 +171,10 @@ def test_a_repair_runs_no_code_that_only_the_folder_names(bench):
 
 
 def test_deleted_first_chunks_are_no_mixture(bench):
-    bench(f"{STILL} --methods still,pan")
+    bench(STILL)
+    bench.gpu = 1
+    bench(f"{STILL} --methods pan --set first_chunk.guidance_scale=2")
+    assert "all intact" in bench("verify out")
     shutil.rmtree("out/starts")
     assert "first chunk" not in bench(STILL)
     assert "all intact" in bench("verify out")

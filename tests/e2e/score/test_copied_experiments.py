@@ -165,3 +165,11 @@ def test_a_shard_of_other_videos_is_another_model():
     score_levels(".", write_gray_videos("job1/ours", [1, 2, 3, 4]), shard="1/2")
     score_levels(".", write_gray_videos("job2/ours", [1, 2, 3, 9]), shard="2/2")
     assert load_levels(".").keys() == {"job1", "job2"}
+
+
+def test_an_added_file_that_shifts_the_seeds_is_no_new_version():
+    write_gray_videos("ours", [1, 2, 3])
+    first, second, third = sorted(Path("ours").iterdir())
+    for out, videos in (("before", [first, third]), ("after", [first, second, third])):
+        bench.score(videos, "a gray wall", metrics="flickering", out=out)
+    assert gather([Store("before"), Store("after")]).info.methods == ("ours",)

@@ -142,3 +142,10 @@ def test_further_samples_from_another_number_of_ranks_are_added_with_a_warning(l
 def test_only_padding_that_shifts_the_mean_gets_a_warning(log, shares, seed, warns):
     launch(log, "run", shares, seed=lambda rank: seed)
     assert ("weigh more in the mean: 'a'." in log.describe_imbalance()) == warns
+
+
+def test_an_earlier_release_may_have_logged_from_only_one_of_its_ranks(log):
+    launch(log, "old", ["abc"], world_size=0)
+    launch(log, "new", ["a"], world_size=8)
+    assert stored(log) == ["new0a", "old0b", "old0c"]
+    assert not log.describe_imbalance()
