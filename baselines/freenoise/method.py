@@ -1,8 +1,8 @@
 """FreeNoise on VideoCrafter2: the whole video in one call, with rescheduled noise and temporal windows.
 
 FreeNoise has no frame input. As published, it ignores the shared first chunk and generates all frames itself. With
-`shared_start = "noised"`, its initial noise is derived from the noised latents of that chunk. Every record stores which
-mode was used.
+`shared_start = "noised"`, its initial noise is derived from the noised latents of that chunk. With "continue", the
+video begins with that chunk; see `baselines.freenoise.continuation`. Both modes are our additions.
 
 Source: arXiv:2310.15169; AILab-CVC/FreeNoise, scripts/run_text2video_freenoise_512.sh (320 x 512, 50 DDIM steps, eta 0,
 guidance 12, fps 16, window 16, stride 4).
@@ -10,14 +10,14 @@ guidance 12, fps 16, window 16, stride 4).
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from baselines.latent_video import VideoCrafterModel
 from baselines.padding import unletterbox
-from generators.api import Frames, InitialChunk, Request, method
+from generators.api import Frames, InitialChunk, MethodInfo, Request, method
 from generators.load_times import timed_imports
 from generators.native_format import NativeFormat, cropped_fraction
 from generators.pipelines import PipelineSettings, check_option, check_sides, check_steps, cpu_generator
@@ -26,7 +26,7 @@ from generators.seeds import chunk_seed
 if TYPE_CHECKING:
     import torch
 
-    from baselines.networks.ddim import DdimSchedule, Prediction
+    from baselines.networks.ddim import DdimSchedule, Denoiser, Prediction
 
 __all__ = ["FreeNoise"]
 
@@ -45,9 +45,11 @@ class FreeNoiseSettings(PipelineSettings):
     Attributes:
         context_length: Window length in frames. The noise of the first window is reused for all later frames.
         context_stride: Offset between consecutive windows, in frames.
-        shared_start: One of `SHARED_STARTS`.
+        shared_start: One of `SHARED_STARTS`. Since 0.16.0, `FreeNoise` also accepts "continue".
         unpad: Crop native frames to the requested aspect ratio. If false, they are resized without cropping.
     """
+
+    _shared_starts: ClassVar[tuple[str, ...]] = SHARED_STARTS
 
     context_length: int = 16
     context_stride: int = 4
@@ -56,7 +58,7 @@ class FreeNoiseSettings(PipelineSettings):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        check_option("shared_start", self.shared_start, SHARED_STARTS)
+        check_option("shared_start", self.shared_start, self._shared_starts)
 
     @property
     def needs_start(self) -> bool:
@@ -95,6 +97,9 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
         terminal_scale: Scale of the clean latents at high noise levels: 0.7 as in training, or 1 for no rescaling.
     """
 
+    info: ClassVar[MethodInfo]
+    _shared_starts = (*SHARED_STARTS, "continue")
+
     weights: str = "hub:VideoCrafter/VideoCrafter2"
     variant: str = "fp16"  # For the encoders. Repeated because `FreeNoiseSettings` would reset it to the default.
     height: int = 320
@@ -115,8 +120,15 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
         if self.shared_start == "noised" and self.schedule == "trailing":
             raise ValueError(
                 'schedule = "trailing" starts from pure noise, which would erase the first chunk: '
-                'set shared_start = "none"'
+                'set shared_start = "continue" or "none"'
             )
+        if self.shared_start == "continue":
+            self.info = replace(self.info, continues_start=True)  # type: ignore[misc]  # For callers of `generate`.
+
+    @classmethod
+    def continues_start_with(cls, section: Mapping[str, Any]) -> bool:
+        """Return whether a profile's section makes the video begin with the first chunk. The catalog calls this."""
+        return bool(section.get("shared_start", cls.shared_start) == "continue")
 
     def get_native_format(self, height: int, width: int) -> NativeFormat:
         """Return the model's own format in a video of this resolution."""
@@ -128,18 +140,27 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         with timed_imports():
-            from baselines.freenoise.windows import extend_noise
+            from baselines.freenoise.continuation import sample_continuation
+            from baselines.freenoise.windows import encode_first_chunk, extend_noise
+            from baselines.networks.ddim import ddim_sample
 
         height, width = self.height or request.height, self.width or request.width
         self.check_resolution(height, width)
+        num_shared = len(start.frames) if self.shared_start == "continue" else 0
+        if request.num_frames <= num_shared:
+            return
         generator = cpu_generator(chunk_seed(request.seed, request.prompt, 1))
         padded_length = round_up_to_windows(request.num_frames, self.context_length, self.context_stride)
-        text = self.encode_prompt(request.prompt)
+        predict = self._build_denoiser(self.encode_prompt(request.prompt))
         first_window = self._first_window_noise(start, height, width, generator)
-        latents = self._denoise(
-            extend_noise(first_window, padded_length, self.context_stride, generator), text, generator
-        )
-        frames = self.decode(latents[:, :, : request.num_frames])
+        noise = extend_noise(first_window, padded_length, self.context_stride, generator)
+        schedule, prediction = self._ddim_setup
+        if num_shared:
+            known = encode_first_chunk(self.parts.vae, start, num_shared, height, width, self.device).to(noise)
+            latents = sample_continuation(predict, known, noise, schedule, prediction, self.terminal_scale)
+        else:
+            latents = ddim_sample(predict, noise, schedule, prediction, 0.0, generator)
+        frames = self.decode(latents[:, :, : request.num_frames - num_shared])
         yield unletterbox(frames, request.height, request.width, crop=self.unpad)
 
     def _first_window_noise(
@@ -154,7 +175,7 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
         factor = self.codec.factor
         shape = (1, vae.config.latent_channels, self.context_length, height // factor, width // factor)
         noise = torch.randn(shape, generator=generator).to(self.device)
-        if self.shared_start == "none":
+        if self.shared_start != "noised":
             return noise
         latents = encode_first_chunk(vae, start, self.context_length, height, width, self.device).to(noise)
         schedule, _ = self._ddim_setup
@@ -162,13 +183,13 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
         noised: torch.Tensor = signal**0.5 * self.terminal_scale * latents + (1 - signal) ** 0.5 * noise
         return noised
 
-    def _denoise(self, noise: torch.Tensor, text: torch.Tensor, generator: torch.Generator) -> torch.Tensor:
-        """Denoise latents [1, 4, F, h, w]. `text` holds the embeddings of the prompt and the negative prompt."""
+    def _build_denoiser(self, text: torch.Tensor) -> Denoiser:
+        """Return the guided denoiser. `text` holds the embeddings of the prompt and the negative prompt."""
         import torch
 
-        from baselines.networks.ddim import ddim_sample, guide
+        from baselines.networks.ddim import guide
 
-        fps = torch.full((2,), self.fps, device=noise.device)
+        fps = torch.full((2,), self.fps, device=self.device)
 
         # Unlike `predict_guided`, this applies guidance even at scales of 1 and below.
         def predict(latents: torch.Tensor, timestep: int) -> torch.Tensor:
@@ -176,8 +197,7 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
             positive, negative = self.predict_branches(batch, torch.full_like(fps, timestep), text, fps).chunk(2)
             return guide(positive, negative, self.guidance_scale)
 
-        schedule, prediction = self._ddim_setup
-        return ddim_sample(predict, noise, schedule, prediction, 0.0, generator)
+        return predict
 
     @cached_property
     def _ddim_setup(self) -> tuple[DdimSchedule, Prediction]:
@@ -185,14 +205,15 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
 
         if self.schedule == "uniform":
             return uniform_schedule(self.num_inference_steps, self.terminal_scale), "epsilon"
-        return trailing_schedule(self.num_inference_steps, self.terminal_scale), "v_prediction"
+        min_steps = 2 if self.shared_start == "continue" else 1  # A continuation skips the step from pure noise.
+        return trailing_schedule(max(self.num_inference_steps, min_steps), self.terminal_scale), "v_prediction"
 
     def load(self) -> dict[str, Any]:
         from baselines.freenoise.windows import enable_windowed_attention
         from baselines.networks.checkpoints import write_videocrafter
         from baselines.networks.videocrafter import VideoCrafterUNet
 
-        folder = self.convert_checkpoint("model.ckpt", write_videocrafter)
+        folder = self.convert_checkpoint("model.ckpt", write_videocrafter, "vae")
         unet = self.load_component(VideoCrafterUNet, folder / "unet")
         enable_windowed_attention(unet, self.context_length, self.context_stride)
         return {"unet": unet, "vae": self.load_vae(folder)}

@@ -2,8 +2,9 @@
 
 A video's key and a run's default folder are hashes of the settings. If a release changes a setting's name or default,
 the same command therefore looks for other files. To find the stored ones, this module converts the current settings
-back, and hashes them again. There are three independent conversions:
+back, and hashes them again. There are four independent conversions:
 
+- `own_first_frames.revert_shared_start` restores the mode of the toy FreeNoise.
 - `retrained_weights.before_retraining` restores the toy weights that were replaced.
 - `corrected_settings.revert_corrections` restores the defaults that were wrong.
 - `first_release_settings`, below, restores the names and defaults of release 0.1.0.
@@ -28,6 +29,7 @@ from bench._compat.corrected_settings import (
     SAME_FRAMES,
     revert_corrections,
 )
+from bench._compat.own_first_frames import revert_shared_start
 from bench._compat.retrained_weights import before_retraining
 from bench._system.console import count_noun, escape_text, join_words
 from bench._system.portability import join_arguments
@@ -138,7 +140,8 @@ def _list_run_names(grid: Grid, catalog: Catalog) -> Iterator[str]:
     # A user's methods in `baselines/` join the folder of the other methods, whose videos are therefore reused.
     registered = [name for name in grid.methods if not catalog.methods[name].is_discovered]
     methods = {
-        name: drop_added_defaults(catalog.methods[name].cls, grid.methods[name]) for name in registered or grid.methods
+        name: drop_added_defaults(catalog.methods[name].cls, revert_shared_start(grid, catalog, name))
+        for name in registered or grid.methods
     }
     start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
     yield run_name(grid, methods, start)

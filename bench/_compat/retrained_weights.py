@@ -65,7 +65,7 @@ def describe_mixed_weights(info: RunInfo, records: Iterable[Record]) -> Iterator
     versions: dict[str, set[bool]] = defaultdict(set)
     for record in records:
         if record.method in retrained and record.status == "ok":
-            versions[record.title].add(_predates_retraining(record))
+            versions[record.title].add(predates_release(record, RETRAINING_RELEASE))
     for title, seen in versions.items():
         if len(seen) > 1:
             yield escape_text(
@@ -74,6 +74,7 @@ def describe_mixed_weights(info: RunInfo, records: Iterable[Record]) -> Iterator
             )
 
 
-def _predates_retraining(record: Record) -> bool:
+def predates_release(record: Record, release: tuple[int, int]) -> bool:
+    """Return whether a video was generated before a release, which is given as (major, minor)."""
     version = re.match(r"(\d+)\.(\d+)", record.release)
-    return version is not None and (int(version[1]), int(version[2])) < RETRAINING_RELEASE
+    return version is not None and (int(version[1]), int(version[2])) < release

@@ -108,14 +108,26 @@ def find_section(plugin: Plugin[Any], profile: Profile) -> Settings:
     A plugin that has the name of a preset, or of a built-in method or metric, gets only the settings that the user has
     set. A method with a parent inherits the parent's section.
     """
-    section = as_section(getattr(profile, plugin.kind).get(plugin.info.name, {}))
+    return _select_section(plugin, getattr(profile, plugin.kind))
+
+
+def _select_section(plugin: Plugin[Any], sections: Mapping[str, Settings]) -> Settings:
+    section = as_section(sections.get(plugin.info.name, {}))
     root = plugin.root
     is_defined_by_section = root.origin == f"[methods.{root.info.name}]"
     if not root.is_built_in and not is_defined_by_section:
         section = section.without_built_in()
     if plugin.parent is not None:
-        return inherit_section(find_section(plugin.parent, profile), section)
+        return inherit_section(_select_section(plugin.parent, sections), section)
     return section
+
+
+def apply_start_setting(plugin: Plugin[MethodInfo], sections: Mapping[str, Settings]) -> Plugin[MethodInfo]:
+    """Set `continues_start` for a method that continues the first chunk only with some settings, as FreeNoise does."""
+    continues_with = getattr(plugin.cls, "continues_start_with", None)
+    if continues_with is None or not continues_with(_select_section(plugin, sections)):
+        return plugin
+    return replace(plugin, info=replace(plugin.info, continues_start=True))
 
 
 def strip_description(section: Settings) -> Settings:
@@ -180,6 +192,7 @@ class Catalog:
             if definitions[name].is_preset:
                 del definitions[name]
         methods = {**self.methods, **{name: self._resolve_section(name, definitions)[0] for name in definitions}}
+        methods = {name: apply_start_setting(plugin, sections) for name, plugin in methods.items()}
         _check_group_names(methods)
         return replace(self, methods=methods, joins_preset_groups=extends_modern)
 

@@ -12,7 +12,7 @@ import numpy as np
 
 from bench._system.console import abbreviate, escape_text, log_message
 from bench._system.global_settings import plugin_step
-from bench.config.catalog import Plugin, find_plugins, find_section, strip_description
+from bench.config.catalog import Plugin, apply_start_setting, find_plugins, find_section, strip_description
 from bench.config.discovery import find_origin
 from bench.config.importing.scopes import list_plugin_folders, use_modules_of
 from bench.config.method_source import locate_method
@@ -140,7 +140,7 @@ def _run_checks(plugin: Plugin[Any], profile: Profile, checks: Iterable[Requirem
 
 def check_method(method: Plugin[MethodInfo], profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
     """Run all checks on one method. The last result names the files that are watched for changes."""
-    trial = _MethodTrial(method, profile, num_frames)
+    trial = _MethodTrial(apply_start_setting(method, profile.methods), profile, num_frames)
     requirements = [
         (CONSTRUCTION_CHECK, trial.resolve_settings),
         ("it yields uint8 frames of the requested resolution and number", trial.check_frame_count),

@@ -30,6 +30,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import numpy as np
+import pandas as pd
 from matplotlib.figure import Figure
 from rich.console import Console
 from rich.text import Text
@@ -60,7 +61,7 @@ CURVES = Path("docs/assets/curves.svg")
 FRAMES = Path("docs/assets/frames.png")
 TERMINAL = Path("docs/assets/terminal.svg")
 
-TERMINAL_LINES, TERMINAL_COLUMNS = 40, 80
+TERMINAL_LINES, TERMINAL_COLUMNS = 24, 80
 
 TERMINAL_SVG = """<svg viewBox="0 0 {width} {height}" width="720" xmlns="http://www.w3.org/2000/svg">
 <style>text {{ font-family: monospace; font-size: {char_height}px }} {styles}</style>
@@ -112,13 +113,15 @@ def format_readme_scorecard(store: Store) -> str:
 
 
 def format_readme_table_1(table: Table1) -> str:
-    """Return the paper's models and two baselines as Markdown. The published MAWE follows the appendix's column."""
+    """Return the paper's models and two baselines as Markdown. The published means are grouped on the right."""
     rows = [row for row in table.models if row.published or row.method in README_BASELINES]
     printed = [["Model", "---", *map(_format_name, rows)]]
     for column in table.columns:
         printed.append([f"Toy {format_header(column)}", "---:", *(_format_mean(row, column) for row in rows)])
+    for column in table.columns:
         if column != table.formulas[SCRIPT]:
-            printed.append(["Paper", "---:", *(_format_published_mean(row, column, rows) for row in rows)])
+            title = "MAWE" if column.name == MAWE_APPENDIX else column.title
+            printed.append([f"Paper's {title}", "---:", *(_format_published_mean(row, column, rows) for row in rows)])
     lines = "".join(f"| {' | '.join(cells)} |\n" for cells in zip(*printed, strict=True))
     marks = explain_marks(
         [row for row in rows if row.is_model], table.columns, best=MARKS["best"], second=MARKS["second"]
@@ -153,17 +156,26 @@ def _format_published_mean(row: TableRow, column: MetricInfo, rows: list[TableRo
     return marks.get(mean, "{}").format(f"{mean:.{decimals}f}")
 
 
-def short_table(markdown: str) -> str:
-    """Return the page's table: four metric columns without intervals, and "(toy)" in the name of every model.
+def short_table(markdown: str, results: pd.DataFrame | None = None) -> str:
+    """Return the page's table: the main metrics without intervals, and "(toy)" in the name of every model.
 
     Args:
         markdown: The content of a report's `table1.md`.
+        results: Its `table1.csv`, which adds the MAWE of the paper's appendix.
     """
     lines = takewhile(bool, dropwhile(lambda line: not line.startswith("|"), markdown.splitlines()))
     rows = [[cell.strip() for cell in line.strip("|").split(" | ")] for line in lines]
     columns = [0, *(rows[0].index(name) for name in COLUMNS)]
     header, alignment, *body = ([INTERVAL.sub("", row[column]) for column in columns] for row in rows)
     header = [title.replace("MAWE", name_formula("MAWE", SCRIPT)) for title in header]
+    if results is not None and f"{MAWE_APPENDIX}_mean" in results:
+        means = {}
+        for title, mean, mark in results[["title", f"{MAWE_APPENDIX}_mean", f"{MAWE_APPENDIX}_mark"]].to_numpy():
+            means[title] = f"**{mean:.2f}**" if mark == "best" else f"{mean:.2f}"
+        header.insert(1, "MAWE (appendix) ↓")
+        alignment.insert(1, "---:")
+        for row in body:
+            row.insert(1, means.get(row[0].rstrip(" †‡"), ""))
 
     blocks = {f"*{title}*": block for block, title in BLOCK_TITLES.items()}
     block = "systems"
@@ -272,7 +284,8 @@ def main() -> None:
         replace_table(README, format_readme_scorecard(open_records(str(options.run))))
         return
     report = options.run / "report" if (options.run / "report").is_dir() else options.run
-    replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8")))
+    results = pd.read_csv(report / "table1.csv") if (report / "table1.csv").is_file() else None
+    replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8"), results))
     if (report / CURVES.name).is_file():
         toy_report = build_run_report(gather([open_records(str(TOY_BUNDLE))]))
         assert toy_report.table_1 is not None

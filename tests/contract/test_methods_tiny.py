@@ -472,10 +472,26 @@ def test_freenoise_animatediff(animatediff: Path, shared_start: str) -> None:
     assert_contract(methods[0], methods[1], first_chunk(), reads_prompt=True, reads_start=shared_start == "noised")
 
 
-@pytest.mark.parametrize("shared_start", ["none", "noised"])
+@pytest.mark.parametrize("shared_start", ["none", "noised", "continue"])
 def test_freenoise(videocrafter: Path, shared_start: str) -> None:
     methods = [freenoise_videocrafter(videocrafter, shared_start=shared_start) for _ in range(2)]
-    assert_contract(methods[0], methods[1], first_chunk(), reads_prompt=True, reads_start=shared_start == "noised")
+    assert_contract(methods[0], methods[1], first_chunk(), reads_prompt=True, reads_start=shared_start != "none")
+
+
+@pytest.mark.parametrize(
+    ("num_shared", "num_frames", "lengths"), [(1, 2, [1]), (3, 11, [8]), (11, 13, [2]), (8, 8, [])]
+)
+def test_freenoise_continues_a_first_chunk_of_any_length(
+    videocrafter: Path, num_shared: int, num_frames: int, lengths: list[int]
+) -> None:
+    method = freenoise_videocrafter(videocrafter, shared_start="continue")
+    chunks = method.generate(make_request(num_frames=num_frames), first_chunk(frames=num_shared))
+    assert [len(chunk) for chunk in chunks] == lengths
+
+
+def test_freenoise_animatediff_cannot_continue(animatediff: Path) -> None:
+    with pytest.raises(ValueError, match="shared_start"):
+        freenoise_animatediff(animatediff, shared_start="continue")
 
 
 def test_freenoise_generates_any_length_as_one_chunk(videocrafter: Path, animatediff: Path) -> None:

@@ -53,8 +53,10 @@ def test_fifteen_new_frames_per_chunk(name: str, lengths: list[int]) -> None:
     assert [len(chunk) for chunk in generate_chunks(build_method(name), num_frames=48)] == lengths
 
 
-def test_freenoise_has_no_seams() -> None:
-    assert [len(chunk) for chunk in generate_chunks(build_method("freenoise"), num_frames=48)] == [48]
+@pytest.mark.parametrize(("shared_start", "length"), [("none", 48), ("continue", 32)])
+def test_freenoise_generates_one_chunk(shared_start: str, length: int) -> None:
+    model = build_method("freenoise", shared_start=shared_start)
+    assert [len(chunk) for chunk in generate_chunks(model, num_frames=48)] == [length]
 
 
 @pytest.mark.parametrize("name", METHODS)

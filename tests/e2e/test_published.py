@@ -14,6 +14,7 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
 from bench.planning.task import TaskPlanner
+from bench.reporting.export.data_files import tabulate_results
 from bench.reporting.html.filmstrips import build_filmstrips
 from bench.reporting.html.previews import Previews
 from bench.reporting.templates import format_results_markdown
@@ -65,11 +66,18 @@ def test_bundle_marks_trivial_baselines_and_models_without_the_shared_chunk(data
     """FreeNoise (AnimateDiff) is not ranked either, because most of its videos loop."""
     unranked = [row.method for row in data.rows if not row.ranked]
     assert unranked == ["freenoise_animatediff", "naive", "pan", "still", "truth"]
-    assert [row.method for row in data.rows if row.own_start] == ["freenoise", "freenoise_animatediff", "truth"]
+    assert [row.method for row in data.rows if row.own_start] == ["freenoise_animatediff", "truth"]
+
+
+def test_the_nine_models_share_one_first_chunk_per_prompt(sources, data):
+    models = {row.method for row in data.rows if row.published}
+    starts = {(record.prompt.id, record.start) for record in sources.records if record.method in models}
+    assert (len(models), len(starts)) == (9, 50)
 
 
 def test_the_manual_shows_the_table(data):
-    assert short_table(format_results_markdown(data)) in (REPOSITORY / PAGE).read_text(encoding="utf-8")
+    table = short_table(format_results_markdown(data), tabulate_results(data))
+    assert table in (REPOSITORY / PAGE).read_text(encoding="utf-8")
 
 
 def test_the_readme_shows_table_1(data):
@@ -97,7 +105,7 @@ def test_a_video_without_a_failure_shows_fewer_than_three_jumps_that_count(sourc
 
 def test_the_flag_for_loops_says_that_it_counts_only_long_ones(data):
     (row,) = (row for row in data.rows if row.method == "freenoise")
-    assert [(flag.word, flag.label) for flag in row.flags] == [("loop 7/50", "long loop 7/50")]
+    assert [(flag.word, flag.label) for flag in row.flags] == [("loop 3/50", "long loop 3/50")]
 
 
 def test_every_ranking_metric_except_stillness_separates_models(data):

@@ -282,6 +282,27 @@ def test_freenoise(build):
     assert_same_frames(generate_chunk(method, num_frames=4), DECODED[:4], method.dtype)
 
 
+@pytest.mark.parametrize("bar", [0, SIDE // 4], ids=["square", "letterboxed"])
+def test_freenoise_continues_the_first_chunk(build, bar):
+    original = read_original("freenoise")
+    method = build("freenoise", [original.weights, I2VGEN_XL], shared_start="continue", **SIZE)
+    alphas = samplers.scaled_linear_alphas(original.linear_start, original.linear_end, original.timesteps)
+    oracle = Oracle(LATENTS.repeat(1, 2, 1, 1), alphas, scales=latent_scales(original.scale_b))
+    method.parts.unet.forward = oracle
+    picture = slice(bar, SIDE - bar)
+    start = FRAMES[:2, :, picture]
+    [frames] = method.generate(make_request(4, *start.shape[1:3]), InitialChunk(start, start))
+    assert_same_frames(frames, DECODED[2:4, :, picture], method.dtype)
+
+    known = LATENTS[:, :2]
+    if bar:
+        padded = np.pad(start, [(0, 0), (0, 0), (bar, bar), (0, 0)])
+        known = method.codec.encode(to_pixels(padded)).transpose(0, 1).float().cpu()
+    first_timestep = original.timesteps - original.timesteps // original.ddim_steps + 1
+    level = float(alphas[first_timestep]) ** 0.5 * original.scale_b
+    assert_same_latents(oracle.first_input / level, known[:, [0, *[1] * 15]], method.dtype)
+
+
 def test_the_image_stage_of_opensoras_autoencoder(autoencoder, tmp_path):
     """The official weights are those of Stable Diffusion XL, which has the same architecture."""
     toy = table1.TOY_WEIGHTS / "opensora" / "vae"

@@ -192,7 +192,8 @@ def find_earlier_keys(profile, methods, overrides=()):
 def test_every_method_of_a_release_keeps_its_cache_key(keys: Path) -> None:
     known = json.loads(keys.read_text())
     assert known.keys() == {"mini", "paper"}
-    assert find_earlier_keys("mini", known["mini"]) == known["mini"]
+    earlier_mode = ["methods.freenoise.shared_start=none"]  # test_own_first_frames.py checks that a folder keeps it.
+    assert find_earlier_keys("mini", known["mini"], earlier_mode) == known["mini"]
 
     # Before 0.8.0, these pretrained networks ran with the wrong normalization. Their videos are reused only on request.
     corrected = ["freenoise_animatediff", "sparsectrl"]

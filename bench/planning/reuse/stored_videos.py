@@ -19,6 +19,7 @@ import msgspec
 from baselines.adapters.program.command import KEY_VALUES, Command
 from bench._compat.corrected_settings import explain_regenerated_videos
 from bench._compat.earlier_videos import default_folder, find_related_keys, with_earlier_videos
+from bench._compat.own_first_frames import keep_own_first_frames
 from bench.config.catalog import CLASS_KEY, Catalog
 from bench.config.profile import Settings
 from bench.errors import ConfigError, CorruptFileError, StoreError
@@ -36,6 +37,7 @@ PROGRESS = ("missing", "skipped", "failed", "corrupt", "ok")
 
 def adopt_stored_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, Catalog, tuple[str, ...]]:
     """Return the grid with the keys of the stored videos that are still valid, its catalog, and notes for the user."""
+    grid, catalog, mode_notes = keep_own_first_frames(grid, catalog, store)
     pinned = {name: pin_settings(catalog.methods[name].cls, settings) for name, settings in grid.methods.items()}
     unchanged = replace(grid, methods=pinned)
     adopted, catalog = ignore_new_folders(with_moved_videos(unchanged, catalog, store), catalog, store)
@@ -50,7 +52,7 @@ def adopt_stored_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Gri
     if grid.redo != "all":
         without_program_limits = {name: without_limits(settings) for name, settings in grid.methods.items()}
         notes += tuple(explain_regenerated_videos(replace(adopted, methods=without_program_limits), catalog, store))
-    return replace(adopted, methods=grid.methods), catalog, notes
+    return replace(adopted, methods=grid.methods), catalog, (*mode_notes, *notes)
 
 
 def _with_videos_of_earlier_releases(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, tuple[str, ...]]:
@@ -169,7 +171,9 @@ def _has_same_videos(grid: Grid, catalog: Catalog, store: Store) -> bool:
     if not set(methods) <= set(info.methods) or _describe_samples(grid) != _describe_samples(info):
         return False
     adopted, _, _ = adopt_stored_videos(replace(grid, redo=""), catalog, store)
-    is_same = all(_has_same_keys(adopted, method, info) or _has_same_settings(grid, method, info) for method in methods)
+    is_same = all(
+        _has_same_keys(adopted, method, info) or _has_same_settings(adopted, method, info) for method in methods
+    )
     return is_same and has_moved_with_project(adopted, methods, info) and not _may_load_other_weights(grid, store)
 
 

@@ -108,6 +108,7 @@ def test_methods_that_ignore_the_first_chunk_do_not_require_it(tmp_path: Path) -
     file, methods = tmp_path / "mine.toml", "shown,alone,text,freenoise,freenoise_animatediff"
     file.write_text(SECTIONS)
     settings = ["methods.freenoise_animatediff.shared_start=noised", "methods.freenoise_animatediff.linear_betas=true"]
+    settings.append("methods.freenoise.shared_start=none")
     catalog, profile = find_plugins(), load_profile(str(file), settings)
     needs = {cell.method: bool(cell.start_key) for cell in plan(catalog, profile, methods=methods, prompts="1").cells}
     assert needs == {"shown": True, "alone": False, "text": False, "freenoise": False, "freenoise_animatediff": True}
