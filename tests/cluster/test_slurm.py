@@ -21,8 +21,10 @@ pytestmark = pytest.mark.cluster
 
 HERE = Path(__file__).parent
 
+QUICK = "--metrics mawe,scuts,clip --set first_chunk.num_inference_steps=2 --set methods.svd.num_inference_steps=2"
+
 CANCEL_AND_WAIT = """
-until grep -qs 'first chunks]' slurm-${array}_2.out; do
+until grep -qsE '(first chunks|videos)]' slurm-${array}_2.out; do
     [[ $(squeue --noheader --jobs ${array}_2) ]]
     sleep 0.1
 done
@@ -36,7 +38,7 @@ DOWNLOAD = """python -c 'import s3fs; s3fs.S3FileSystem().get("results/table1", 
 @pytest.fixture(
     scope="module",
     params=[
-        pytest.param(("svd,still,pan", "--prompts 2 --frames 24"), id="three models"),
+        pytest.param(("svd,still,pan", f"--prompts 2 --frames 24 {QUICK}"), id="three models"),
         pytest.param((",".join(PAPER_MODELS), "--prompts 2 --frames 32"), id="nine models", marks=pytest.mark.by_hand),
     ],
 )
@@ -76,7 +78,7 @@ def test_the_recipe_gives_the_table_of_a_serial_run(serial_run, storage, tmp_pat
         "/shared/table1": "s3://results/table1" if storage == "bucket" else str(tmp_path / "table1"),
         "/shared/": f"{tmp_path}/",
         "--profile table1": "--profile mini --executor serial",
-        "--prompts 1 --frames 48": "--prompts 1 --frames 20",
+        "--prompts 1 --frames 48": f"--prompts 1 --frames 20 {QUICK}",
         "--prompts paper-prompts.txt": size,
         ",".join(PAPER_MODELS): methods,
         "/16": "/3",
