@@ -21,7 +21,8 @@ pytestmark = pytest.mark.cluster
 
 HERE = Path(__file__).parent
 
-QUICK = "--metrics mawe,scuts,clip --set first_chunk.num_inference_steps=2 --set methods.svd.num_inference_steps=2"
+QUICK = "--metrics mawe,scuts,clip --set first_chunk.num_inference_steps=2"
+QUICK += " --set methods.svd.arguments.num_inference_steps=2"
 
 CANCEL_AND_WAIT = """
 until grep -qsE '(first chunks|videos)]' slurm-${array}_2.out; do
