@@ -182,7 +182,7 @@ def test_a_dot_in_the_name_is_explained(folder):
     ],
 )
 def test_a_built_in_name_is_explained_and_the_built_in_module_stays(folder, capsys, file, advice):
-    before = find_plugins().methods
+    before = prepare("all").catalog.methods
     (folder / file).parent.mkdir(exist_ok=True)
     (folder / file).write_text(EXAMPLE)
     assert prepare("all").catalog.methods == before

@@ -34,7 +34,7 @@ def use_terminal(monkeypatch):
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
     # The plugin metric stands for a built-in one, which leaves the terminal to the progress bar.
-    monkeypatch.setattr("bench.cli.progress.ProgressDisplay", lambda shares_terminal: ProgressDisplay())
+    monkeypatch.setattr("bench.cli.progress.ProgressDisplay", lambda **options: ProgressDisplay())
 
 
 def score_all():
