@@ -110,7 +110,7 @@ def test_the_progress_shortens_a_path_that_is_too_wide(monkeypatch, capsys):
 
 def test_an_empty_shard_succeeds(capsys):
     score("clips/model0", "--shard", "3/4")
-    assert capsys.readouterr().out.endswith("0 videos ok.\n")
+    assert re.search(r": 0 videos ok. This was shard ./4. Whole run: 0 of 2 videos ok", capsys.readouterr().out)
 
 
 def test_paths_next_to_the_working_directory_are_relative(tmp_path, monkeypatch):
