@@ -281,7 +281,7 @@ def _finish(
     if not summary.unsaved_failures:
         if json_path is not None and work.is_shard:
             log_message(f"note: {json_path} gets only this shard's videos. For all videos, omit --shard afterward")
-        print_score_summary(records, metrics, store, screen, requested, work.grid.cells if work.is_shard else records)
+        print_score_summary(records, metrics, store, screen, requested, work.grid.cells if work.is_shard else ())
         print_output(format_last_line(store, summary, screen))
     # The JSON files come last, so that the table is printed even if the disk is full.
     json_paths = [] if json_path is None else [json_path]

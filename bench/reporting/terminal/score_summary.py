@@ -30,7 +30,7 @@ def print_score_summary(
     store: Store,
     screen: Screen,
     requested: Collection[str],
-    planned: Sequence[Cell | Record],
+    planned: Sequence[Cell] = (),
 ) -> None:
     """Print the tables, the unreadable videos and the scorecard. Without details, Table 1 replaces it if it applies.
 
@@ -40,9 +40,9 @@ def print_score_summary(
         store: Its results folder, which may have other videos too.
         screen: Where the text is printed.
         requested: The metrics that the user named. If the scorecard lacks one, the table of models precedes it.
-        planned: The videos of the scorecard. For a shard, they are those of all shards, finished or not.
+        planned: For a shard, the videos of all shards. The scorecard covers them instead of `records`.
     """
-    report = build_run_report(_select_videos(store, planned))
+    report = build_run_report(_select_videos(store, planned or records))
     records = _with_time_to_failure(records, report)
     derived = [metric for metric in report.info.metrics if is_time_to_failure(metric) and metric not in metrics]
     columns = (*derived, *metrics)

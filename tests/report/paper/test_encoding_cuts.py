@@ -30,8 +30,8 @@ def test_the_cell_has_an_explained_sign_unless_programs_read_it(report):
         assert sign in find_row(formats[name], "Coded").partition("4.00")[2].partition("30.00")[0], name
         assert formats[name].count(sign) == 2, name
         assert "Not compared" not in formats[name]
-    for name in ("pipe", "table1.md", "table1.tex"):
-        assert "4.00" in find_row(formats[name], "Coded").split(), name
+    for name, cell in {"pipe": "4.00", "table1.md": "**4.00**", "table1.tex": r"\textbf{4.00}"}.items():  # A joint best
+        assert cell in find_row(formats[name], "Coded").split(), name
         assert "Most cuts of Coded come from the encoding" in formats[name], name
 
 

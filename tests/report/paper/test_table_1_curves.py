@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 from dataclasses import replace
+from html import unescape
 from itertools import combinations, pairwise
 
 import numpy as np
@@ -204,9 +205,10 @@ def test_the_caption_is_on_the_page_and_in_a_comment_of_the_latex_file(tmp_path,
     assert comment == (
         "% MAWE (appendix), SCuts and CLIP in consecutive time windows, as means over 2 prompts. "
         "Shaded: the shared first chunk. Models are offset within each window. "
+        "MAWE (appendix) uses the formula of the StreamingT2V paper's appendix (arXiv:2403.14773). "
         "Hollow markers: some videos have no value."
     )
-    assert f'<code class="paste">{comment.removeprefix("% ")}</code>' in page.read_text(encoding="utf-8")
+    assert f'<code class="paste">{comment.removeprefix("% ")}</code>' in unescape(page.read_text(encoding="utf-8"))
 
 
 def test_videos_that_are_shorter_than_a_window_get_a_table_without_drift(draw):
