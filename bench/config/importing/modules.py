@@ -41,7 +41,9 @@ def is_shared_name(name: str) -> bool:
 
 def get_file(module: object) -> Path | None:
     """Return the file of a module. Lazy modules stay unloaded."""
-    file = object.__getattribute__(module, "__dict__").get("__file__") if isinstance(module, ModuleType) else None
+    if not issubclass(type(module), ModuleType):  # A cffi library passes `isinstance`, but has no `__dict__`.
+        return None
+    file = object.__getattribute__(module, "__dict__").get("__file__")
     return normalize_path(file) if isinstance(file, str) else None
 
 

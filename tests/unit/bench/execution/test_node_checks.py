@@ -5,11 +5,13 @@ import shutil
 from contextlib import ExitStack, nullcontext
 from dataclasses import replace
 from pathlib import Path
+from types import ModuleType
 
 import pytest
 
 from bench.config.catalog import find_plugins
 from bench.config.environment import OFFLINE_VARIABLE, USER_OFFLINE_VARIABLE, get_user_offline_value, offline
+from bench.config.importing.modules import get_file
 from bench.config.method_source import MethodSource
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
@@ -221,3 +223,11 @@ def test_ray_address_is_tried_unless_the_user_gives_an_address(address, expected
     monkeypatch.setattr(ray, "_live_nodes", lambda: [{"NodeID": "1", "Resources": {"CPU": 1}}])
     ray.Cluster(load_profile("mini").with_run_settings(address=address).run, ExitStack(), only_scores=False)
     assert tried == expected
+
+
+def test_a_library_that_only_claims_to_be_a_module_has_no_file():
+    class Library:
+        __slots__ = ()
+        __class__ = ModuleType
+
+    assert get_file(Library()) is None
