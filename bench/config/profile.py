@@ -105,7 +105,7 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def has_remote_workers(self) -> bool:
-        """Whether the workers may be on other machines, whose hardware and files this process cannot inspect."""
+        """True if the workers may be on other machines, whose hardware and files this process cannot inspect."""
         return self.executor == "ray"
 
 

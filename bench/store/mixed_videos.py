@@ -19,7 +19,7 @@ from bench.store.store import Store
 def find_mixed_videos(store: Store) -> list[Record]:
     """Return the listed videos whose first chunk was replaced. No frames are read.
 
-    A first chunk that was only deleted is no fault, as long as all videos of its prompt continue it.
+    Videos whose first chunk was deleted are not reported, as long as all videos of that prompt have the same chunk.
     """
     if not store.first_chunks.list_digests():
         return []

@@ -42,7 +42,7 @@ class Relocation:
     Attributes:
         folder: The absolute path of the results folder.
         index: The cache of the videos' hashes.
-        trusts_sizes: Whether a file's size stands in for its hash, for commands that only read scores.
+        trusts_sizes: Whether to compare file sizes instead of hashes, for commands that only read scores.
         earlier: The locations from which the folder has come with its videos, the latest last.
         models: The external models by name, after the move. It is empty if the folder has never moved.
     """

@@ -166,7 +166,7 @@ class Fingerprint(NamedTuple):
 
     @property
     def has_only_samples(self) -> bool:
-        """Whether the hashes could miss a change of the file."""
+        """True if only samples of the file were hashed, instead of its whole content."""
         return self.modified_ns is not None and not self.whole_hash
 
 

@@ -130,7 +130,7 @@ def _read_stamp(path: Path) -> tuple[int, int] | None:
 
 
 class WeightFile(NamedTuple):
-    """What is known about a downloaded file without reading it. Only the Hub cache has commits and blob names."""
+    """The size, commit and blob name of a downloaded file. The last two are empty outside the Hub cache."""
 
     size: int
     commit: str
