@@ -15,6 +15,7 @@ from bench.execution.executors.local_workers import describe_workers, note_idle_
 from bench.execution.executors.scaling import WorkPlan, plan_work
 from bench.execution.redo import resume_redo
 from bench.planning.devices import SCORE_ON_CPU, describe_unusable_device, list_needed_devices
+from bench.planning.estimates.time_estimate import TimeEstimate
 from bench.planning.grid import FIRST_CHUNK
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
@@ -26,11 +27,10 @@ from bench.planning.readiness import (
     list_pipeline_memory,
 )
 from bench.planning.task import PendingWork, find_pending_work
-from bench.planning.time_estimate import TimeEstimate
 from bench.planning.unusable_metrics import find_unusable_metrics
 from bench.reporting.terminal.plan_table import format_path
 from bench.reporting.terminal.screen import detect_screen
-from bench.store.mixed_videos import describe_repair
+from bench.store.findings.mixed_videos import describe_repair
 from bench.store.store import Store
 
 MAX_LISTED_VIDEOS = 5

@@ -16,6 +16,7 @@ from bench.execution.executors.local_workers import describe_worker_ram
 from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.inputs.prompt_lists import list_packaged_sets
 from bench.planning.downloads import Downloads, find_downloads
+from bench.planning.estimates.time_estimate import TimeEstimate, estimate_scoring_seconds
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.prepare import PreparedWork
 from bench.planning.programs import program_skip_reasons
@@ -30,7 +31,6 @@ from bench.planning.readiness import (
 )
 from bench.planning.schedule import ESTIMATED_GPU, GPU_MINUTES
 from bench.planning.task import PendingWork, TaskPlanner
-from bench.planning.time_estimate import TimeEstimate, estimate_scoring_seconds
 from bench.reporting.terminal.screen import detect_screen
 from bench.store.cell import Cell
 from generators.weights import fetch_command

@@ -18,9 +18,9 @@ def verify(run: str | None) -> None:
     RUN defaults to the latest folder under results/. Exits with 4 if a file is corrupt or cannot be read, or if a
     video did not continue the stored first chunk.
     """
-    from bench.store.mixed_videos import format_repair_command, name_mixed_videos
+    from bench.store.findings.mixed_videos import format_repair_command, name_mixed_videos
+    from bench.store.findings.verify import verify as verify_store
     from bench.store.store import find_latest_run, open_store
-    from bench.store.verify import verify as verify_store
 
     store = open_store(run or str(find_latest_run(Path("results"))))
     result = verify_store(store)

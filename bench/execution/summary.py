@@ -24,8 +24,8 @@ from bench.planning.metric_weights import explain_missing_models
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH
 from bench.planning.task import Outcome, TaskPlanner
-from bench.store.hidden_videos import describe_hidden_videos, find_hidden_videos
-from bench.store.mixed_videos import find_mixed_videos, name_mixed_videos
+from bench.store.findings.hidden_videos import describe_hidden_videos, find_hidden_videos
+from bench.store.findings.mixed_videos import find_mixed_videos, name_mixed_videos
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store, name_log
 from generators.supervision.redaction import has_hidden

@@ -20,9 +20,17 @@ from bench.config.environment import OUR_PACKAGES
 from bench.config.pretrained_weights import list_hub_models, list_named_weights, resolve_weights_path
 from bench.config.profile import Settings, VideoSettings
 from bench.config.settings import OFFLOAD, list_weight_locations
+from bench.planning.estimates.pipeline_memory import (
+    BYTES_PER_PARAMETER as BYTES_PER_PARAMETER,  # Earlier releases offer it here.
+)
+from bench.planning.estimates.pipeline_memory import (
+    SMALLEST_VIDEO,
+    PipelineMemory,
+    get_value_bytes,
+    name_section,
+    suggest_tiles,
+)
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
-from bench.planning.pipeline_memory import BYTES_PER_PARAMETER as BYTES_PER_PARAMETER  # Earlier releases offer it here.
-from bench.planning.pipeline_memory import SMALLEST_VIDEO, PipelineMemory, get_value_bytes, name_section, suggest_tiles
 from generators.weights import (
     MissingWeightsError,
     Weights,

@@ -51,7 +51,7 @@ from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_ta
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
 from bench.store.files import path_exists
-from bench.store.hidden_videos import describe_hidden_videos
+from bench.store.findings.hidden_videos import describe_hidden_videos
 from bench.store.records import Record
 
 WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}

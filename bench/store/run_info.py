@@ -112,7 +112,8 @@ class RunInfo:
         former_models: The renamed models by their earlier name, oldest first. See `bench.store.renaming`.
         merged_runs: The names of the runs that a report or bundle combines. Their settings and provenance are nested
             under these names. It is empty for a single run.
-        history: The generated videos of all commands, those of the latest one last. See `bench.store.hidden_videos`.
+        history: The generated videos of all commands, those of the latest one last.
+            See `bench.store.findings.hidden_videos`.
         earlier_metrics: The names of the metrics that only earlier `run` commands scored.
         has_all_runs: Whether this describes a report or bundle that includes the videos of earlier commands.
         stated_rates: The SHA-256 and the frame rate of each external video whose rate the user has stated, by path.

@@ -16,12 +16,12 @@ from pathlib import Path
 
 import torch
 
-from generators.captions import find_captioned_videos
 from generators.mini.renderer import FPS as TOY_FPS
-from generators.skipped_inputs import MAX_EXAMPLES, SkippedInputs, warn
 from generators.streaming_t2v import loading
 from generators.streaming_t2v.method import StreamingT2V
 from generators.streaming_t2v.network import NetworkConfig
+from generators.training_data.captions import find_captioned_videos
+from generators.training_data.skipped_inputs import MAX_EXAMPLES, SkippedInputs, warn
 from generators.video_files import VideoFile, VideoFileError
 from generators.weights import resolve_weights
 

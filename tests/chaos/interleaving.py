@@ -25,8 +25,8 @@ import numpy as np
 
 import bench.store.files
 from baselines.still import Still
+from bench.store.findings.verify import verify
 from bench.store.store import open_store
-from bench.store.verify import verify
 from generators.api import InitialChunk
 from generators.first_chunk import FirstChunk
 from tests.support.tiny_grid import PROFILE, PROMPTS, call

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from bench.planning.schedule import PAPER_MODELS
+from bench.store.findings.verify import verify
 from bench.store.store import Store
-from bench.store.verify import verify
 from tests.cluster.programs import require_programs
 from tests.conftest import REPOSITORY
 from tests.support.tiny_grid import environment

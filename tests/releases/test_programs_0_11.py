@@ -13,7 +13,7 @@ from baselines.adapters.program.command import Command
 from bench.config.typed_values import read_section
 from bench.planning.grid import pin_settings
 from generators.api import InitialChunk, Request
-from generators.captions import find_captioned_videos
+from generators.training_data.captions import find_captioned_videos
 from tests.support.command_lines import bench
 from tests.support.repositories import define_method, get_means, run, write
 

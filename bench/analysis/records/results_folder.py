@@ -1,7 +1,7 @@
 """Read the records of one results folder, and adapt those of earlier releases.
 
 A folder contributes every model that it has for the prompts, seeds and video length of its latest `run`. Its other
-videos are hidden unless they are requested; see `bench.store.hidden_videos`.
+videos are hidden unless they are requested; see `bench.store.findings.hidden_videos`.
 """
 
 from collections import Counter
@@ -17,7 +17,7 @@ from bench.analysis.records.setting_titles import RowDefinition, define_rows
 from bench.execution.reference_scoring import drop_outdated_scores
 from bench.identity.comparison import without_local_paths
 from bench.inputs.known_lists import identify_known_list
-from bench.store.hidden_videos import HiddenVideo, find_foreign_records, find_hidden_videos
+from bench.store.findings.hidden_videos import HiddenVideo, find_foreign_records, find_hidden_videos
 from bench.store.records import Record
 from bench.store.renaming import restore_former_models
 from bench.store.run_info import RunInfo, external_method_info, generated_methods, read_secrets

@@ -38,12 +38,12 @@ from bench.execution.executors.local_workers import describe_processes, describe
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.executors.processes import ProcessWorker
 from bench.planning.devices import may_use_device
+from bench.planning.estimates.network_cost import GPU_ACTIVATION_BYTES
+from bench.planning.estimates.time_estimate import SHORT_JOB_SECONDS, TimeEstimate, describe_estimate, estimate_time
 from bench.planning.grid import Grid
-from bench.planning.network_cost import GPU_ACTIVATION_BYTES
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import GIGABYTE, missing_weights
 from bench.planning.task import Task
-from bench.planning.time_estimate import SHORT_JOB_SECONDS, TimeEstimate, describe_estimate, estimate_time
 from bench.store.store import Store
 
 MIN_PIXELS_PER_WORKER = 150_000_000

@@ -18,9 +18,9 @@ from bench.planning.conversions.sentences import (
     describe_stretched_videos,
     group_by_conversion,
 )
+from bench.planning.estimates.video_shapes import sample_shapes
 from bench.planning.external import SAMPLED_HEADERS
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
-from bench.planning.video_shapes import sample_shapes
 from bench.store.records import Record
 from bench.store.store import Store
 from generators.native_format import NativeFormat, find_crop, find_native_format, needs_crop

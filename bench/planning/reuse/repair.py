@@ -19,7 +19,7 @@ from bench.config.sections import CLASS_KEY, as_section, find_table
 from bench.errors import ConfigError
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
 from bench.planning.options import RunOptions
-from bench.store.mixed_videos import find_mixed_videos
+from bench.store.findings.mixed_videos import find_mixed_videos
 from bench.store.records import Record
 from bench.store.run_info import list_video_sets
 from bench.store.store import Store

@@ -13,11 +13,11 @@ from bench._system.devices import GpuState, describe_device_problem, measure_gpu
 from bench.errors import ConfigError
 from bench.execution.executors import scaling
 from bench.inputs.collection import collect
-from bench.planning import time_estimate
+from bench.planning.estimates import time_estimate
+from bench.planning.estimates.video_shapes import VideoShape
 from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
 from bench.planning.task import find_pending_work
-from bench.planning.video_shapes import VideoShape
 from metrics.stability.variants import DINOV2
 from tests.e2e.score.scoring import PLUGIN, get_brightness, replace_stored_score, score
 from tests.support.fake_gpus import report_gpus

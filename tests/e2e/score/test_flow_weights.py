@@ -77,7 +77,7 @@ def test_vbench_metrics_take_the_weights_unless_they_are_those_of_mawe(
 def test_a_dry_run_counts_a_shared_pass_once(
     here: Path, checkpoints: list[str], capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("bench.planning.time_estimate.measure_cpu_speed", lambda: 80.0)
+    monkeypatch.setattr("bench.planning.estimates.time_estimate.measure_cpu_speed", lambda: 80.0)
     score("[ab].mkv")
     pairs = sum(record["num_frames"] - 1 for record in load_records())
     mawe, shared = (
@@ -91,7 +91,7 @@ def test_a_dry_run_counts_a_shared_pass_once(
 def test_only_a_long_job_gets_a_warning(
     here: Path, checkpoints: list[str], capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("bench.planning.time_estimate.measure_cpu_speed", lambda: 80.0)
+    monkeypatch.setattr("bench.planning.estimates.time_estimate.measure_cpu_speed", lambda: 80.0)
 
     def is_warned(*words: str) -> bool:
         return "mawe_fast in --metrics" in dry_run(capsys, "--metrics", "mawe", *words).err

@@ -10,8 +10,8 @@ import pytest
 from bench.cli import main
 from bench.execution.executors import scaling
 from bench.execution.executors.budget import Footprint, WorkerBudget
-from bench.planning import time_estimate
-from bench.planning.video_shapes import FRAME_OVERHEAD_PIXELS
+from bench.planning.estimates import time_estimate
+from bench.planning.estimates.video_shapes import FRAME_OVERHEAD_PIXELS
 from bench.store.ffv1 import VideoWriter
 from tests.e2e.score.scoring import PLUGIN, score
 

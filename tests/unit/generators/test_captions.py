@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from generators.captions import find_captioned_videos
+from generators.training_data.captions import find_captioned_videos
 
 
 def write(folder, files):

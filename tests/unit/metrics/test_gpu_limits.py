@@ -7,7 +7,7 @@ import pytest
 import torch
 from transformers import Dinov2Config, Dinov2Model
 
-from bench.planning import network_cost
+from bench.planning.estimates import network_cost
 from generators.transfer import copy_to
 from metrics.features.buffers import DeviceRows
 from metrics.features.dino import load_dino

@@ -2,8 +2,8 @@
 
 import pytest
 
-from bench.planning.network_cost import list_network_costs
-from bench.planning.video_shapes import VideoShape
+from bench.planning.estimates.network_cost import list_network_costs
+from bench.planning.estimates.video_shapes import VideoShape
 from metrics.motion.mawe import Mawe
 from metrics.vbench.long import SubjectConsistencyLong
 from metrics.vbench.quality import AestheticQuality

@@ -18,7 +18,7 @@ from pathlib import Path
 from bench._system.console import escape_text
 from bench.errors import CorruptFileError, StoreError
 from bench.store.files import find_file, list_visible, path_exists
-from bench.store.mixed_videos import find_mixed_videos
+from bench.store.findings.mixed_videos import find_mixed_videos
 from bench.store.records import Record
 from bench.store.store import Store
 

@@ -20,7 +20,7 @@ import unicodedata
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path, PurePosixPath, PureWindowsPath
 
-from generators.caption_tables import (
+from generators.training_data.caption_tables import (
     CSV_EXTENSIONS,
     EXPECTED_COLUMNS,
     JSON_LINES_EXTENSIONS,
@@ -29,7 +29,7 @@ from generators.caption_tables import (
     read_rows,
     read_text,
 )
-from generators.skipped_inputs import SkippedInputs
+from generators.training_data.skipped_inputs import SkippedInputs
 
 VIDEO_EXTENSIONS = (".avi", ".flv", ".gif", ".m4v", ".mkv", ".mov", ".mp4", ".mpeg", ".mpg", ".ts", ".webm", ".wmv")
 TABLE_EXTENSIONS = (*CSV_EXTENSIONS, *JSON_LINES_EXTENSIONS)

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from bench.planning.video_shapes import VideoShape
+from bench.planning.estimates.video_shapes import VideoShape
 from metrics.api import Metric
 from metrics.features.base import Feature, FeatureReader
 from metrics.features.clip import ClipFeatures

@@ -1,8 +1,8 @@
 """Predict how long the pending tasks of a command take.
 
-Scoring external videos is predicted from their headers (see `bench.planning.network_cost`), because it can take hours,
-and users must learn that before the first video has finished. Stored timings are used for generation, for plugins and
-for GPUs. They count only for the same model, metric, version, settings and type of device.
+Scoring external videos is predicted from their headers (see `bench.planning.estimates.network_cost`), because it can
+take hours, and users must learn that before the first video has finished. Stored timings are used for generation, for
+plugins and for GPUs. They count only for the same model, metric, version, settings and type of device.
 """
 
 from collections import defaultdict
@@ -18,11 +18,11 @@ from bench.config.catalog import Catalog
 from bench.config.profile import Settings
 from bench.config.settings import construct, list_weight_locations, with_local_weights
 from bench.errors import ConfigError
+from bench.planning.estimates.network_cost import NetworkCost, list_network_costs, measure_cpu_speed
+from bench.planning.estimates.video_shapes import VideoShape, sample_shapes
 from bench.planning.grid import Grid
-from bench.planning.network_cost import NetworkCost, list_network_costs, measure_cpu_speed
 from bench.planning.task import Task, TaskPlanner
 from bench.planning.unusable_metrics import lacks_network
-from bench.planning.video_shapes import VideoShape, sample_shapes
 from bench.store.records import Record
 from bench.store.store import Store
 from generators.weights import MissingWeightsError

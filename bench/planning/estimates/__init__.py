@@ -1,0 +1,1 @@
+"""Estimate the time and the memory that a command needs."""

@@ -1,0 +1,1 @@
+"""Read the videos and captions that a model is trained on."""
