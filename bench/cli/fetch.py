@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 @click.command(
     cls=Command,
     short_help="Download pretrained weights for models or metrics.",
-    examples=["fetch degradation", "fetch mawe clip", "fetch svd --weights-dir /data/weights"],
+    examples=["fetch degradation", "fetch mawe clip", "fetch table1 --weights-dir /data/weights"],
 )
 @click.argument("names", nargs=-1, required=True, metavar="NAME...")
 @click.option("--weights-dir", default="", metavar="DIR", help="Download to DIR. Default: the Hugging Face cache.")
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) -> None:
     """Download the pretrained weights of the methods or metrics NAME.
 
+    `table1` stands for all that Table 1 needs: the first chunk's model, the paper's nine models, mawe and clip.
     No other command downloads weights.
     """
     from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model
@@ -40,6 +41,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     from generators.weights.download import fetch_weights
     from metrics.stability.variants import DINOV2
 
+    names = _expand_table_1(names)
     _check_names(names)
     custom_models = _read_custom_models(names, overrides)
     variants = _select_degradation_variants(custom_models)
@@ -84,12 +86,29 @@ def _describe_failure(repository: str, error: Exception) -> str:
     return f"could not fetch {repository}: {type(error).__name__}: {error}. Fix this, and run the same command again"
 
 
+def _expand_table_1(names: tuple[str, ...]) -> tuple[str, ...]:
+    """Replace `table1` with its members, and announce their size, because `--metrics table1` means only the metrics."""
+    from bench.config.catalog import TABLE_1_GROUP, TABLE_1_METHODS
+    from generators.weights import required_weights
+
+    if TABLE_1_GROUP not in names:
+        return names
+    members = ("mawe", "clip", "first_chunk", *TABLE_1_METHODS)
+    sizes = {weights.repository: weights.size_gb for name in members for weights in required_weights(name)}
+    log_message(
+        f"Table 1's models and metrics take about {sum(sizes.values()):.0f} GB. "
+        "To score your own videos, `fetch mawe clip` is enough."
+    )
+    return (*members, *(name for name in names if name != TABLE_1_GROUP))
+
+
 def _check_names(names: Sequence[str]) -> None:
+    from bench.config.catalog import TABLE_1_GROUP
     from generators.weights import required_weights, weights_table
 
     for name in names:
         if not required_weights(name):
-            available = sorted({method for weights in weights_table() for method in weights.methods})
+            available = sorted({TABLE_1_GROUP, *(method for weights in weights_table() for method in weights.methods)})
             raise ConfigError(f"nothing to fetch for {name!r}. Weights are available for: {', '.join(available)}")
 
 

@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     default="all",
     show_default=True,
     metavar="A,B",
-    help="Models to run: names from `list methods`, a group such as ablations, or all.",
+    help="Models to run: names from `list methods`, table1 (the paper's nine), a group such as ablations, or all.",
 )
 @click.option(
     "--prompts",

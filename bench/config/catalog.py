@@ -45,6 +45,14 @@ from metrics.runtime.standard_input import withhold_stdin
 DEFAULT_GROUPS = ("table", "floor")
 """The method groups that `all` selects in every profile: the compared models and the trivial baselines."""
 
+TABLE_1_GROUP = "table1"
+
+TABLE_1_METHODS = (
+    *("sparsectrl", "i2vgen_xl", "dynamicrafter_xl", "seine", "svd"),
+    *("freenoise", "opensora", "opensora_plan", "streaming_t2v"),
+)
+"""The members of `TABLE_1_GROUP`: the nine models of StreamingT2V's Table 1, in the paper's order."""
+
 Info = TypeVar("Info", MethodInfo, MetricInfo)
 
 DESCRIPTION_KEYS = ("title", "paper", "licence", "group", "note")
@@ -292,6 +300,8 @@ class Catalog:
                 groups.setdefault(group, []).append(name)
             if group in DEFAULT_GROUPS or name in also:
                 groups["all"].append(name)
+        if TABLE_1_GROUP not in self.unusable_methods:  # A user's method keeps its name even if its import fails.
+            groups.setdefault(TABLE_1_GROUP, list(TABLE_1_METHODS))
         return groups
 
     def note_unusable_methods(self) -> list[str]:
