@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
+from typing import Any
 
 from bench._system.console import count_noun, escape_text, log_message
 from bench.errors import StoreError, TransientStorageError
@@ -50,7 +51,13 @@ class Phases:
     """Runs the tasks of one command on a pool. `finished` has the records of the videos that need no generating."""
 
     def __init__(
-        self, grid: Grid, store: Store, pool: Pool, planner: TaskPlanner, progress: Progress, finished: Sequence[Record]
+        self,
+        grid: Grid,
+        store: Store,
+        pool: Pool[Any],
+        planner: TaskPlanner,
+        progress: Progress,
+        finished: Sequence[Record],
     ) -> None:
         self._grid = grid
         self._store = store

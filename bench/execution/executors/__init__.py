@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from functools import cache
+from typing import Any
 
 from bench._system.resources import count_usable_cores
 from bench.config.catalog import Catalog
@@ -19,7 +20,7 @@ from bench.planning.task import Task
 from bench.store.store import Store
 
 
-def open_pool(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> AbstractContextManager[Pool]:
+def open_pool(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> AbstractContextManager[Pool[Any]]:
     """Call `open_executor` for these tasks."""
     is_remote = tasks and grid.profile.run.has_remote_workers
     return open_executor(grid, store, len(tasks), collect_workload(grid, catalog, store, tasks) if is_remote else None)
@@ -27,7 +28,7 @@ def open_pool(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task])
 
 def open_executor(
     grid: Grid, store: Store, tasks: int, workload: Workload | None = None
-) -> AbstractContextManager[Pool]:
+) -> AbstractContextManager[Pool[Any]]:
     """Open the pool of workers that the profile selects, with at most one worker per task.
 
     `workload` has the inputs for which the nodes of a cluster are checked.

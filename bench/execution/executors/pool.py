@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
-from typing import Any, Protocol, Self
+from typing import Any, Generic, Protocol, Self, TypeVar
 
 from bench._system.time_limits import TimeLimitExceeded, format_longer_limit, time_limit
 from bench.errors import BenchError, StoreError, TransientStorageError
@@ -97,8 +97,13 @@ class InProcessWorker:
             self._worker.unload_methods()
 
 
-class Pool:
+Handle = TypeVar("Handle", bound=WorkerHandle)
+
+
+class Pool(Generic[Handle]):
     """A context manager that starts workers as tasks need them and stops them on exit.
+
+    A subclass may extend `start_workers`, `check_start`, `count_failed_start` and `handle_outcome`, which `run` calls.
 
     Args:
         spawn: Starts another worker.
@@ -110,7 +115,7 @@ class Pool:
     def __init__(
         self,
         grid: Grid,
-        spawn: Callable[[], WorkerHandle],
+        spawn: Callable[[], Handle],
         size: Callable[[], int],
         poll_seconds: float | None = None,
         *,
@@ -120,16 +125,16 @@ class Pool:
         self._spawn = spawn
         self.size = size
         self._poll_seconds = poll_seconds
-        self._loaded: dict[WorkerHandle, set[str]] = {}  # The methods that each worker has run.
-        self._idle: list[WorkerHandle] = []
-        self._busy: dict[Future[Any], tuple[WorkerHandle, Task | None]] = {}
+        self._loaded: dict[Handle, set[str]] = {}  # The methods that each worker has run.
+        self._idle: list[Handle] = []
+        self._busy: dict[Future[Any], tuple[Handle, Task | None]] = {}
         self._deadlines: dict[Future[Any], Deadline] = {}  # Of the starts and tasks, if there is a time limit.
         self._running: RunningTasks | None = None
         self._waiting: list[Task] = []
         self._failed_starts = 0
         self._workers_differ = workers_differ
         self._opinions = SecondOpinions()
-        self._retired: set[WorkerHandle] = set()  # They stay alive, so that no new worker gets their GPU.
+        self._retired: set[Handle] = set()  # They stay alive, so that no new worker gets their GPU.
 
     def __enter__(self) -> Self:
         """Return the pool."""
@@ -162,7 +167,7 @@ class Pool:
         self._running = running
         errors: list[StoreError] = []
         while unfinished := self._count_unfinished():
-            self._start_workers(unfinished)
+            self.start_workers(unfinished)
             self._dispatch(is_stuck=False)
             if not self._busy:
                 self._dispatch(is_stuck=True)
@@ -172,7 +177,7 @@ class Pool:
                 worker, task = self._busy.pop(future)
                 self._idle.append(worker)
                 if task is None:
-                    self._check_start(worker, future)
+                    self.check_start(worker, future)
                     continue
                 try:
                     yield from self._finish_task(worker, task, future, note, store_failure)
@@ -191,17 +196,58 @@ class Pool:
         self._waiting = [task for task in self._waiting if task.generator != method]
         return withdrawn
 
+    @property
+    def workers(self) -> list[Handle]:
+        """All workers that have not been ended."""
+        return list(self._loaded)
+
+    @property
+    def active_workers(self) -> set[Handle]:
+        """The workers that may get further tasks."""
+        return self._loaded.keys() - self._retired
+
+    @property
+    def idle_workers(self) -> list[Handle]:
+        """The workers that wait for a task."""
+        return self._idle.copy()
+
+    @property
+    def busy_workers(self) -> list[Handle]:
+        """The workers that are starting or running a task, in the order in which they began."""
+        return [worker for worker, _ in self._busy.values()]
+
+    def requeue(self, task: Task) -> None:
+        """Put a task at the front of the queue."""
+        self._waiting.insert(0, task)
+
+    def cancel(self, worker: Handle) -> None:
+        """End an idle or busy worker at once. Its task is requeued, without counting as a failure."""
+        for future, (owner, task) in list(self._busy.items()):
+            if owner is worker:
+                del self._busy[future]
+                self._deadlines.pop(future, None)
+                self._idle.append(worker)
+                if task is not None:
+                    self.requeue(task)
+        self._end_worker(worker)
+
+    def continue_startup(self, worker: Handle) -> None:
+        """Wait for another step of an idle worker's startup before it gets a task."""
+        self._idle.remove(worker)
+        self._submit(worker, None)
+
     def _count_unfinished(self) -> int:
         return len(self._waiting) + len(self._opinions) + sum(task is not None for _, task in self._busy.values())
 
-    def _start_workers(self, unfinished: int) -> None:
+    def start_workers(self, unfinished: int) -> None:
+        """Start as many workers as the pool's size and the number of unfinished tasks allow."""
         wanted = min(max(1, self.size() - len(self._retired)), unfinished)
-        for _ in range(wanted - len(self._loaded.keys() - self._retired)):
+        for _ in range(wanted - len(self.active_workers)):
             worker = self._spawn()
             self._loaded[worker] = set()
             self._submit(worker, None)
 
-    def _submit(self, worker: WorkerHandle, task: Task | None) -> None:
+    def _submit(self, worker: Handle, task: Task | None) -> None:
         """Send a task to a worker, or start the worker if `task` is None. Each has the whole time limit."""
         future = worker.submit(task)
         self._busy[future] = worker, task
@@ -210,7 +256,7 @@ class Pool:
 
     def _dispatch(self, *, is_stuck: bool) -> None:
         """Give a task to each idle worker. `is_stuck` says that all of them wait for a second opinion."""
-        for worker in self._idle.copy():
+        for worker in self.idle_workers:
             if worker in self._retired:
                 self._idle.remove(worker)
             elif task := self._opinions.take_retry(worker, is_stuck=is_stuck) or self._take_task(worker):
@@ -230,7 +276,7 @@ class Pool:
         expired = [future for future, deadline in self._deadlines.items() if deadline.has_expired()]
         return [future for future in self._busy if future in done or future in expired]
 
-    def _collect(self, worker: WorkerHandle, future: Future[Any]) -> Outcome | None:
+    def _collect(self, worker: Handle, future: Future[Any]) -> Outcome | None:
         """Return the outcome of a task that `_wait` has returned. Raise WorkerLost if it is still running."""
         self._deadlines.pop(future, None)
         if not future.done():
@@ -239,7 +285,7 @@ class Pool:
         self._failed_starts = 0
         return outcome
 
-    def _check_start(self, worker: WorkerHandle, future: Future[Any]) -> None:
+    def check_start(self, worker: Handle, future: Future[Any]) -> None:
         """End a worker that has failed to start. Raise BenchError if that keeps happening."""
         try:
             self._collect(worker, future)
@@ -248,19 +294,20 @@ class Pool:
             # On a cluster, a worker may only be waiting for the resources that the running ones hold.
             if not any(task is not None for _, task in self._busy.values()):
                 option = format_longer_limit(self._grid.profile.run.timeout)
-                self._count_failed_start(worker, f"{timeout}. If nothing hangs, pass {option}")
+                self.count_failed_start(worker, f"{timeout}. If nothing hangs, pass {option}")
         except WorkerLost as lost:
             self._end_lost_worker(worker, Failure("loading", lost.cause, str(lost)))
-            self._count_failed_start(worker, str(lost))
+            self.count_failed_start(worker, str(lost))
 
-    def _count_failed_start(self, worker: WorkerHandle, reason: str) -> None:
+    def count_failed_start(self, worker: Handle, reason: str) -> None:
+        """Count a worker that could not start. Raise BenchError after `MAX_FAILED_STARTS` in a row."""
         self._failed_starts += 1
         if self._failed_starts == MAX_FAILED_STARTS:
             raise BenchError(f"{MAX_FAILED_STARTS} workers died during startup. The last one: {reason}")
 
     def _finish_task(
         self,
-        worker: WorkerHandle,
+        worker: Handle,
         task: Task,
         future: Future[Any],
         note: Callable[[str], None],
@@ -283,13 +330,13 @@ class Pool:
             return
         assert outcome is not None
         self._stop_watching(task, outcome.seconds if outcome.status == "ok" else 0.0)
-        yield from self._handle_outcome(worker, outcome, note)
+        yield from self.handle_outcome(worker, outcome, note)
 
     def _stop_watching(self, task: Task, seconds: float = 0.0) -> None:
         if self._running is not None:
             self._running.stop(task, seconds)
 
-    def _take_task(self, worker: WorkerHandle) -> Task | None:
+    def _take_task(self, worker: Handle) -> Task | None:
         """Take the first task whose method the worker has loaded or no other worker has, or else the first of all."""
         if not self._waiting or self._opinions.is_paused(worker):
             return None
@@ -297,7 +344,7 @@ class Pool:
         indices = (index for index, task in enumerate(self._waiting) if task.cell.method not in loaded_elsewhere)
         return self._waiting.pop(next(indices, 0))
 
-    def _handle_outcome(self, worker: WorkerHandle, outcome: Outcome, note: Callable[[str], None]) -> Iterator[Outcome]:
+    def handle_outcome(self, worker: Handle, outcome: Outcome, note: Callable[[str], None]) -> Iterator[Outcome]:
         """Yield an outcome unless its task is tried again, and stop using a worker that has proved to be faulty."""
         if outcome.breaks_worker and isinstance(worker, InProcessWorker) and has_broken_gpu_context():
             yield outcome
@@ -310,15 +357,15 @@ class Pool:
         if self._retry_in_new_process(outcome, note):
             return
         if outcome.task.waits:  # The lock is free now. The work gets its own time limit.
-            self._waiting.insert(0, replace(outcome.task, waits=False))
+            self.requeue(replace(outcome.task, waits=False))
         elif outcome.status == "locked":
             note(f"{_task_label(outcome.task)}: locked by another process; will retry after the others")
             self._waiting.append(replace(outcome.task, waits=True))
         elif not (self._workers_differ and self._opinions.holds(worker, outcome)):
             yield outcome
-        elif self._loaded.keys() - self._retired == {worker} and self.size() - len(self._retired) <= 1:
+        elif self.active_workers == {worker} and self.size() - len(self._retired) <= 1:
             yield from self._opinions.release()  # No other worker could try it.
-        for other in self._loaded.keys() - self._retired:
+        for other in self.active_workers:
             if other in self._opinions.retired:
                 self._retired.add(other)
                 error = self._opinions.retired[other]
@@ -330,16 +377,16 @@ class Pool:
         if not outcome.needs_new_process or len(task.lost) > self._grid.profile.run.max_retries:
             return False
         note(f"{_task_label(task)}: {task.failures[-1].reason}; retrying in a new process")
-        self._waiting.insert(0, replace(task, is_retry=True))
+        self.requeue(replace(task, is_retry=True))
         return True
 
-    def _end_lost_worker(self, worker: WorkerHandle, failure: Failure) -> None:
+    def _end_lost_worker(self, worker: Handle, failure: Failure) -> None:
         """End a lost worker. If its machine is to blame, end all idle ones, since each could cost the task a retry."""
         is_machine_fault = decide(failure.stage, failure.cause).blame == "machine"
-        for stopped in self._idle.copy() if is_machine_fault else [worker]:
+        for stopped in self.idle_workers if is_machine_fault else [worker]:
             self._end_worker(stopped)
 
-    def _end_worker(self, worker: WorkerHandle) -> None:
+    def _end_worker(self, worker: Handle) -> None:
         self._idle.remove(worker)
         del self._loaded[worker]
         self._retired.discard(worker)

@@ -38,7 +38,7 @@ from bench.execution.executors.node_inputs import (
     find_differences,
     list_source_files,
 )
-from bench.execution.executors.pool import MAX_FAILED_STARTS, Pool, WorkerHandle, WorkerLost
+from bench.execution.executors.pool import MAX_FAILED_STARTS, Pool, WorkerLost
 from bench.execution.executors.ray import POLL_SECONDS, Cluster, describe_resources, has_autoscaler
 from bench.execution.executors.ray_actor import (
     CACHE_VARIABLES,
@@ -56,7 +56,7 @@ WAIT_NOTE_SECONDS = 15.0
 
 
 @contextmanager
-def open_actor_pool(grid: Grid, store: Store, tasks: int, workload: Workload) -> Iterator[Pool]:
+def open_actor_pool(grid: Grid, store: Store, tasks: int, workload: Workload) -> Iterator[ActorPool]:
     """Open a pool with the requested number of actors. By default, the pool follows the cluster's capacity."""
     # Ray prints a paragraph about each lost worker to stdout. The pool's notes already report the loss.
     with Path(os.devnull).open("w") as devnull, redirect_stdout(devnull), ExitStack() as connection:
@@ -141,12 +141,14 @@ class ActorHandle:
         ray.kill(self.actor, no_restart=True)
 
 
-class ActorPool(Pool):
+class ActorPool(Pool[ActorHandle]):
     """A pool of actors on the nodes that compute what the driver would."""
 
     def __init__(self, grid: Grid, store: Store, tasks: int, workload: Workload, cluster: Cluster) -> None:
         workers_differ = "GPU" in cluster.choose_resources() or not cluster.is_local
         super().__init__(grid, self._create_actor, self._count_workers, POLL_SECONDS, workers_differ=workers_differ)
+        self._run_settings = grid.profile.run
+        self._worker_grid = replace(grid, cells=())
         self._store = store
         self._num_tasks = tasks
         self._workload = workload
@@ -157,7 +159,7 @@ class ActorPool(Pool):
 
     def _count_workers(self) -> int:
         capacity = self._cluster.count_workers()
-        wanted = self._grid.profile.run.workers or capacity
+        wanted = self._run_settings.workers or capacity
         if self._cluster.excluded and not has_autoscaler():
             wanted = min(wanted, capacity)
         return max(1, min(wanted, self._num_tasks))
@@ -180,7 +182,7 @@ class ActorPool(Pool):
     def _describe_environment(self, cpus: float) -> DriverEnvironment:
         import ray
 
-        run = self._grid.profile.run
+        run = self._run_settings
         caches = {}
         variables = {}
         if not self._cluster.is_local:  # A local cluster inherits all variables.
@@ -208,9 +210,9 @@ class ActorPool(Pool):
         if not self._cluster.is_local:
             yield from self._check_node(node, handle.actor)
         if node.error is None:
-            shares_cores = self._workload.only_scores and not self._grid.profile.run.cpus_per_worker
+            shares_cores = self._workload.only_scores and not self._run_settings.cpus_per_worker
             cores = max(1, int(handle.need["CPU"])) if shares_cores else 0
-            yield handle.actor.start.remote(pickle.dumps(replace(self._grid, cells=())), self._store.location, cores)
+            yield handle.actor.start.remote(pickle.dumps(self._worker_grid), self._store.location, cores)
             node.failed_starts = 0
 
     def _check_node(self, node: Node, actor: Any) -> Startup:
@@ -244,19 +246,16 @@ class ActorPool(Pool):
         had_good_node = any(node.error is None for node in self._nodes.values())
         return not (had_good_node and has_autoscaler())  # An autoscaler replaces a good node that was lost.
 
-    def _check_start(self, worker: WorkerHandle, future: Future[Any]) -> None:
+    def check_start(self, worker: ActorHandle, future: Future[Any]) -> None:
         """Wait for the next call of an actor's startup, if there is one."""
-        assert isinstance(worker, ActorHandle)
-        super()._check_start(worker, future)
-        if worker in self._loaded and not worker.is_ready:
-            self._idle.remove(worker)
-            self._submit(worker, None)
+        super().check_start(worker, future)
+        if worker in self.workers and not worker.is_ready:
+            self.continue_startup(worker)
 
-    def _count_failed_start(self, worker: WorkerHandle, reason: str) -> None:
+    def count_failed_start(self, worker: ActorHandle, reason: str) -> None:
         """Count a failure against the actor's node alone, if that is known."""
-        assert isinstance(worker, ActorHandle)
         if worker.node is None:
-            super()._count_failed_start(worker, reason)
+            super().count_failed_start(worker, reason)
             return
         worker.node.checks.clear()  # They may have ended with this actor.
         worker.node.failed_starts += 1
@@ -264,40 +263,29 @@ class ActorPool(Pool):
             problem = f"lost {MAX_FAILED_STARTS} workers during startup. The last one: {reason}"
             self._leave_out(worker.node, problem, BenchError)
 
-    def _start_workers(self, unfinished: int) -> None:
+    def start_workers(self, unfinished: int) -> None:
         """Adapt the actors to the nodes that are usable now."""
         if self._has_no_node_left():
             self._abandon_cluster()
-        actors = [worker for worker in self._loaded if isinstance(worker, ActorHandle)]
-        for actor in actors:
-            if actor.node is not None and actor.node.error is not None and actor in self._idle:
-                self._end_worker(actor)
+        has_worker = any(actor.node is not None for actor in self.workers)
+        for actor in self.idle_workers:
+            if actor.node is not None and actor.node.error is not None:
+                self.cancel(actor)
         need, size = self._cluster.choose_resources(), self.size()
-        for future, (worker, _) in reversed(list(self._busy.items())):
-            assert isinstance(worker, ActorHandle)
-            if worker.node is None and (worker.need != need or len(self._loaded.keys() - self._retired) > size):
-                self._cancel(future)  # Ray might never find room for it.
-        super()._start_workers(unfinished)
-        self._note_waiting(need, has_worker=any(actor.node is not None for actor in actors))
+        for actor in reversed(self.busy_workers):
+            if actor.node is None and (actor.need != need or len(self.active_workers) > size):
+                self.cancel(actor)  # Ray might never find room for it.
+        super().start_workers(unfinished)
+        self._note_waiting(need, has_worker=has_worker)
 
     def _abandon_cluster(self) -> None:
         """Raise the error of the last node, or continue on a local cluster."""
-        for future in list(self._busy):
-            self._cancel(future)
-        for worker in self._idle.copy():
-            self._end_worker(worker)
+        for actor in (*self.busy_workers, *self.idle_workers):
+            self.cancel(actor)
         last = self._nodes[self._cluster.excluded[-1]].error
         assert last is not None
         self._cluster.fall_back(type(last)(f"no usable node remains: {last}"))
         self._wait_note_time = time.monotonic() + WAIT_NOTE_SECONDS
-
-    def _cancel(self, future: Future[Any]) -> None:
-        worker, task = self._busy.pop(future)
-        self._deadlines.pop(future, None)
-        self._idle.append(worker)
-        self._end_worker(worker)
-        if task is not None:
-            self._waiting.insert(0, task)
 
     def _note_waiting(self, need: dict[str, float], *, has_worker: bool) -> None:
         if has_worker:
@@ -309,9 +297,8 @@ class ActorPool(Pool):
                 "`ray status` shows what is in use"
             )
 
-    def _handle_outcome(self, worker: WorkerHandle, outcome: Outcome, note: Callable[[str], None]) -> Iterator[Outcome]:
+    def handle_outcome(self, worker: ActorHandle, outcome: Outcome, note: Callable[[str], None]) -> Iterator[Outcome]:
         """Give a failed task to another node, if this node lacks something that the other may have."""
-        assert isinstance(worker, ActorHandle)
         assert worker.node is not None
         node, method = worker.node, outcome.task.generator
         if outcome.status == "ok" and outcome.task.stage != "scoring":
@@ -319,9 +306,9 @@ class ActorPool(Pool):
         may_be_at_fault = outcome.failure is not None and method not in node.working_methods
         if may_be_at_fault and (gaps := self._list_own_gaps(node, method)):
             self._leave_out(node, f"could not run {method}, and {describe_differences(gaps)}")
-            self._waiting.insert(0, replace(outcome.task, is_retry=True, failures=()))
+            self.requeue(replace(outcome.task, is_retry=True, failures=()))
             return
-        yield from super()._handle_outcome(worker, outcome, note)
+        yield from super().handle_outcome(worker, outcome, note)
 
     def _list_own_gaps(self, node: Node, method: str) -> list[Difference]:
         """Return the inputs of a method that a node lacks, and that another usable node may have."""

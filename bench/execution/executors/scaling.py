@@ -16,6 +16,7 @@ import multiprocessing
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
+from typing import Any
 
 from bench._system.console import count_noun, join_words, log_message
 from bench._system.devices import get_device_type
@@ -299,7 +300,7 @@ def _count_worthwhile_workers(estimate: TimeEstimate) -> int:
 @contextmanager
 def open_scaled_pool(
     grid: Grid, store: Store, tasks: Sequence[Task], budget: WorkerBudget | None, note: Callable[[str], None]
-) -> Iterator[Pool]:
+) -> Iterator[Pool[Any]]:
     """Open a process pool within the budget from `plan_work`, or the profile's executor if there is no budget.
 
     The profile's executor is also used, with a note, if the metrics cannot be loaded in a worker process.
@@ -316,7 +317,7 @@ def open_scaled_pool(
 
 
 @contextmanager
-def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: WorkerBudget) -> Iterator[Pool]:
+def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: WorkerBudget) -> Iterator[Pool[Any]]:
     """Start the workers, measure the first one, and open a pool of those that fit. Raises WorkerLost on entry."""
     pending_metrics = {name for task in tasks for name in (grid.metrics if task.kind == "video" else task.stale)}
     metrics = [name for name in grid.metrics if name in pending_metrics]
