@@ -19,7 +19,6 @@ import dataclasses
 import difflib
 import hashlib
 import json
-import time
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
@@ -29,8 +28,8 @@ from typing import Any
 
 import msgspec
 
+from bench._system.file_state import FileState, is_settled, read_state
 from bench.config.catalog import DESCRIPTION_KEYS, Plugin, strip_description
-from bench.config.importing.file_versions import SETTLING_NS, FileState, read_state
 from bench.config.importing.scopes import use_modules_of
 from bench.config.pretrained_weights import find_weight_files, resolve_weights_path
 from bench.config.profile import RunSettings, Settings, convert_setting
@@ -347,7 +346,7 @@ def _hash_weights(location: str) -> str:
 def _hash_file(path: Path) -> bytes:
     """Return the SHA-256 of a file. Many methods name the same weights, so an unchanged file is read only once."""
     state = read_state(path)
-    if state is None or time.time_ns() - state.changed_ns <= SETTLING_NS:
+    if state is None or not is_settled(state.changed_ns):
         return hashlib.sha256(path.read_bytes()).digest()
     return _hash_settled_file(path, state)
 

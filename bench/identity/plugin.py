@@ -14,11 +14,12 @@ from typing import Any
 from baselines.adapters.program.command import Command
 from bench._system.console import abbreviate, escape_text
 from bench._system.containers import list_strings as list_setting_strings
+from bench._system.file_state import read_state
 from bench.config.discovery import format_origin, list_code_files
 from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.conflicts import explain_failed_import, find_conflicts
 from bench.config.importing.file_log import WEIGHT_EXTENSIONS, FileLog, normalize_path
-from bench.config.importing.file_versions import UNKNOWN, FileVersion, is_unchanged, read_state
+from bench.config.importing.file_versions import UNKNOWN, FileVersion, is_unchanged
 from bench.config.importing.local_imports import find_local_imports, is_local, list_imports, list_strings
 from bench.config.importing.modules import LIBRARIES, RESERVED_PACKAGES, changed_since_start, get_file
 from bench.config.importing.scopes import get_scope, list_program_modules

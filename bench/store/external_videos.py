@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import hashlib
 import os
-import time
 from dataclasses import dataclass
 from pathlib import Path
 
 from bench._system.console import escape_text
+from bench._system.file_state import FileState, is_settled
 from bench.errors import CorruptFileError, StoreError, raise_if_transient
 from bench.store.files import file_digest, find_file, retry_transient
 from bench.store.records import Record
@@ -127,10 +127,6 @@ def video_digest(path: Path) -> str:
     return file_digest(path) if path.is_file() else content_hash(path)
 
 
-TIMESTAMP_RESOLUTION = 2.0
-"""The file age in seconds after which any change gives a new timestamp. Some file systems store whole seconds."""
-
-
 def hash_video(path: Path, num_frames: int | None) -> HashedFiles:
     """Compute all hashes of a video in one pass over its files."""
     marks = stat_fingerprint(path)
@@ -142,12 +138,12 @@ def hash_video(path: Path, num_frames: int | None) -> HashedFiles:
 def stat_fingerprint(path: Path) -> str:
     """Return a hash of the files' sizes, timestamps and inodes, or "" if it is unreliable. See `HashedFiles`."""
     try:
-        statuses = [file.stat() for file in _list_files(path)]
+        states = [FileState.from_stat(file.stat()) for file in _list_files(path)]
     except OSError:  # The next read reports the error.
         return ""
-    if time.time() - max(max(status.st_mtime, status.st_ctime) for status in statuses) < TIMESTAMP_RESOLUTION:
+    if not all(is_settled(max(state.modified_ns, state.changed_ns)) for state in states):
         return ""
-    marks = [(status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino) for status in statuses]
+    marks = [tuple(state) for state in states]
     return hashlib.sha256(repr(marks).encode()).hexdigest()
 
 

@@ -58,8 +58,8 @@ MAX_CONFLICTS = 100
 T = TypeVar("T")
 
 
-class FileState(NamedTuple):
-    """The metadata that shows whether a file has changed.
+class FileStamp(NamedTuple):
+    """The version of a stored file, in a form that both folders and buckets provide.
 
     Attributes:
         size: The size in bytes.
@@ -95,11 +95,11 @@ class Folder:
     def refresh(self, *names: str) -> None:
         """Pick up changes that other processes made to the named files, or to all files if none is named."""
 
-    def stat(self, name: str) -> FileState | None:
+    def stat(self, name: str) -> FileStamp | None:
         """Return the state of a file, or None if it does not exist."""
         status = find_file(f"{self.path}/{name}")  # Avoids Path: this runs several times for every record.
         return (
-            FileState(status.st_size, f"{status.st_ino}-{status.st_mtime_ns}", status.st_ctime_ns) if status else None
+            FileStamp(status.st_size, f"{status.st_ino}-{status.st_mtime_ns}", status.st_ctime_ns) if status else None
         )
 
     def list_names(self, prefix: str) -> list[str]:
@@ -141,7 +141,7 @@ class Folder:
         self.upload(name)
         return result
 
-    def write_if_unchanged(self, name: str, content: bytes, state: FileState | None) -> bool:
+    def write_if_unchanged(self, name: str, content: bytes, state: FileStamp | None) -> bool:
         """Write a file only if it still has this state, or is still missing. Return whether it was written."""
         if state is None:
             return create_exclusively(self.path / name, content)
@@ -225,8 +225,8 @@ class ObjectStorage(Folder):
         path, remove = create_local_folder()
         super().__init__(path)
         weakref.finalize(self, remove.close)
-        self._copies: dict[str, tuple[FileState, FileState | None]] = {}  # (remote state, local state) by name
-        self._remote_states: dict[str, FileState] = {}
+        self._copies: dict[str, tuple[FileStamp, FileStamp | None]] = {}  # (remote state, local state) by name
+        self._remote_states: dict[str, FileStamp] = {}
         self._readers: Counter[str] = Counter()  # the number of open `temporary_copy` blocks by name
         self._readers_lock = threading.Lock()
         self._is_s3 = address.startswith(("s3://", "s3a://"))
@@ -280,7 +280,7 @@ class ObjectStorage(Folder):
             request = partial(self._objects.call_s3, "list_objects_v2", Bucket=bucket, Prefix=f"{run}/", MaxKeys=1)
             self._request("list the objects", request)
 
-    def stat(self, name: str) -> FileState | None:
+    def stat(self, name: str) -> FileStamp | None:
         """Return the last known state of an object, or None if it did not exist."""
         return self._remote_states.get(name)
 
@@ -363,7 +363,7 @@ class ObjectStorage(Folder):
                 return result
         raise StoreError(f"{self.address(name)}: other commands keep changing this file. Run the command again.")
 
-    def write_if_unchanged(self, name: str, content: bytes, state: FileState | None) -> bool:
+    def write_if_unchanged(self, name: str, content: bytes, state: FileStamp | None) -> bool:
         """Write an object with `If-None-Match` or `If-Match`, as far as the storage supports these conditions."""
         condition = {}
         if state is None:
@@ -423,7 +423,7 @@ class ObjectStorage(Folder):
         with suppress(FileNotFoundError):  # `_accept_copy` finds out whether the object was deleted.
             self._objects.get_file(f"{self._root}/{name}", str(self.path / name))
 
-    def _accept_copy(self, name: str, state: FileState) -> None:
+    def _accept_copy(self, name: str, state: FileStamp) -> None:
         """Register a download, unless its object has changed. Raise TransientStorageError if it is incomplete."""
         copy = super().stat(name)
         if copy is not None and copy.size == state.size:
@@ -461,16 +461,16 @@ class ObjectStorage(Folder):
             raise TransientStorageError(message) from cause
 
 
-def _object_state(details: Mapping[str, Any]) -> FileState:
+def _object_state(details: Mapping[str, Any]) -> FileStamp:
     """Return the state of an object from fsspec's details, whose keys differ between S3, Azure and others.
 
     Example:
         >>> _object_state({"size": 3, "etag": "0x8D", "last_modified": "1970-01-01T00:00:02Z"})
-        FileState(size=3, mark='0x8D', changed=2000000000)
+        FileStamp(size=3, mark='0x8D', changed=2000000000)
     """
     time = next(filter(None, map(details.get, ("mtime", "LastModified", "last_modified", "updated", "created"))), "")
     mark = details.get("ETag") or details.get("etag") or time
-    return FileState(int(details["size"]), str(mark), _to_nanoseconds(time))
+    return FileStamp(int(details["size"]), str(mark), _to_nanoseconds(time))
 
 
 def _to_nanoseconds(time: object) -> int:

@@ -7,7 +7,6 @@ modified, removed or corrupted file is read again.
 from __future__ import annotations
 
 import hashlib
-import time
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -15,12 +14,13 @@ from pathlib import Path
 
 import msgspec
 
+from bench._system.file_state import is_settled
 from bench._system.garbage_collection import gc_disabled
 from bench.config.provenance import current_release
 from bench.errors import StoreError, raise_if_transient
-from bench.store.external_videos import TIMESTAMP_RESOLUTION, HashedFiles, has_stored_size, hash_video, stat_fingerprint
+from bench.store.external_videos import HashedFiles, has_stored_size, hash_video, stat_fingerprint
 from bench.store.files import atomic_write, find_file, read_bytes, retry_transient
-from bench.store.folder import FileState, Folder
+from bench.store.folder import FileStamp, Folder
 from bench.store.records import Record, read_record
 from metrics.decoding import READER_VERSION
 from metrics.decoding.sources import stored_file
@@ -40,7 +40,7 @@ class _IndexContent:
     """The content of the index file: (file state, record without series) by name, and hashes by length and path."""
 
     written_by: str = ""
-    outlines: dict[str, tuple[FileState, Record]] = field(default_factory=dict)
+    outlines: dict[str, tuple[FileStamp, Record]] = field(default_factory=dict)
     videos: dict[str, HashedFiles] = field(default_factory=dict)
 
 
@@ -111,9 +111,10 @@ class Index:
         """
         if self._path is None or self._num_reads < MIN_READS_TO_SAVE:
             return
-        cutoff = time.time_ns() - TIMESTAMP_RESOLUTION * 1e9
         records = {
-            name: (state, record) for name, (state, record) in self._content.outlines.items() if state.changed < cutoff
+            name: (state, record)
+            for name, (state, record) in self._content.outlines.items()
+            if is_settled(state.changed)
         }
         videos = {name: video for name, video in self._content.videos.items() if video.marks}
         with suppress(StoreError, UnicodeEncodeError, OverflowError):  # msgpack cannot encode every name and number.

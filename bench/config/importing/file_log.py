@@ -17,8 +17,9 @@ from itertools import dropwhile
 from pathlib import Path
 from typing import Any
 
+from bench._system.file_state import read_state
 from bench.config.importing.file_events import READLINK_EVENT
-from bench.config.importing.file_versions import FileVersion, read_state
+from bench.config.importing.file_versions import FileVersion
 from bench.config.importing.local_imports import is_local
 
 LOG_EXTENSIONS = frozenset({".err", ".log", ".out"})

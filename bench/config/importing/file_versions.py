@@ -8,14 +8,13 @@ checkpoint is read only once. Releases up to 0.8.0 stored "SAMPLES/TIME".
 from __future__ import annotations
 
 import hashlib
-import stat
-import time
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
 from typing import BinaryIO, NamedTuple
 
 from bench._system.console import escape_text, log_message
+from bench._system.file_state import FileState, is_settled, read_state
 
 BLOCK_BYTES = 2**16
 MAX_BLOCKS = 256
@@ -26,34 +25,11 @@ HASH_DIGITS = 16
 ANNOUNCED_BYTES = 2**32
 """The size from which hashing a file takes long enough to deserve a note."""
 
-SETTLING_NS = 2 * 10**9
-"""A file that is younger could change again without getting a new timestamp."""
-
 TIME_RESOLUTIONS_NS = (1, 100, 10**3, 10**6, 10**9, 2 * 10**9)
 """The steps to which file systems, archives and copying tools round a modification time."""
 
 UNKNOWN = "unknown"
 """The fingerprint of content that was used, but was overwritten before it could be hashed."""
-
-
-class FileState(NamedTuple):
-    """The attributes of a file that change whenever it is written or replaced."""
-
-    size: int
-    modified_ns: int
-    changed_ns: int
-    inode: int
-
-
-def read_state(path: Path) -> FileState | None:
-    """Return the state of a regular file, or None if there is no such file."""
-    try:
-        status = path.stat()
-    except (OSError, ValueError):
-        return None
-    if not stat.S_ISREG(status.st_mode):
-        return None
-    return FileState(status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino)
 
 
 class FileVersion:
@@ -70,7 +46,7 @@ class FileVersion:
         self.path = path
         self._samples_only = samples_only
         self._state = read_state(path)
-        self._is_settled = self._state is None or time.time_ns() - self._state.changed_ns > SETTLING_NS
+        self._is_settled = self._state is None or is_settled(self._state.changed_ns)
         if self._state is None or self._state.size <= MAX_BLOCKS * BLOCK_BYTES:
             self.fingerprint = self._compute_fingerprint()
 

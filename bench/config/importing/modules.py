@@ -14,9 +14,9 @@ from weakref import WeakSet
 
 import msgspec
 
+from bench._system.file_state import read_state
 from bench.config.discovery import list_user_modules
 from bench.config.importing.file_log import normalize_path
-from bench.config.importing.file_versions import read_state
 from bench.config.importing.local_imports import is_local
 
 RESERVED_PACKAGES = frozenset({"bench", "generators", "metrics", "prompts", *sys.stdlib_module_names})

@@ -29,12 +29,13 @@ from typing import Any
 from weakref import WeakSet
 
 from bench._system.console import escape_text, log_message
+from bench._system.file_state import read_state
 from bench._system.global_settings import plugin_step
 from bench.config.discovery import list_python_files
 from bench.config.environment import VariableChanges, apply_variable_changes, find_variable_changes, own_variables
 from bench.config.importing.file_events import raise_missing_events
 from bench.config.importing.file_log import FILE_EVENTS, FileLog, normalize_path
-from bench.config.importing.file_versions import FileVersion, read_state
+from bench.config.importing.file_versions import FileVersion
 from bench.config.importing.local_imports import find_local_imports, is_local
 from bench.config.importing.modules import RESERVED_PACKAGES, LocalModules, get_file, is_local_spec, is_shared_name
 from bench.config.importing.program_modules import ProgramModules

@@ -15,10 +15,11 @@ from typing import ClassVar, Literal, NamedTuple
 
 from baselines.adapters.program.command import Command
 from bench._system.console import abbreviate
+from bench._system.file_state import FileState, read_state
 from bench.config.catalog import Catalog
 from bench.config.discovery import list_user_modules
 from bench.config.environment import PACKAGE_ROOT
-from bench.config.importing.file_versions import FileVersion, Fingerprint, has_same_content, read_state
+from bench.config.importing.file_versions import FileVersion, Fingerprint, has_same_content
 from bench.config.importing.modules import get_file
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Settings
@@ -105,16 +106,17 @@ class File(Input):
 
 @dataclass(frozen=True)
 class Video(Input):
-    """An external video. `stamp` has the size and the modification time of its file on the driver."""
+    """An external video. `state` describes its file or folder on the driver."""
 
     remedy = "Put the videos in a folder that all nodes share under the same path"
     sha256: str
-    stamp: tuple[int, int] | None
+    state: FileState | None
 
     def compare(self) -> Verdict:
         """Hash the video only if it is a copy. After scoring, the worker verifies every video."""
         path = Path(self.name)
-        if self.stamp is not None and self.stamp == _read_stamp(path):
+        own = _read_video_state(path)
+        if own is not None and self.state is not None and own.matches_across_machines(self.state):
             return ""
         try:
             return "" if video_digest(path) == self.sha256 else "has another version of"
@@ -122,11 +124,8 @@ class Video(Input):
             return "lacks"
 
 
-def _read_stamp(path: Path) -> tuple[int, int] | None:
-    if not os.access(path, os.R_OK):
-        return None
-    status = path.stat()
-    return status.st_size, status.st_mtime_ns
+def _read_video_state(path: Path) -> FileState | None:
+    return FileState.from_stat(path.stat()) if os.access(path, os.R_OK) else None
 
 
 class WeightFile(NamedTuple):
@@ -295,7 +294,7 @@ def _describe_files(files: dict[str, Path], *, is_certain: bool = True) -> list[
 def _list_videos(tasks: Sequence[Task]) -> list[Video]:
     hashes = {video.path: video.sha256 for task in tasks if (video := task.cell.external)}
     hashes |= {record.source: record.video_sha256 for task in tasks if (record := task.reference)}
-    return [Video(path, sha256, _read_stamp(Path(path))) for path, sha256 in hashes.items() if path and sha256]
+    return [Video(path, sha256, _read_video_state(Path(path))) for path, sha256 in hashes.items() if path and sha256]
 
 
 def _list_weights(name: str, settings: Settings, texts: Sequence[str], weights_dir: str) -> Iterator[Input]:

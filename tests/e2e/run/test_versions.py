@@ -203,7 +203,7 @@ def test_files_that_a_plugin_writes_are_no_part_of_it(capsys):
 
 @pytest.mark.usefixtures("large_files")
 def test_a_large_checkpoint_is_hashed_once(monkeypatch):
-    monkeypatch.setattr(file_versions, "SETTLING_NS", -1)
+    monkeypatch.setattr("bench._system.file_state.TIMESTAMP_RESOLUTION", -1)
     train(100, size=10_000)
     first = file_versions.FileVersion(Path("last.ckpt")).fingerprint
     digest = hashlib.sha256(Path("last.ckpt").read_bytes()).hexdigest()[:16]

@@ -41,7 +41,7 @@ def test_a_video_is_hashed_once(here: Path, monkeypatch: pytest.MonkeyPatch, vid
         hashed.append(Path(file.name).name)
         return real(file, name)
 
-    monkeypatch.setattr("bench.store.external_videos.TIMESTAMP_RESOLUTION", 0.0)  # as if it had been written long ago
+    monkeypatch.setattr("bench._system.file_state.TIMESTAMP_RESOLUTION", 0.0)  # as if it had been written long ago
     monkeypatch.setattr(hashlib, "file_digest", digest)
     with pytest.raises(SystemExit):
         main(["score", video, "--metrics", "scuts", "--out", "out", "--executor", "serial"])

@@ -8,13 +8,13 @@ import pytest
 from bench.config import settings
 
 
-@pytest.mark.parametrize(("settling_ns", "num_reads"), [(-1, 1), (60 * 10**9, 2)], ids=["settled", "just written"])
-def test_a_file_is_read_again_only_if_it_may_have_changed(settling_ns, num_reads, tmp_path, monkeypatch):
+@pytest.mark.parametrize(("resolution", "num_reads"), [(-1, 1), (60, 2)], ids=["settled", "just written"])
+def test_a_file_is_read_again_only_if_it_may_have_changed(resolution, num_reads, tmp_path, monkeypatch):
     reads = []
     read_bytes = Path.read_bytes
     monkeypatch.setattr(Path, "read_bytes", lambda path: reads.append(path) or read_bytes(path))
     monkeypatch.setattr(settings, "resolve_weights", lambda location: tmp_path)
-    monkeypatch.setattr(settings, "SETTLING_NS", settling_ns)
+    monkeypatch.setattr("bench._system.file_state.TIMESTAMP_RESOLUTION", resolution)
     file = tmp_path / "model.safetensors"
     file.write_bytes(b"before")
     before = settings._hash_weights("mini:model")

@@ -9,6 +9,7 @@ from types import ModuleType
 
 import pytest
 
+from bench._system.file_state import FileState
 from bench.config.catalog import find_plugins
 from bench.config.environment import OFFLINE_VARIABLE, USER_OFFLINE_VARIABLE, get_user_offline_value, offline
 from bench.config.importing.modules import get_file
@@ -116,7 +117,7 @@ def test_another_run_at_the_same_path_is_not_the_results_folder(project):
 
 def test_a_copy_of_a_video_is_compared_by_content():
     write("a.mp4", "1")
-    video = Video("a.mp4", video_digest(Path("a.mp4")), stamp=(1, 0))
+    video = Video("a.mp4", video_digest(Path("a.mp4")), FileState(1, 0, 0, 0))
     assert video.compare() == ""
     write("a.mp4", "2")
     assert video.compare() == "has another version of"

@@ -21,7 +21,7 @@ from tests.support.stores import PROMPTS, info, record, run
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """Enable the index even for a few files that were just written."""
     monkeypatch.setattr(index, "MIN_READS_TO_SAVE", 1)
-    monkeypatch.setattr(index, "TIMESTAMP_RESOLUTION", -1.0)
+    monkeypatch.setattr("bench._system.file_state.TIMESTAMP_RESOLUTION", -1.0)
 
 
 @pytest.fixture
@@ -99,7 +99,7 @@ def test_an_unchanged_video_is_hashed_once(tmp_path: Path, monkeypatch: pytest.M
     other.write_bytes(b"others")
     for path in (video, other):
         os.utime(path, (0, 0))
-    monkeypatch.setattr("bench.store.external_videos.TIMESTAMP_RESOLUTION", -1.0)
+    monkeypatch.setattr("bench._system.file_state.TIMESTAMP_RESOLUTION", -1.0)
     found = Store(tmp_path).hash_video(video, None)
     store = Store(tmp_path)
     assert store.hash_video(video, None) == found
