@@ -21,27 +21,36 @@ def restore_displaced_scores(info: RunInfo, files: Folder, index: Index) -> RunI
     """Leave a shared folder to the model that is named after it, and list the other models' own records again."""
     if len(info.locations) < 2:
         return info
-    titles = {name: method_info.title for name, method_info in info.method_infos.items()}
     for folder, methods in group_by(info.folders, info.folders.__getitem__).items():
-        intruders = [name for name in methods if f"/{titles.get(name)}/" not in f"{Path(folder).as_posix()}/"]
-        for method in intruders if intruders != methods else ():
+        for method in _list_misplaced_models(methods, folder, info):
             displaced = _find_displaced_cells(_read_records(method, files, index), set(info.cells), folder)
             folders = {name: path for name, path in info.folders.items() if name != method}
             info = replace(info, folders=folders, cells=tuple(displaced.get(cell, cell) for cell in info.cells))
     return info
 
 
+def _list_misplaced_models(methods: list[str], folder: str, info: RunInfo) -> list[str]:
+    """Return the models that share a folder with its owner, such as exp1 if exp1 and exp2 both have /exp2/ours."""
+    titles = {name: method_info.title for name, method_info in info.method_infos.items()}
+    owners = [name for name in methods if f"/{titles.get(name)}/" in f"{Path(folder).as_posix()}/"]
+    if not owners:
+        return []
+    return [name for name in methods if name not in owners]
+
+
 def _find_displaced_cells(records: dict[str, Record], listed: set[str], folder: str) -> dict[str, str]:
     """Map each listed cell in a folder to the oldest unlisted cell with its path, if that has another video."""
-    oldest = {record.source: cell for cell, record in reversed(records.items()) if cell not in listed}
+    oldest_by_path: dict[str, str] = {}
+    for cell, record in records.items():  # The oldest record comes first.
+        if cell not in listed:
+            oldest_by_path.setdefault(record.source, cell)
     displaced = {}
     for cell in listed & records.keys():
         record = records[cell]
-        earlier = oldest.get(record.source, cell)
-        if records[earlier].video_sha256 != record.video_sha256 and Path(record.source).resolve().is_relative_to(
-            folder
-        ):
-            displaced[cell] = earlier
+        oldest = oldest_by_path.get(record.source, cell)
+        has_other_video = records[oldest].video_sha256 != record.video_sha256
+        if has_other_video and Path(record.source).resolve().is_relative_to(folder):
+            displaced[cell] = oldest
     return displaced
 
 

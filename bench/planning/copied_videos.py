@@ -1,4 +1,10 @@
-"""Recognize the videos of a stored model in a `score` command that names identical copies of them."""
+"""Recognize the videos of a stored model in a `score` command that names identical copies of them.
+
+- After `cp -r exp1 exp2`, the model in exp2/results has moved to exp2/ours. If the command names exp1/ours, which has
+  the videos that were scored, `find_originals` returns these videos for the model.
+- One shard has planned /node1/ours, and another reads the same videos from /node2/ours. `find_unfinished_models`
+  returns these videos for the first shard's model.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
@@ -25,21 +31,28 @@ def find_originals(store: Store, named: Collection[Path]) -> dict[str, set[Path]
     found = {}
     for method, own in group_by(records, lambda record: record.method).items():
         places = {Path(relocation.get_place(record)): record for record in own}
-        if all(path in named and _is_unchanged(path, record, store) for path, record in places.items()):
-            continue
-        for location in reversed(relocation.earlier):
-            originals = {Path(translate(str(path), relocation.folder, location)): places[path] for path in places}
-            folders = {path.parent for path in originals}
-            are_named = originals.keys() == {path for path in unclaimed if path.parent in folders}
-            if are_named and all(_is_unchanged(path, record, store) for path, record in originals.items()):
-                found[method] = set(originals)
-                unclaimed -= found[method]
-                break
+        is_copy_named = all(path in named for path in places) and _are_unchanged(places, store)
+        if not is_copy_named and (originals := _match_originals(places, unclaimed, store)):
+            found[method] = originals
+            unclaimed -= originals
     return found
 
 
-def _is_unchanged(path: Path, record: Record, store: Store) -> bool:
-    return record.video_sha256 in ("", store.hash_if_readable(path, None).sha256)  # An unreadable video has no hash.
+def _match_originals(places: Mapping[Path, Record], unclaimed: set[Path], store: Store) -> set[Path]:
+    """Return one model's videos in an earlier location, if the command names these and no others in their folders."""
+    relocation = store.relocation
+    for location in reversed(relocation.earlier):
+        originals = {Path(translate(str(path), relocation.folder, location)): places[path] for path in places}
+        folders = {path.parent for path in originals}
+        named_in_folders = {path for path in unclaimed if path.parent in folders}
+        if originals.keys() == named_in_folders and _are_unchanged(originals, store):
+            return set(originals)
+    return set()
+
+
+def _are_unchanged(records: Mapping[Path, Record], store: Store) -> bool:
+    """Return whether each path has its record's video. The record of an unreadable video has no hash to compare."""
+    return all(records[path].video_sha256 in ("", store.hash_if_readable(path, None).sha256) for path in records)
 
 
 def find_unfinished_models(
@@ -60,13 +73,21 @@ def find_unfinished_models(
     for method, stored_folder in run.folders.items():
         if stored_folder in folders.values() or finished.issuperset(planned.get(method, ())):
             continue
-        is_on_other_machine = is_shard and not video_exists(stored_folder)
-        namesakes = [name for name, folder in new_models.items() if folder.name == Path(stored_folder).name]
-        for name in [*namesakes, *new_models] if is_on_other_machine else namesakes:
-            videos = [(cell.external, cell) for cell in cells if cell.method == name and cell.external]
-            keys = {external_key(video, method, cell.prompt.identity, cell.seed) for video, cell in videos}
-            if {f"{method}/{key}" for key in keys} == set(planned[method]):
-                found[method] = {Path(video.path) for video, _ in videos}
+        candidates = [name for name, folder in new_models.items() if folder.name == Path(stored_folder).name]
+        if is_shard and not video_exists(stored_folder):  # On another machine, the folder may have any name.
+            candidates += new_models
+        for name in candidates:
+            if videos := _match_planned([cell for cell in cells if cell.method == name], method, planned[method]):
+                found[method] = videos
                 del new_models[name]
                 break
     return found
+
+
+def _match_planned(cells: Sequence[Cell], method: str, planned: Collection[str]) -> set[Path]:
+    """Return the videos of one new model, if they would be exactly the `planned` cells under the name `method`."""
+    videos = [(cell.external, cell) for cell in cells if cell.external]
+    keys = {external_key(video, method, cell.prompt.identity, cell.seed) for video, cell in videos}
+    if {f"{method}/{key}" for key in keys} != set(planned):
+        return set()
+    return {Path(video.path) for video, _ in videos}

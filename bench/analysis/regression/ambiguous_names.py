@@ -1,6 +1,6 @@
 """Check the names of compared models that fit several folders, as `ours` fits exp1/ours and exp2/ours."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -53,12 +53,25 @@ def _list_namesakes(side: Selection) -> list[str]:
     """Return the other models whose folders would have given them the requested name."""
     info = side.run.info
     others = sorted(external_methods(info.method_infos) - {side.method})
+    is_former_name = side.name in list_aliases(info)
     if is_bundle(side.location):  # It has no paths, so a former name may fit any other model.
-        return others if side.name in list_aliases(info) else []
-    folders = {method: Path(folder) for method, folder in side.run.stores[0].info().folders.items()}
-    if side.name not in list_aliases(info):
-        return [other for other in others if other in folders and folders[other].name == side.name]
-    folders = {record.method: Path(record.source).parent for record in side.run.records} | folders
-    folder_names = {side.name, folders.get(side.method, Path()).name}
-    similar = [other for other in others if other in folders and folders[other].name in folder_names]
-    return [other for other in similar if make_method_name(side.name) in map(make_method_name, folders[other].parts)]
+        return others if is_former_name else []
+    model_folders = {method: Path(folder) for method, folder in side.run.stores[0].info().folders.items()}
+    if is_former_name:
+        fitting = _match_former_name(side, model_folders)
+    else:  # `ours` fits the model exp2, which is named after exp2/ours.
+        fitting = {method for method, folder in model_folders.items() if folder.name == side.name}
+    return [other for other in others if other in fitting]
+
+
+def _match_former_name(side: Selection, model_folders: Mapping[str, Path]) -> set[str]:
+    """Return the models that a former name fits. If `ours` selects exp1/ours/videos, it also fits exp2/ours/videos."""
+    video_folders = {record.method: Path(record.source).parent for record in side.run.records}
+    folders = {**video_folders, **model_folders}
+    selected_folder = folders.get(side.method, Path())
+    fitting = set()
+    for method, folder in folders.items():
+        has_name_in_path = make_method_name(side.name) in map(make_method_name, folder.parts)
+        if has_name_in_path and folder.name in (side.name, selected_folder.name):
+            fitting.add(method)
+    return fitting
