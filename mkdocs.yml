@@ -55,20 +55,24 @@ plugins:
 
 nav:
   - Home: index.md
-  - Guides:
+  - Start here:
       - installation.md
       - guides/table-1.md
       - guides/add-a-method.md
-      - guides/other-models.md
-      - guides/train-streaming-t2v.md
       - guides/score-your-videos.md
       - guides/read-the-report.md
+  - More guides:
+      - guides/pretrained-models.md
+      - guides/other-models.md
+      - guides/scaling.md
       - guides/regression-gate.md
       - guides/monitor-training.md
+      - guides/train-streaming-t2v.md
       - guides/human-evaluation.md
       - guides/published-tables.md
-      - guides/scaling.md
       - guides/add-a-metric.md
+      - troubleshooting.md
+      - upgrading.md
   - Reference:
       - reference/metrics.md
       - Metric cards: # docs/hooks.py appends the cards
@@ -77,9 +81,13 @@ nav:
           - Drift: metric-cards/drift.md
           - Optical flow: metric-cards/flow.md
       - reference/validation-status.md
+      - reference/ranking-rules.md
       - reference/statistics.md
       - reference/input-formats.md
       - reference/output-files.md
+      - reference/results-folders.md
+      - reference/storage.md
+      - reference/clusters.md
       - reference/profiles.md
       - reference/plugins.md
       - reference/prompt-sets.md

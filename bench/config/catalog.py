@@ -412,7 +412,7 @@ def _add_user_modules(methods: dict[str, Plugin[MethodInfo]], broken: dict[str, 
         methods.update(found)
         if module.sources and not found and not any(other.imports(module) for other in modules):
             broken[f"method {module.name}"] = (
-                f"{module.origin}: has no class with @method; see baselines/README.md. "
+                f"{module.origin}: has no class with @method; see docs/guides/add-a-method.md. "
                 "If it is not a method, start its name with an underscore"
             )
     return unusable

@@ -1,4 +1,4 @@
-"""Update the toy results in the manual and the README, or the README's scorecard, frames or terminal.
+"""Update the toy results in the manual and the README, or their scorecard, frames or picture of the terminal.
 
 Usage:
     python -m bench report results/published/mini-50.zip --out page
@@ -113,22 +113,18 @@ def format_readme_scorecard(store: Store) -> str:
 
 
 def format_readme_table_1(table: Table1) -> str:
-    """Return the paper's models and two baselines as Markdown. The published means are grouped on the right."""
+    """Return the paper's models and two baselines as Markdown: the three ranked means, and the published ones."""
     rows = [row for row in table.models if row.published or row.method in README_BASELINES]
-    printed = [["Model", "---", *map(_format_name, rows)]]
-    for column in table.columns:
-        printed.append([f"Toy {format_header(column)}", "---:", *(_format_mean(row, column) for row in rows)])
-    for column in table.columns:
-        if column != table.formulas[SCRIPT]:
-            title = "MAWE" if column.name == MAWE_APPENDIX else column.title
-            printed.append([f"Paper's {title}", "---:", *(_format_published_mean(row, column, rows) for row in rows)])
-    lines = "".join(f"| {' | '.join(cells)} |\n" for cells in zip(*printed, strict=True))
-    marks = explain_marks(
-        [row for row in rows if row.is_model], table.columns, best=MARKS["best"], second=MARKS["second"]
-    )
-    legend = " ".join(
-        [marks, "*Italic*: trivial baselines, which do not compete.", *explain_signs(rows, table.columns)]
-    )
+    columns = [column for column in table.columns if column != table.formulas[SCRIPT]]
+    measured, published = [], []
+    for column in columns:
+        title = "MAWE" if column.name == MAWE_APPENDIX else column.title
+        measured.append([f"Toy {format_header(column)}", "---:", *(_format_mean(row, column) for row in rows)])
+        published.append([f"Paper's {title}", "---:", *(_format_published_mean(row, column, rows) for row in rows)])
+    names = ["Model", "---", *map(_format_name, rows)]
+    lines = "".join(f"| {' | '.join(cells)} |\n" for cells in zip(names, *measured, *published, strict=True))
+    marks = explain_marks([row for row in rows if row.is_model], columns, best=MARKS["best"], second=MARKS["second"])
+    legend = " ".join([marks, "*Italic*: trivial baselines, which do not compete.", *explain_signs(rows, columns)])
     return f"**{table.answer}**\n\n{lines}\n{legend}\n"
 
 
@@ -272,7 +268,7 @@ def main() -> None:
     parser.add_argument("run", type=Path, help="a report directory, or a results folder that contains report/")
     parser.add_argument("--scorecard", action="store_true", help="update the README from the five real models' results")
     parser.add_argument("--frames", action="store_true", help="update the README's frames from a run with videos")
-    parser.add_argument("--terminal", action="store_true", help="update the README's picture of the terminal")
+    parser.add_argument("--terminal", action="store_true", help="update the guides' picture of the terminal")
     options = parser.parse_args()
     if options.terminal:
         draw_terminal(options.run, TERMINAL)

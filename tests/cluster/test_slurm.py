@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from bench.planning.schedule import PAPER_MODELS
 from bench.store.findings.verify import verify
 from bench.store.store import Store
 from tests.cluster.programs import require_programs
@@ -40,7 +39,7 @@ DOWNLOAD = """python -c 'import s3fs; s3fs.S3FileSystem().get("results/table1", 
     scope="module",
     params=[
         pytest.param(("svd,still,pan", f"--prompts 2 --frames 24 {QUICK}"), id="three models"),
-        pytest.param((",".join(PAPER_MODELS), "--prompts 2 --frames 32"), id="nine models", marks=pytest.mark.by_hand),
+        pytest.param(("table1", "--prompts 2 --frames 32"), id="nine models", marks=pytest.mark.by_hand),
     ],
 )
 def serial_run(request, tmp_path_factory):
@@ -81,7 +80,7 @@ def test_the_recipe_gives_the_table_of_a_serial_run(serial_run, storage, tmp_pat
         "--profile table1": "--profile mini --executor serial",
         "--prompts 1 --frames 48": f"--prompts 1 --frames 20 {QUICK}",
         "--prompts paper-prompts.txt": size,
-        ",".join(PAPER_MODELS): methods,
+        "--methods table1": f"--methods {methods}",
         "/16": "/3",
         "--gres=gpu:1": "--gres=gpu:2",  # Three jobs need both nodes.
     }

@@ -24,7 +24,8 @@ from bench.studies.speed import moving_texture
 from generators.api import InitialChunk
 from tests.conftest import REPOSITORY
 
-EXAMPLE = re.search(r"```python\n(.*?)```", (REPOSITORY / "baselines/README.md").read_text("utf-8"), re.DOTALL)[1]
+GUIDE = REPOSITORY / "docs/guides/add-a-method.md"
+EXAMPLE = re.search(r"```python\n(.*?)```", GUIDE.read_text("utf-8"), re.DOTALL)[1]
 SETTINGS = ["video.num_frames=20", "video.height=32", "video.width=32", "run.metrics=['flickering']"]
 RUN = ["run", "--prompts", "2", "--quiet", *(f"--set={setting}" for setting in SETTINGS)]
 

@@ -36,7 +36,7 @@ def bench(tmp_path, monkeypatch, capsys):
 
 
 def read_step(folder):
-    guide = (REPOSITORY / "docs/guides/table-1.md").read_text("utf-8").replace("\\\n", "")
+    guide = (REPOSITORY / "docs/guides/pretrained-models.md").read_text("utf-8").replace("\\\n", "")
     return re.search(rf"bench (run .*--out results/{folder}\b.*)", guide)[1] + " --dry-run"
 
 

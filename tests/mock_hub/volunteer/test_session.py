@@ -74,8 +74,8 @@ def environment(tmp_path_factory):
 
 
 def read_commands(step):
-    page = (REPOSITORY / "docs/guides/table-1.md").read_text(encoding="utf-8")
-    block = re.search(rf"^### Step {step}:.*?```sh\n(.*?)```", page, re.DOTALL | re.MULTILINE)[1]
+    page = (REPOSITORY / "docs/guides/pretrained-models.md").read_text(encoding="utf-8")
+    block = re.search(rf"^## Step {step}:.*?```sh\n(.*?)```", page, re.DOTALL | re.MULTILINE)[1]
     return [shlex.split(line)[1:] for line in block.replace("\\\n", "").splitlines()]
 
 

@@ -191,7 +191,7 @@ def test_torchvision_weights_are_found_in_the_torch_cache(monkeypatch: pytest.Mo
 
 
 def test_the_guide_names_real_settings() -> None:
-    guide = (REPOSITORY / "docs/guides/table-1.md").read_text(encoding="utf-8")
+    guide = (REPOSITORY / "docs/guides/pretrained-models.md").read_text(encoding="utf-8")
     catalog = find_plugins().methods
     for name, setting in re.findall(r"methods\.(\w+)\.(\w+)", guide):
         if name in catalog:

@@ -105,7 +105,7 @@ def test_readme_and_troubleshooting() -> None:
     write_models("videos/ours", "videos/baseline")
     assert "5 of 5 checks passed" in follow("README.md")
     assert Path("results/scores/report/scores.tex").is_file()
-    assert "all intact" in follow("docs/installation.md")
+    assert "all intact" in follow("docs/troubleshooting.md")
 
 
 def test_add_a_method() -> None:
