@@ -12,9 +12,9 @@ from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.store.store import Store
 from tests.browser.conftest import open_page, serve
-from tests.report.sample import write_video
-from tests.report.stable_runs import stability_run, stability_scores
 from tests.support.browser import texts, wait_for_script
+from tests.support.sample_run import write_video
+from tests.support.stable_runs import stability_run, stability_scores
 
 pytestmark = pytest.mark.slow
 

@@ -15,9 +15,9 @@ from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARC
 from bench.store.reviews import read_review, restore_answers
 from bench.store.store import Store
 from tests.browser.conftest import AXE, open_page, serve, skip_or_fail
-from tests.report.sample import FPS, write_video
-from tests.report.stable_runs import stability_run, stability_scores
 from tests.support.browser import read_settled_times, wait_for_script
+from tests.support.sample_run import FPS, write_video
+from tests.support.stable_runs import stability_run, stability_scores
 
 pytestmark = pytest.mark.slow
 

@@ -10,9 +10,9 @@ from bench.reporting import write_report
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.browser.conftest import AXE, open_page, skip_or_fail
-from tests.report.sample import FPS, NUM_FRAMES, write_video
-from tests.report.stable_runs import stability_run, stability_scores
 from tests.support.browser import center, find_dead_links, texts, wait_for_videos
+from tests.support.sample_run import FPS, NUM_FRAMES, write_video
+from tests.support.stable_runs import stability_run, stability_scores
 
 VIDEOS = {
     "blurry": [stability_scores(3.0), stability_scores(6.0)],

@@ -11,9 +11,9 @@ from bench.reporting import write_report
 from bench.store.store import Store
 from generators.api import TextChange
 from tests.browser.conftest import open_page
-from tests.report.sample import FPS, write_video
-from tests.report.stable_runs import stability_run, stability_scores
 from tests.support.browser import center, texts, wait_for_videos
+from tests.support.sample_run import FPS, write_video
+from tests.support.stable_runs import stability_run, stability_scores
 
 pytestmark = pytest.mark.slow
 

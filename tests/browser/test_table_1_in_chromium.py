@@ -10,8 +10,8 @@ import pytest
 from bench.reporting import write_report
 from bench.store.store import Store
 from tests.browser.conftest import FPS, FRAMES, open_page, write_video
-from tests.report.sample import PROMPTS
 from tests.support.curve_runs import describe_run, make_video
+from tests.support.sample_run import PROMPTS
 
 pytestmark = pytest.mark.slow
 

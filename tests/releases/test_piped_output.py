@@ -9,8 +9,8 @@ import pytest
 
 from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import build_text_files
-from tests.report.stable_runs import stability_scores
 from tests.support.reports import make_report
+from tests.support.stable_runs import stability_scores
 from tests.support.table_1 import build_checked_report
 
 MEANS = ["model", "MAWE ↓", "SCuts ↓", "CLIP ↑"]

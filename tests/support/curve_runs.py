@@ -10,8 +10,8 @@ import numpy as np
 from bench.config.catalog import find_plugins
 from bench.store.records import StoredScore
 from generators.api import MethodInfo
-from tests.report.sample import PROMPTS, record, run_info
 from tests.support.reports import make_report
+from tests.support.sample_run import PROMPTS, record, run_info
 
 NUM_FRAMES, FPS = 240, 10.0
 METRICS = {name: find_plugins().metrics[name] for name in ("mawe", "scuts", "clip")}

@@ -7,7 +7,7 @@ from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from tests.report.sample import record, run_info
+from tests.support.sample_run import record, run_info
 
 BUILT_IN_METRICS = {name: plugin.info for name, plugin in find_plugins().metrics.items() if plugin.is_built_in}
 

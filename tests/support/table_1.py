@@ -16,9 +16,9 @@ from bench.reporting.write import build_text_files
 from bench.store.records import StoredScore
 from generators.api import MethodInfo
 from metrics.api import MetricInfo
-from tests.report.sample import record, run_info
-from tests.report.stable_runs import stability_run
 from tests.support.reports import make_report
+from tests.support.sample_run import record, run_info
+from tests.support.stable_runs import stability_run
 
 COLUMNS = (
     MetricInfo("mawe", "MAWE", "grey levels² per pixel of motion", "lower", "1"),

@@ -10,7 +10,7 @@ from bench.analysis.model_events.pooling import pool_events
 from bench.analysis.model_events.videos import Video
 from bench.analysis.sentences.model_events import name_event
 from bench.store.records import StoredScore
-from tests.report.stable_runs import stability_run, stability_scores
+from tests.support.stable_runs import stability_run, stability_scores
 
 FPS, LENGTH = 16.0, 320
 JOINS = (70, 151, 232)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bench.store.records import StoredScore
-from tests.report.sample import NUM_FRAMES
+from tests.support.sample_run import NUM_FRAMES
 
 
 def stillness(num_frames=NUM_FRAMES, frozen=(), cuts=()):

@@ -1,6 +1,6 @@
 """The pretrained configurations, built on the meta device, have as many parameters as the published checkpoints.
 
-The names and shapes of the tensors are compared in test_lvdm_seine_checkpoints.py, test_opensora_networks.py and
+The names and shapes of the tensors are compared in networks/test_checkpoints.py, test_opensora_networks.py and
 tests/parity/streaming_t2v/test_checkpoint.py.
 """
 

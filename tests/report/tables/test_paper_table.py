@@ -1,0 +1,234 @@
+"""The files for a paper: the plain table, the figures at column width, and the filmstrip."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+from dataclasses import replace
+
+import pytest
+from matplotlib.collections import PolyCollection
+from matplotlib.colors import to_hex
+
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.records.sources import gather
+from bench.errors import ConfigError
+from bench.reporting import write_report
+from bench.reporting.figures import filmstrip, saving
+from bench.reporting.figures.style import HIGHLIGHT_STYLE
+from bench.reporting.figures.survival_chart import draw_survival
+from bench.reporting.folder import ReportFolder
+from bench.reporting.html.page import render_page
+from bench.reporting.html.previews import Previews
+from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.latex import format_results_latex, format_scores_latex
+from bench.reporting.tables.paper_table import format_paper_table
+from bench.reporting.templates import format_results_markdown
+from metrics.stability.degradation import Degradation
+from tests.support.stable_runs import stability_report, stability_scores
+
+pytestmark = pytest.mark.slow
+
+DOCUMENT = r"""
+\documentclass[twocolumn,10pt]{article}
+\usepackage[textwidth=6.875in,columnsep=0.375in]{geometry}
+\usepackage{booktabs,graphicx,textcomp}
+\begin{document}\setlength\parindent{0pt}
+\input{decided}\input{partial}\input{paper-table}\includegraphics{window-wobble}\par\includegraphics{filmstrip}
+\end{document}
+"""
+
+
+def make_contest(prompts):
+    onsets = {"late": 9.0, "middle": 6.0, "early": 2.0}
+    return stability_report(
+        {name: [stability_scores(onset + n % 2) for n in range(prompts)] for name, onset in onsets.items()}
+    )
+
+
+def read_rows(tex):
+    return [
+        line.removesuffix(r" \\").split(" & ") for line in tex.partition(r"\midrule")[2].splitlines() if "&" in line
+    ]
+
+
+@pytest.fixture(scope="module")
+def paper(store, tmp_path_factory):
+    options = ReportOptions(title="Our <study>", highlight="Beta", filmstrip="OTTER")
+    return write_report(store, folder=tmp_path_factory.mktemp("paper"), options=options).parent
+
+
+def test_plain_table_has_one_number_per_cell():
+    tex = format_paper_table(make_contest(12))
+    assert read_rows(tex) == [
+        ["Late", r"\textbf{9.50}", r"\textbf{9.50}", "3.00", "0.00", "degradation in 12"],
+        ["Middle", "6.50", "6.50", "3.00", "0.00", "degradation in 12"],
+        ["Early", "2.50", "2.50", "3.00", "0.00", "degradation in 12"],
+    ]
+    assert "12 videos" in read_caption(tex)
+
+
+@pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex, format_results_latex])
+def test_models_that_cannot_be_told_apart_share_the_lead(format_table):
+    onsets = {"a": [9.0, 7.0] * 6, "b": [7.0, 8.0] * 6, "c": [4.0, 5.0] * 6, "d": [2.0, 3.0] * 6}
+    report = stability_report({name: [*map(stability_scores, seconds)] for name, seconds in onsets.items()})
+    tex = format_table(replace(report, columns=(report.by_name["stable_time"],)))
+    means = [row[1].split()[0] for row in read_rows(tex) if row[0]]
+    assert means == [r"\textbf{8.00}", r"\textbf{7.50}", "4.50", "2.50"]
+    assert "Bold: the best model, and those that are not significantly worse" in read_caption(tex)
+    assert "without bold" not in read_caption(tex)
+    assert "Columns without bold have no leader." in read_caption(format_table(report))
+
+
+@pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex])
+def test_a_caption_says_if_no_model_leads(format_table):
+    caption = read_caption(format_table(make_contest(3)))
+    assert "No column has a significant leader." in caption
+    assert "Bold" not in caption
+
+
+def read_caption(tex):
+    (caption,) = re.findall(r"\\caption\{(.*)\}", tex)
+    return caption
+
+
+def read_comments(tex):
+    return "\n".join(line for line in tex.splitlines() if line.startswith("%"))
+
+
+def make_partial_contest():
+    """Only one of the four videos of Early has a stagnation score."""
+    scores = stability_scores(2.0)
+    undefined = {**scores, "stagnation": replace(scores["stagnation"], value=None)}
+    return stability_report({"late": [stability_scores(9.0)] * 4, "early": [scores, *[undefined] * 3]})
+
+
+def test_plain_table_marks_a_mean_over_fewer_videos():
+    tex = format_paper_table(make_partial_contest())
+    assert read_rows(tex) == [
+        ["Late", "9.00", "9.00", "3.00", "0.00", "degradation in 4"],
+        ["Early", "2.00", "2.00", "3.00", r"0.00\rlap{\textsuperscript{\S}}", "degradation in 4"],
+    ]
+    assert "over 4 videos per model" in read_caption(tex)
+    assert r"\textsuperscript{\S}: mean over 1 of 4 videos" in read_caption(tex)
+    assert "§: Early has a score in 1 of 4 videos for Stagnation." in read_comments(tex)
+
+
+def test_plain_table_names_the_detector_if_a_column_depends_on_it():
+    report = make_contest(3)
+    assert f"detector: pixels, version {Degradation.info.version}" in read_caption(format_paper_table(report))
+    only_stagnation = replace(report, columns=(report.by_name["stagnation"],))
+    assert "detector" not in read_caption(format_paper_table(only_stagnation))
+
+
+@pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex])
+@pytest.mark.parametrize("column", ["stable_time", "stagnation"])
+def test_comments_and_captions_explain_only_the_marks_that_occur(format_table, column):
+    onsets = {"a": [None, 11.0, 10.0] * 4, "b": [11.0, None, 10.0] * 4, "c": [2.0, 3.0] * 6}
+    report = stability_report({name: [*map(stability_scores, seconds)] for name, seconds in onsets.items()})
+    tex = format_table(replace(report, columns=(report.by_name[column],)))
+    body = tex.partition(r"\midrule")[2]
+    comments = read_comments(tex)
+    for sign, source in {"≈": r"$\approx$", "≥": r"$\geq$", "≠": r"$\neq$", "§": r"\S"}.items():
+        assert (sign in comments) == (source in read_caption(tex)) == (source in body), sign
+    assert ("Brackets" in comments) == (r"\tiny [" in body)
+    assert (r"$\geq$" in body) == (column == "stable_time")
+    assert "paired sign-flip test" in comments
+
+
+def test_plain_table_spans_both_columns_only_if_it_must():
+    report = make_contest(3)
+    assert r"\begin{table}" in format_paper_table(report)
+    rows = tuple(replace(row, title=row.title * 8) for row in report.rows)
+    assert r"\begin{table*}" in format_paper_table(replace(report, rows=rows))
+
+
+@pytest.mark.parametrize(("prompts", "winners"), [(3, 0), (12, 2)])
+def test_every_table_agrees_with_the_page_on_a_winner(prompts, winners):
+    report = make_contest(prompts)
+    page = render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {})
+    assert page.count('<td class="best"') == winners
+    assert len(re.findall(r"\*\*\d", format_results_markdown(report))) == winners
+    for format_table in (format_paper_table, format_scores_latex, format_results_latex):
+        assert len(re.findall(r"\\textbf\{\d", format_table(report))) == winners
+
+
+def test_page_has_the_title_and_links_five_files(paper):
+    page = (paper / "index.html").read_text()
+    assert "<h1>Our &lt;study&gt;</h1>" in page
+    links = re.findall(r'href="(.+?)"', page.partition('<section id="paper">')[2].partition("</section>")[0])
+    assert links[:3] == ["paper-table.tex", "filmstrip.pdf", "scores.tex"]
+    assert [(paper / link).is_file() for link in links] == [True] * 5
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("pdflatex")
+def test_table_and_figures_fit_a_column_at_their_natural_size(paper):
+    (paper / "decided.tex").write_text(format_paper_table(make_contest(12)).replace("tab:paper", "tab:other"))
+    (paper / "partial.tex").write_text(format_paper_table(make_partial_contest()).replace("tab:paper", "tab:partial"))
+    (paper / "all.tex").write_text(DOCUMENT)
+    command = ["pdflatex", "-interaction=nonstopmode", "-halt-on-error", "-no-shell-escape", "-draftmode", "all.tex"]
+    environment = {**os.environ, "TEXMFVAR": str(paper), "HOME": str(paper)}
+    result = subprocess.run(command, cwd=paper, env=environment, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout[-2000:]
+    assert "Overfull" not in result.stdout
+    for name in ("window-wobble.pdf", "curve-wobble.pdf", "filmstrip.pdf"):
+        assert re.search(rb"/MediaBox \[ 0 0 234 ", (paper / name).read_bytes())  # 3.25 inches
+
+
+@pytest.mark.parametrize("num_models", [3, 5], ids=["one plot", "a panel per model"])
+def test_highlighted_model_has_one_color_for_line_and_band(num_models, tmp_path, monkeypatch):
+    figures = []
+    monkeypatch.setattr(saving, "save_pdf", lambda figure, *_: figures.append(figure))
+    report = stability_report({f"m{n}": [stability_scores(2.0 + n), stability_scores()] for n in range(num_models)})
+    draw_survival(replace(report, highlight="m1"), ReportFolder(tmp_path))
+    color = HIGHLIGHT_STYLE["color"]
+    (axes,) = [axes for axes in figures[0].axes if any(line.get_color() == color for line in axes.lines)]
+    bands = [band for band in axes.findobj(PolyCollection) if to_hex(band.get_facecolor()[0]) == color]
+    assert bands == [max(axes.findobj(PolyCollection), key=lambda band: band.get_alpha())]
+
+
+def test_bold_title_of_a_panel_stays_inside_the_figure(tmp_path, monkeypatch):
+    figures = []
+    monkeypatch.setattr(saving, "save_pdf", lambda figure, *_: figures.append(figure))
+    names = ["a", "resampling-resampling-forcing", "c", "d", "e"]
+    report = stability_report({name: [stability_scores(9.0 - n)] for n, name in enumerate(names)})
+    draw_survival(replace(report, highlight=names[1]), ReportFolder(tmp_path))
+    (figure,) = figures
+    figure.draw_without_rendering()
+    right_panel = figure.axes[1]
+    assert right_panel.get_title("left").startswith("Resampling")
+    assert right_panel.get_tightbbox().x1 <= figure.bbox.width
+
+
+def test_filmstrip_shows_the_frames_at_its_time_labels(store, tmp_path, monkeypatch, blank_figures):
+    figures = []
+    monkeypatch.setattr(filmstrip, "save_pdf", lambda figure, *_, **__: figures.append(figure))
+    write_report(store, folder=tmp_path, options=ReportOptions(filmstrip="otter", methods="beta=Ours,alpha"))
+    (axes,) = figures[0].axes
+    prompt, first, second, *times = (text.get_text() for text in axes.texts)
+    assert (prompt, first, second, times[0], times[-1]) == ("“An otter”", "Ours", "Alpha", "0 s", "11.5 s")
+    frames = [round(2 * float(time.removesuffix(" s"))) for time in times]
+    assert [image.get_array()[0, 0, 0] for image in axes.images] == [10 * frame for frame in frames] * 2
+
+
+def test_filmstrip_takes_the_chosen_prompt(store):
+    data = build_full_report(gather([store]), ReportOptions())
+    for query, prompt in (("", "fox"), ("crane", "crane"), ("PAPER cr", "crane")):
+        assert {video.prompt.id for video in filmstrip.choose_filmstrip_videos(data, query)} == {prompt}
+
+
+@pytest.mark.parametrize(
+    ("option", "message"),
+    [
+        ({"filmstrip": "a zebra"}, r"matches no prompts.*otter \(An otter\)"),
+        ({"filmstrip": "a"}, "matches 3 prompts"),
+        ({"highlight": "omega"}, "unknown model. Available: Alpha, Beta"),
+    ],
+)
+def test_unknown_prompt_or_model_is_rejected_before_writing(store, tmp_path, option, message):
+    with pytest.raises(ConfigError, match=message):
+        write_report(store, folder=tmp_path / "report", options=ReportOptions(**option))
+    assert not (tmp_path / "report").exists()

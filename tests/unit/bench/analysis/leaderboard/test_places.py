@@ -1,0 +1,136 @@
+"""A reader can recompute the sentence under Table 1 from the printed table, in each of its formats."""
+
+import re
+from dataclasses import replace
+from typing import NamedTuple
+
+import numpy as np
+import pytest
+from bs4 import BeautifulSoup
+from scipy.stats import rankdata
+
+from bench.analysis.leaderboard.report import set_variants_apart
+from bench.reporting.html.page import render_page
+from bench.reporting.html.previews import Previews
+from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.paper_table import format_table_1_latex
+from bench.reporting.terminal.summary import format_summary
+from tests.support.stable_runs import stability_scores
+from tests.support.table_1 import TERMINAL, build_from_videos, make_scored_video
+
+RANKED_COLUMNS = {"appendix MAWE": (0, 1), "SCuts": (2, 1), "CLIP": (3, -1)}
+"""The position of each column that the sentence ranks, and the factor that makes lower better."""
+
+
+class Row(NamedTuple):
+    competes: bool
+    means: list[float]
+    marks: list[int]  # 1 for the best mean, 2 for the second best, and otherwise 0
+
+
+def make_random_run(rng):
+    """Return a report with ties, stagnation, and missing and undefined scores, and its stagnant videos by title."""
+    videos, stagnant = [], {}
+    num_prompts = rng.choice([4, 12])
+    for model in [*(f"m{index}" for index in range(rng.integers(4, 8))), "variant", "pan", "still"]:
+        fault = rng.choice(["undefined", "unscored", "gap", "few", "frozen", *["none"] * 9])
+        if model in ("m0", "m1"):
+            fault = "none"
+        steps = rng.integers(0, 4, 4) - (model == "still")
+        means = np.array([20, 5, 1, 30]) + steps + rng.choice([0, 0.001], 4)  # Only hidden digits break some ties.
+        stagnant[model.title()] = []
+        for number in range(2 if fault == "few" else num_prompts):
+            values = means.tolist()
+            if fault == "undefined" or (fault == "gap" and number == 0):
+                values[:2] = None, None
+            video = make_scored_video(model, number, values, flag="frozen" * (fault == "frozen"))
+            stagnates = rng.random() < 0.4
+            stagnant[model.title()].append(stagnates)
+            scores = stability_scores(stagnation=1.0 if stagnates else None) | video.scores
+            if fault == "unscored":
+                del scores["clip"]
+            videos.append(replace(video, scores=scores))
+    return set_variants_apart(build_from_videos(videos), frozenset({"variant"})), stagnant
+
+
+def parse_row(cells, competes, best, second):
+    numbers = [re.search(r"\d+(\.\d+)?", cell) for cell in cells]
+    marks = [(best in cell) + 2 * (second in cell) for cell in cells]
+    return Row(competes, [float(number[0]) if number else np.nan for number in numbers], marks)
+
+
+def read_screen(report):
+    text = format_summary(report, replace(TERMINAL, width=100, height=21))
+    table, sentences = text.split("Best mean rank")
+    rows = {}
+    for match in re.finditer(r"(?m)^(M\d|Variant|Pan|Still)(‡?) +(.*)", table):
+        cells = re.sub(r" \(\d+ of \d+\)", "", match[3]).split()[:4]
+        rows[match[1]] = parse_row(cells, not match[2] and match.start() < table.index("─"), "*", "+")
+    return rows, " ".join(sentences.split())
+
+
+def read_page(report):
+    page = render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {})
+    section = BeautifulSoup(re.search(r'<section id="table-1">.*?</section>', page, re.DOTALL)[0], "html.parser")
+    rows = {}
+    for row in section.select("tbody tr"):
+        cells = [f"{cell.span.text} {cell['class']}" for cell in row.select("td")[:4]]
+        competes = row.parent is section.tbody and "‡" not in row.th.text
+        rows[row["data-method"].title()] = parse_row(cells, competes, "best", "second")
+    return rows, section.p.text.removeprefix("Best mean rank")
+
+
+def read_latex(report):
+    source = re.sub(r"(?m)^%.*", "", format_table_1_latex(report.table_1, report))
+    rows = {}
+    for match in re.finditer(r"(?m)^(M\d|Variant|Pan|Still)(.*?) & (.*)", source):
+        competes = "daggerdbl" not in match[2] and match.start() < source.index("Variants")
+        rows[match[1]] = parse_row(match[3].split(" & "), competes, "textbf", "underline")
+    return rows, re.search(r"Best mean rank(.*)", source)[1]
+
+
+def list_losses(rows, sentences, title):
+    """Return the printed means of the rows that can get a mark in a column."""
+    position, factor = RANKED_COLUMNS[title]
+    gaps = re.findall(r"([^.]*) no mean rank: ([^.]*)", sentences)
+    without_place = " ".join(names for names, columns in gaps if title in columns)
+    losses = {name: factor * row.means[position] for name, row in rows.items() if row.competes}
+    return {name: loss for name, loss in losses.items() if name not in without_place and not np.isnan(loss)}
+
+
+def is_remarkable(stagnant, name, rivals):
+    share = np.mean(stagnant[name])
+    surplus = share - np.median([np.mean(stagnant[rival]) for rival in rivals])
+    return share > 0.5 or surplus + 1e-9 >= max(0.25, 2 / len(stagnant[name]))
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_the_sentence_follows_from_the_printed_table(seed):
+    report, stagnant = make_random_run(np.random.default_rng(seed))
+    for read in (read_screen, read_page, read_latex):
+        rows, sentences = read(report)
+        assert {*re.findall(r"M\d|Pan|Still", sentences)} <= rows.keys()
+        ranks, places = {name: [] for name in rows}, {name: [] for name in rows}
+        for title, (position, _) in RANKED_COLUMNS.items():
+            losses = list_losses(rows, sentences, title)
+            values = list(losses.values())
+            marks = dict.fromkeys(rows, 0)
+            for name, rank, place in zip(losses, rankdata(values), map(int, rankdata(values, "min")), strict=True):
+                ordinal = {1: "1st", 2: "2nd", 3: "3rd"}.get(place, f"{place}th")
+                places[name].append(f"{'joint ' * bool(rank != place)}{ordinal} in {title}")
+                ranks[name].append(rank)
+                marks[name] = place if place <= 2 else 0
+            assert {name: row.marks[position] for name, row in rows.items()} == marks
+
+        mean_ranks = {name: np.mean(own) for name, own in ranks.items() if len(own) == len(RANKED_COLUMNS)}
+        assert {"M0", "M1"} <= mean_ranks.keys()
+        leaders = [name for name, rank in mean_ranks.items() if rank == min(mean_ranks.values())]
+        names, claim = re.match(r": (.*?) (\(.*?\)|tie with a mean rank of \S+)", sentences).groups()
+        assert re.findall(r"M\d", names) == leaders
+        if len(leaders) == 1:
+            assert claim == f"({', '.join(places[leaders[0]])})"
+        else:
+            assert claim == f"tie with a mean rank of {mean_ranks[leaders[0]]:.3g}"
+        counts = re.findall(r"(M\d) has [^;.]*?(\d+)/\d+ stagnant", sentences)
+        remarkable = [name for name in leaders if is_remarkable(stagnant, name, mean_ranks.keys() - {name})]
+        assert counts == [(name, str(sum(stagnant[name]))) for name in remarkable]

@@ -1,0 +1,168 @@
+"""The scorecard follows the first failure of any kind, and names its cause."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from bench import load
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.records.sources import gather
+from bench.analysis.records.time_to_failure import add_time_to_failure
+from bench.analysis.sentences.outcomes import describe_video
+from bench.analysis.temporal.stability import VideoStability
+from bench.reporting import write_report
+from bench.reporting.tables.display import arrange_for_display
+from bench.store.bundles import open_records
+from bench.store.records import StoredScore
+from bench.store.store import Store
+from metrics.api import MetricInfo
+from metrics.failures import accuracy as failure_accuracy
+from metrics.failures.rules import ScoredVideo, find_failures
+from metrics.failures.switches import Switches
+from metrics.stability import accuracy
+from metrics.stability.degradation import Degradation
+from metrics.stability.severity import build_series
+from tests.support.reports import make_report, make_sources
+from tests.support.sample_run import FPS, NUM_FRAMES, write_video
+from tests.support.series.stillness import stillness
+from tests.support.stable_runs import stability_report, stability_run, stability_scores
+
+
+def find(num_frames=900, frozen=(), cuts=(), **facts):
+    return find_failures(ScoredVideo(stillness(num_frames, frozen, cuts), num_frames, fps=10.0, **facts)).first_frames
+
+
+CLEAN = stability_scores() | stillness()
+FREEZES = stability_scores() | stillness(frozen=range(8, NUM_FRAMES))
+BLURS = stability_scores(7.0) | stillness()
+STAGNATES = stability_scores(stagnation=0.0) | stillness()
+
+
+@pytest.mark.parametrize(
+    ("frozen", "expected"),
+    [
+        (range(100, 150), {"freeze": 100}),
+        (range(900), {"freeze": 0}),
+        ([frame for frame in range(100, 900) if frame % 12], {"freeze": 100}),
+        (range(100, 130), {}),
+        ([frame for frame in range(900) if frame % 4], {}),
+    ],
+    ids=["lasting", "throughout", "keyframes", "brief", "duplicated frames"],
+)
+def test_only_a_lasting_freeze_is_a_failure(frozen, expected):
+    assert find(frozen=frozen) == expected
+
+
+@pytest.mark.parametrize(
+    ("cuts", "expected"), [((50, 100, 150, 200), {"cuts": 150}), ((50, 100), {}), ((50, 400, 800), {})]
+)
+def test_only_recurring_cuts_are_a_failure(cuts, expected):
+    assert find(cuts=cuts) == expected
+
+
+@pytest.mark.parametrize(("correlation", "expected"), [(0.99, {}), (0.8, {"cuts": 750})])
+def test_coarse_keyframes_are_not_recurring_cuts(correlation, expected):
+    scores = stillness(900, cuts=(250, 500, 750))
+    scores["stillness"].series["correlation"] = [correlation] * 899
+    assert find_failures(ScoredVideo(scores, 900, fps=25.0)).first_frames == expected
+
+
+def test_recurring_cuts_are_dated_alike_wherever_the_video_ends():
+    assert [find(length, cuts=(50, 100, 150)).get("cuts") for length in (149, 160, 900)] == [None, 150, 150]
+
+
+def test_requested_cuts_and_the_shared_first_chunk_do_not_count():
+    cuts = (10, 100, 150)
+    assert find(cuts=cuts, switches=Switches(cuts, cuts)) == {}
+    assert find(cuts=cuts, shared_frames=16) == {}
+    assert find(frozen=range(900), shared_frames=16) == {"freeze": 16}
+
+
+def test_the_order_and_the_summary_follow_the_first_failure_and_the_stable_time_does_not():
+    info, records = stability_run({"a": [FREEZES] * 8, "b": [BLURS] * 8})
+    report = arrange_for_display(make_report(info, [replace(record, video_sha256=record.key) for record in records]))
+    times = [(row.method, row.scores["time_to_failure"].mean, row.scores["stable_time"].mean) for row in report.rows]
+    assert times == [("b", 7.0, 7.0), ("a", 4.0, 12.0)]
+    assert report.rows[1].lower_bounds == {"stable_time"}
+    assert report.scorecard.verdict.startswith("B lasts significantly longest")
+    assert [row.finding_text for row in report.scorecard.rows] == ["blur 8/8", "freezes at 4.0 s (8/8)"]
+
+
+def test_the_most_frequent_cause_is_the_main_finding():
+    (row,) = stability_report({"a": [BLURS, FREEZES, FREEZES]}).scorecard.rows
+    assert (row.failed_text, row.finding_text) == ("3/3", "freeze 2/3")
+
+
+def test_hiding_the_column_does_not_hide_a_failure():
+    sources = make_sources(*stability_run({"a": [FREEZES] * 2, "b": [CLEAN] * 2}))
+    report = build_full_report(sources, ReportOptions(metrics="stable_time"))
+    assert [column.name for column in report.columns] == ["stable_time"]
+    assert [(row.failed_text, row.finding_text) for row in report.scorecard.rows] == [
+        ("0/2", ""),
+        ("2/2", "freeze 2/2"),
+    ]
+
+
+def test_models_are_compared_only_on_the_checks_that_all_of_them_have():
+    report = stability_report({"new": [FREEZES] * 2, "old": [stability_scores()] * 2})
+    assert [row.scores["time_to_failure"].mean for row in report.rows] == [12.0, 12.0]
+    assert "Time to failure counts only broken start and degradation." in report.detector
+    findings = {row.model.method: row.finding_text for row in report.scorecard.rows}
+    assert findings == {"old": "", "new": "freeze in 2 (not counted)"}
+
+
+def test_a_plugin_keeps_the_name():
+    _, records = stability_run({"a": [CLEAN | {"time_to_failure": StoredScore(99.0)}]})
+    plugin = MetricInfo("time_to_failure", "Mine", "", "lower", "1+abc")
+    assert add_time_to_failure([plugin], records) == ((plugin,), tuple(records))
+
+
+def test_a_model_that_stagnates_where_another_moves_is_not_the_winner():
+    report = stability_report({"idle": [STAGNATES] * 10, "moving": [BLURS] * 10})
+    assert report.scorecard.verdict.startswith("No clear winner: Idle lasts longest, but is stagnant")
+    assert not report.has_winner("time_to_failure")
+
+
+@pytest.mark.slow
+def test_only_a_model_that_holds_up_is_green_and_a_bundle_derives_the_column_again(tmp_path, blank_figures):
+    info, records = stability_run({"good": [CLEAN] * 2, "idle": [STAGNATES] * 2, "stuck": [FREEZES] * 2})
+    store = Store(tmp_path / "run")
+    store.open(info)
+    for record in records:
+        store.save(write_video(store, record))
+    bundle = tmp_path / "run.zip"
+    page = write_report(store, options=ReportOptions(bundle=bundle)).read_text()
+    assert [name for name in info.methods if f'class="lane holds" data-method="{name}"' in page] == ["good"]
+    times = load(bundle).query("metric == 'time_to_failure'")
+    assert times["value"].tolist() == [12.0] * 4 + [4.0] * 2
+    assert not any("time_to_failure" in record.scores for record in gather([open_records(str(bundle))]).records)
+
+
+@pytest.mark.parametrize(
+    ("seconds", "expected"), [(12, "flagged 6 of 100"), (60, "flagged 30 of 100"), (600, "untested at 600 s")]
+)
+def test_the_accuracy_of_all_checks_is_quoted_for_the_length_of_the_videos(seconds, expected, monkeypatch):
+    short, long = failure_accuracy.LENGTH_BANDS
+    bands = {short: accuracy.DetectorAccuracy(2, 10, 6, 100), long: accuracy.DetectorAccuracy(1, 10, 30, 100)}
+    monkeypatch.setattr(failure_accuracy, "ACCURACY_BY_LENGTH", {("pixels", Degradation.info.version): bands})
+    frames = round(seconds * FPS)
+    info, (record,) = stability_run({"a": [stability_scores(num_frames=frames)]})
+    assert expected in make_report(info, [replace(record, num_frames=frames)]).detector
+
+
+@pytest.mark.parametrize(
+    ("start", "stop", "expected"), [(2, 12, "is only temporary"), (17, 24, "rests on the last seconds")]
+)
+def test_a_degradation_that_does_not_last_is_qualified(start, stop, expected):
+    severity = np.zeros(NUM_FRAMES)
+    severity[start:stop] = 3.0
+    scores = stability_scores(start / FPS)
+    scores["degradation"] = replace(scores["degradation"], series=build_series([*range(NUM_FRAMES)], severity, FPS))
+    assert expected in stability_report({"a": [scores]}).scorecard.verdict
+
+
+def test_a_video_that_holds_up_names_the_degradation_from_which_it_recovers():
+    video = VideoStability(60.0, None, ("blur",), 1.9, None, degradation_onset=21.0)
+    assert describe_video(video).endswith("recovers from a mild degradation at 21.0 s).")

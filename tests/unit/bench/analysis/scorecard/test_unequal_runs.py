@@ -1,0 +1,213 @@
+"""With unequal lengths, missing videos and mixed releases, every claim follows from the per-video values.
+
+The expected values come from how the videos were drawn, and from a sign-flip test that shares no code with the product.
+"""
+
+import random
+import re
+from dataclasses import dataclass, replace
+from itertools import product
+
+import numpy as np
+import pytest
+
+from bench.analysis.leaderboard.failed_videos import list_failed_videos
+from bench.analysis.leaderboard.report import build_run_report
+from bench.analysis.regression.gate import CompareOptions, compare_versions
+from bench.analysis.regression.runs import combine_versions
+from bench.reporting.tables.comparison_text import list_comparison_notes
+from bench.reporting.tables.paper_table import format_paper_table
+from bench.store.records import StoredScore
+from tests.support.reports import make_sources
+from tests.support.stable_runs import stability_run, stability_scores
+
+pytestmark = pytest.mark.slow
+
+NAME = "time_to_failure"
+MODELS = ("Ant", "Bee", "Cat", "Dog")
+PROMPTS = 10
+FPS = 4
+FRAMES = 160
+SLIGHTLY_SHORT, TRUNCATED = 146, 60
+ONSETS = [[None], [None], [None] * 4 + [120], [12, 20, 32], [12, 20, 32], [80, 100], [None, 40, 152]]
+"""The kinds of model, each as the frames from which its videos draw their failure."""
+
+MIN_PROMPTS = 6
+LEVEL = 0.05
+
+
+@dataclass(frozen=True)
+class Video:
+    """A video that degrades or freezes at `frame`. A quiet scene looks frozen from its start by the older rules."""
+
+    length: int
+    kind: str
+    frame: int | None
+
+    def find_onset(self, has_old_rules):
+        if self.kind == "quiet":
+            return 0 if has_old_rules else None
+        return self.frame
+
+
+def draw_run(rng):
+    """Return the videos by model and prompt, and the models that an earlier release scored."""
+    run = {}
+    for model in MODELS[: rng.choice([2, 3, 4, 4])]:
+        prompts = rng.sample(range(PROMPTS), rng.choice([PROMPTS] * 4 + [9, 7, 3, 1, 1]) if run else PROMPTS)
+        usual_length = rng.choice([FRAMES, FRAMES, SLIGHTLY_SHORT])
+        onsets = rng.choice(ONSETS)
+        truncated = rng.sample(prompts, min(len(prompts), rng.choice([0] * 10 + [1, 2])))
+        run[model] = {}
+        for prompt in prompts:
+            length = TRUNCATED if prompt in truncated else usual_length
+            frame = rng.choice(onsets)
+            if frame is None or frame >= length:
+                video = Video(length, rng.choice(["clean"] * 9 + ["quiet"]), None)
+            else:
+                can_freeze = length - frame > 6 * FPS
+                video = Video(length, rng.choice(["degradation", "freeze"]) if can_freeze else "degradation", frame)
+            run[model][prompt] = video
+    return run, {model for model in run if rng.random() < 0.2}
+
+
+def score_video(video, is_old):
+    first_repeat = {"quiet": 0, "freeze": video.frame}.get(video.kind, video.length)
+    frozen = [float(frame >= first_repeat) for frame in range(1, video.length)]
+    series = {"frozen": frozen, "difference": [0.0 if value else 4.0 for value in frozen]}
+    if not is_old:
+        still_from = video.frame - 1 + FPS if video.kind == "freeze" else video.length
+        series["local_change"] = [20.0 * (frame < still_from) for frame in range(video.length)]
+    onset = video.frame / FPS if video.kind == "degradation" else None
+    return stability_scores(onset, num_frames=video.length, fps=FPS) | {"stillness": StoredScore(0.0, {}, series)}
+
+
+def build_sources(run, old_models):
+    info, templates = stability_run({model.lower(): [{}] * PROMPTS for model in run})
+    records = []
+    for template in templates:
+        prompt = info.prompts.index(template.prompt)
+        if video := run[template.title].get(prompt):
+            facts = {"num_frames": video.length, "fps": float(FPS), "source": f"{prompt}.mp4", "start": "", "seams": ()}
+            records.append(replace(template, scores=score_video(video, template.title in old_models), **facts))
+    return make_sources(replace(info, cells=tuple(f"{record.method}/{record.key}" for record in records)), records)
+
+
+def pair_times(first, second, has_old_rules, limit=FRAMES):
+    """Return the seconds of two models on their shared prompts, [2, prompts], capped at the shorter video."""
+    times = []
+    for prompt in first.keys() & second.keys():
+        pair = first[prompt], second[prompt]
+        horizon = min(limit, *(video.length for video in pair))
+        onsets = [video.find_onset(has_old_rules) for video in pair]
+        times.append([horizon if onset is None else min(onset, horizon) for onset in onsets])
+    return np.reshape(times, (-1, 2)).T / FPS
+
+
+def p_of_win(times):
+    """Return the two-sided p-value if the first model lasts longer, and otherwise 1."""
+    differences = times[0] - times[1]
+    if differences.sum() <= 0:
+        return 1.0
+    signs = np.array(list(product([1, -1], repeat=len(differences))))
+    return np.mean(np.abs(signs @ differences) >= differences.sum() - 1e-9)
+
+
+def check_note_on_older_scores(notes, run, old_models):
+    changed = [video for model in run.keys() - old_models for video in run[model].values() if video.kind == "quiet"]
+    advice = re.findall(r"time to failure of (\d+) videos? of .*? Score (.*?) again", " ".join(notes))
+    expected = [(len(changed), old_models)] if changed and old_models else []
+    assert [(int(count), {*MODELS} & {*re.findall(r"\w+", names)}) for count, names in advice] == expected
+
+
+def check_evidence(report, run, has_old_rules):
+    expected = {}
+    for model, videos in run.items():
+        for prompt, video in videos.items():
+            if (onset := video.find_onset(has_old_rules)) is not None:
+                expected[model, f"{prompt}.mp4"] = onset
+    failed = list_failed_videos(report)
+    assert {(video.record.title, video.record.source): video.frame for video in failed} == expected
+    assert all(video.frame in video.clip for video in failed)
+    for row in report.scorecard.rows:
+        num_failed = sum(model == row.model.title for model, _ in expected)
+        assert row.failed_text == f"{num_failed}/{len(run[row.model.title])}"
+    assert report.scorecard.verdict.startswith("No failure found (") <= (not expected)
+
+
+def check_leaders(report, run, has_old_rules):
+    lengths = [video.length for videos in run.values() for video in videos.values()]
+    limit = FRAMES if TRUNCATED in lengths else min(lengths)
+    p = {(a, b): p_of_win(pair_times(run[a], run[b], has_old_rules, limit)) for a, b in product(run, repeat=2)}
+    strict_level = LEVEL / len(p)  # Below this, a win survives any correction.
+    verdict = report.scorecard.verdict
+    leaders = {row.model.title for row in report.scorecard.rows if row.leads}
+    means = {row.model.title: float(row.time_text.split()[-2]) for row in report.scorecard.rows}
+
+    bold = re.findall(r"^(\w+)[^&]* & [^&]*textbf", format_paper_table(report), re.MULTILINE)
+    assert {*bold} == leaders
+    for first, second in product(leaders, repeat=2):
+        assert len(run[first].keys() & run[second].keys()) >= MIN_PROMPTS
+    if leaders:
+        best = max(leaders, key=means.get)
+        assert any(p[leader, model] < LEVEL for leader in leaders for model in run)
+        assert all(p[best, leader] >= strict_level for leader in leaders)
+
+    claim, _, _ = verdict.partition(";")
+    named = [word for word in re.findall(r"\w+", claim.partition(", but")[0]) if word in run]
+    if "significantly" in claim:
+        winner, *losers = named
+        assert leaders == {winner}
+        for loser in run.keys() - {winner} if "longest" in claim else losers:
+            assert p[winner, loser] < LEVEL
+            assert means[winner] > means[loser]
+    elif "tie for the lead" in claim:
+        assert leaders == {*named}
+        for other in () if "among the ranked models" in claim else run.keys() - leaders:
+            assert any(p[leader, other] < LEVEL for leader in leaders)
+    else:
+        assert not leaders
+
+    contenders = {model for model in run if len(run[model]) >= MIN_PROMPTS}
+    for model in contenders:
+        wins = [p[model, rival] < strict_level and means[model] > means[rival] for rival in contenders - {model}]
+        if wins and all(wins) and TRUNCATED not in lengths:
+            assert leaders == {model}
+
+
+def check_gate(sources, run, old_models):
+    old_model, new_model = pair = MODELS[:2]
+    old, new = run[old_model], run[new_model]
+    old_models = old_models & {*pair}
+    versions = combine_versions(*((sources, model.lower(), model) for model in pair))
+    gate = compare_versions(versions, CompareOptions(metrics=[NAME], fail_if_worse=True))
+    check_note_on_older_scores(list_comparison_notes(gate), {old_model: old, new_model: new}, old_models)
+
+    newly_failing = {}
+    for prompt, video in new.items():
+        onset = video.find_onset(bool(old_models))
+        if onset is not None and old[prompt].find_onset(bool(old_models)) is None:
+            newly_failing[f"{prompt}.mp4"] = onset / FPS
+    assert {failure.video: failure.seconds for failure in gate.overview.new_failures} == newly_failing
+
+    times = pair_times(old, new, bool(old_models))
+    (row,) = [row for row in gate.rows if row.metric == NAME]
+    if row.videos:
+        assert [row.old, row.new] == pytest.approx(times.mean(axis=1))
+    is_incomplete = len(new) < len(old) or any(new[prompt].length == TRUNCATED < old[prompt].length for prompt in new)
+    if is_incomplete:
+        assert not gate.passed
+    elif row.videos:
+        assert bool(row.failures) == (p_of_win(times) < LEVEL)
+
+
+@pytest.mark.parametrize("seed", range(26))
+def test_the_sentence_the_bold_cells_the_evidence_and_the_gate_follow_from_the_videos(seed, monkeypatch):
+    monkeypatch.setattr("bench.reporting.tables.paper_table.list_comments", lambda *_: [])  # Slow, and not read here.
+    run, old_models = draw_run(random.Random(seed))
+    sources = build_sources(run, old_models)
+    report = build_run_report(sources)
+    check_evidence(report, run, bool(old_models))
+    check_leaders(report, run, bool(old_models))
+    check_note_on_older_scores(report.scorecard.notes, run, old_models)
+    check_gate(sources, run, old_models)

@@ -1,0 +1,204 @@
+"""The scorecard names a winner only if the tests support one, and fits on a screen."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import build_full_report
+from bench.reporting.tables.paper_table import format_paper_table
+from bench.reporting.terminal.scorecard import format_scorecard
+from bench.reporting.terminal.screen import Screen
+from bench.reporting.terminal.summary import format_summary
+from bench.store.records import StoredScore
+from tests.support.reports import make_report, make_sources
+from tests.support.sample_run import FPS, NUM_FRAMES
+from tests.support.stable_runs import stability_report, stability_run, stability_scores
+
+pytestmark = pytest.mark.slow
+
+HOLDS = stability_scores()
+STAGNATES = stability_scores(stagnation=4.0)
+EARLY = stability_scores(2.0)
+LATE = stability_scores(6.0, "noise")
+
+TERMINAL = Screen(width=80, details=False, height=24)
+
+
+def with_motion(scores, difference, contrast=0.2):
+    return scores | {
+        "stillness": StoredScore(0.0, {}, {"difference": [difference] * (NUM_FRAMES - 1)}),
+        "exposure": StoredScore(0.0, {}, {"contrast": [contrast] * NUM_FRAMES}),
+    }
+
+
+def list_cells(scorecard):
+    return [(row.model.title, row.failed_text, row.time_text, row.finding_text) for row in scorecard.rows]
+
+
+@pytest.mark.parametrize(
+    ("videos", "verdict"),
+    [
+        ({"a": [EARLY] * 8, "b": [LATE] * 8}, "B lasts significantly longest (8 prompts, 12 s)."),
+        ({"a": [HOLDS] * 8, "b": [HOLDS] * 7 + [LATE]}, "No clear difference between A and B (8 prompts, 12 s)."),
+        ({"a": [HOLDS] * 9, "b": [HOLDS] * 9, "c": [EARLY] * 9}, "A and B tie for the lead (9 prompts, 12 s)."),
+        (
+            {"a": [HOLDS] * 4, "b": [EARLY] * 4},
+            "4 of 8 videos fail; too few prompts to rank the models (4 prompts, 12 s).",
+        ),
+        ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, "No failure found (3 prompts, 12 s)."),
+        ({"a": [HOLDS] * 2, "b": [STAGNATES] * 2}, "No failure found, but B is stagnant (2 prompts, 12 s)."),
+        (
+            {"a": [STAGNATES] * 10, "b": [LATE] * 10},
+            "No clear winner: A lasts longest, but is stagnant (10 prompts, 12 s).",
+        ),
+        ({"a": [HOLDS] * 2}, "No failure found in any video of A (2 prompts, 12 s)."),
+        ({"a": [EARLY, EARLY, HOLDS]}, "2 of 3 videos of A fail; main finding: blur 2/3 (3 prompts, 12 s)."),
+        ({"a": [stability_scores(3.5, "blur,color_cast")]}, "A degrades after 3.5 s of 12 s (blur, color cast)."),
+        ({"a": [STAGNATES]}, "No failure found in 12 s of A, though it is stagnant after 4.0 s."),
+    ],
+)
+def test_verdict(videos, verdict):
+    assert stability_report(videos).scorecard.verdict == verdict
+
+
+def test_rows_are_ordered_by_the_mean_and_count_every_failure():
+    scorecard = stability_report({"late": [LATE] * 4, "early": [EARLY, HOLDS] * 2, "clean": [HOLDS] * 4}).scorecard
+    assert list_cells(scorecard) == [
+        ("Clean", "0/4", "≥ 12.0 s", ""),
+        ("Early", "2/4", "≥ 7.0 s", "blur 2/4"),
+        ("Late", "4/4", "6.0 s", "noise 4/4"),
+    ]
+    assert [row.holds_up for row in scorecard.rows] == [True, False, False]
+
+
+@pytest.mark.parametrize("seconds", [12, 180, 240])
+def test_a_few_mild_failures_are_counted_and_not_excused(seconds):
+    """The detector's false alarms were measured on videos of up to 180 s, which must not affect the count."""
+    num_frames = round(seconds * FPS)
+    mild = stability_scores(6.0, "noise", num_frames=num_frames)
+    mild["degradation"] = replace(mild["degradation"], value=1.9)
+    info, records = stability_run({"a": [mild] + [stability_scores(num_frames=num_frames)] * 127})
+    scorecard = make_report(info, [replace(record, num_frames=num_frames) for record in records]).scorecard
+    (row,) = scorecard.rows
+    assert (row.failed_text, row.holds_up) == ("1/128", False)
+    assert f"{seconds} s" in scorecard.verdict
+
+
+@pytest.mark.parametrize("few", [HOLDS, LATE, EARLY], ids=["best", "between", "worst"])
+def test_a_model_with_too_few_videos_neither_leads_nor_is_beaten(few):
+    videos = {"good": [HOLDS] * 11 + [LATE], "bad": [stability_scores(4.0)] * 12, "few": [few]}
+    scorecard = stability_report(videos).scorecard
+    assert scorecard.verdict.startswith("Good lasts significantly longer than Bad; Few is not ranked")
+    assert [row.model.title for row in scorecard.rows if row.leads] == ["Good"]
+    assert "Few has too few prompts for a test: this table needs 7." in scorecard.notes
+
+
+def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
+    videos = {
+        "calm": [with_motion(HOLDS, 2.0)] * 9,
+        "lively": [with_motion(HOLDS, 8.0)] * 9,
+        "poor": [with_motion(EARLY, 4.0)] * 9,
+    }
+    scorecard = stability_report(videos).scorecard
+    assert scorecard.verdict.startswith("Calm and Lively tie for the lead, but Lively moves 4.0 times as much as Calm")
+    assert [row.motion_text for row in scorecard.rows] == ["0.5×", "2.0×", "1.0×"]
+    assert scorecard.notes[0] == "No failure found for Calm and Lively. Use longer videos to tell them apart."
+
+
+@pytest.mark.parametrize(
+    ("rival", "motion", "finding"),
+    [(HOLDS, 10.0, "very little motion"), (LATE, 10.0, "very little motion"), (HOLDS, 3.0, ""), (EARLY, 10.0, "")],
+)
+def test_very_little_motion_is_a_finding_unless_the_rival_collapses_at_once(rival, motion, finding):
+    videos = {"calm": [with_motion(HOLDS, 1.0)] * 3, "rival": [with_motion(rival, motion)] * 3}
+    assert stability_report(videos).scorecard.rows[0].finding_text == finding
+
+
+def test_the_legend_says_when_the_average_motion_leaves_out_a_model():
+    motions = {"a": 2.0, "b": 8.0, "short": 40.0}
+    info, records = stability_run({name: [with_motion(HOLDS, motion)] * 3 for name, motion in motions.items()})
+    records = [replace(record, num_frames=4) if record.method == "short" else record for record in records]
+    scorecard = make_report(info, records).scorecard
+    assert [row.motion_text for row in scorecard.rows if row.model.ranked] == ["0.5×", "2.0×"]
+    assert scorecard.legend.endswith("Motion: 1× is the average ranked model.")
+
+
+def test_the_paper_table_has_the_motion_of_the_scorecard_which_ignores_broken_videos():
+    info, records = stability_run({"calm": [with_motion(HOLDS, 2.0)] * 3, "lively": [with_motion(HOLDS, 8.0)] * 3})
+    records[0] = replace(records[0], broken="noise", scores=with_motion(HOLDS, 80.0))
+    report = make_report(info, records)
+    assert {row.model.title: row.motion_text for row in report.scorecard.rows} == {"Calm": "0.5×", "Lively": "2.0×"}
+    source = format_paper_table(report)
+    assert re.findall(r"^(\w+) & .* & ([\d.]+)\$\\times", source, re.MULTILINE) == [("Lively", "2.0"), ("Calm", "0.5")]
+    assert r"Motion: 1$\times$ is the average model." in source
+
+
+def test_a_note_says_what_a_leader_lacks():
+    slow = {"slow": [with_motion(HOLDS, 1.0)] * 8, "fast": [with_motion(LATE, 4.0)] * 8}
+    assert stability_report(slow).scorecard.notes[0] == "Slow has 75% less motion than Fast."
+    pale = {"pale": [with_motion(HOLDS, 2.0, contrast=0.1)] * 8, "rich": [with_motion(HOLDS, 4.0)] * 8}
+    assert stability_report(pale).scorecard.notes[0] == "Pale has 50% less contrast than Rich."
+
+
+def test_a_changing_subject_is_a_finding():
+    changes = {"subject_drift": StoredScore(0.9, {"onset_frame": 40, "onset_seconds": 5.0})}
+    (row,) = stability_report({"a": [HOLDS | changes, HOLDS]}).scorecard.rows
+    assert (row.finding_text, row.holds_up) == ("subject changes in 1 video", False)
+
+
+def make_models(count, prefix="model"):
+    videos = {f"{prefix}{index}": [stability_scores(1.0 + index / 2)] * 3 + [HOLDS] for index in range(count)}
+    return stability_report(videos)
+
+
+@pytest.mark.parametrize("count", [1, 5, 15])
+def test_the_scorecard_and_the_next_step_fit_on_the_screen(count):
+    report = make_models(count)
+    lines = format_summary(report, TERMINAL).splitlines()
+    assert report.scorecard.verdict.startswith(lines[0])
+    assert len(lines) <= 20
+    assert lines[-1].endswith("--details")
+
+
+@pytest.mark.parametrize("details", [False, True])
+@pytest.mark.parametrize("width", [40, 80])
+def test_no_line_is_wider_than_the_terminal(width, details):
+    text = format_summary(make_models(5, "a-model-with-a-very-long-name-" * 2), Screen(width, details, height=24))
+    assert max(map(len, text.splitlines())) <= width
+
+
+def test_a_long_finding_is_abbreviated_instead_of_splitting_the_table():
+    scorecard = make_models(2).scorecard
+    finding = "jumps in contrast by 10% every 48 frames, at the joins between chunks"
+    rows = tuple(replace(row, findings=(finding,), brief_finding="jumps in contrast") for row in scorecard.rows)
+    lines = format_scorecard(replace(scorecard, rows=rows), TERMINAL).splitlines()
+    assert [line.endswith(" s  jumps in contrast") for line in lines if line.startswith("Model")] == [True, True]
+
+
+def test_details_precede_the_scorecard_and_have_every_note():
+    report = make_models(5)
+    before, verdict, after = format_summary(report).partition(report.scorecard.verdict)
+    assert verdict
+    assert "Stagnation ↓" in before
+    assert all(note in before for note in report.scorecard.further_notes)
+    assert after.endswith("\n".join(report.scorecard.notes))
+    assert "Stagnation ↓" not in format_summary(report, TERMINAL)
+
+
+def test_a_metric_that_the_user_names_is_shown_without_details():
+    sources = make_sources(*stability_run({"a": [HOLDS] * 2, "b": [EARLY] * 2}))
+    report = build_full_report(sources, ReportOptions(metrics="time_to_failure,stagnation"))
+    assert "Stagnation ↓" in format_summary(report, TERMINAL, requested=["time_to_failure", "stagnation"])
+
+
+@pytest.mark.parametrize("options", [{"metrics": "stagnation"}, {"metrics": "stagnation", "drift": "vde"}])
+@pytest.mark.parametrize("models", [["ours"], ["ours", "theirs"]])
+def test_a_table_without_the_time_to_failure_has_a_verdict_that_hides_no_failure(models, options):
+    run = stability_run({model: [stability_scores(4.0)] * 3 for model in models})
+    report = build_full_report(make_sources(*run), ReportOptions(**options))
+    assert "No failure" not in report.scorecard.verdict
+    assert not any(row.holds_up for row in report.scorecard.rows)
