@@ -1,4 +1,4 @@
-"""The light commands on native Windows. `tests/unit/bench/_system/test_portability.py` simulates its rules elsewhere."""
+"""The light commands on Windows. `tests/unit/bench/_system/test_portability.py` simulates its rules elsewhere."""
 
 import json
 import re

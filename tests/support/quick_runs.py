@@ -51,3 +51,6 @@ class QuickRuns:
         stdout, stderr = self._capsys.readouterr()
         assert actual == code, stderr + stdout
         return stderr + stdout
+
+
+STILL = f"{RUN} --methods still --prompts 1 --seeds 0,1,2,3,4,5 --out out --quiet"

@@ -1,4 +1,4 @@
-"""A copied or moved project keeps its videos, a relative path survives `chdir`, and a plugin can spawn processes."""
+"""A copied or moved project keeps its videos."""
 
 import os
 import shutil
@@ -10,7 +10,7 @@ import pytest
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from bench.store.store import Store
-from tests.support.repositories import define_method, define_metric, get_means, run, write
+from tests.support.repositories import define_method, get_means, run, write
 from tests.support.stores import write_flat_video
 
 BODY = "os.system('echo call >> calls.log'); level = int(Path(self.checkpoint).read_text())"
@@ -110,68 +110,3 @@ def test_an_external_program_in_a_moved_project_keeps_its_videos():
         assert get_means(run("program", set={"methods.program": section})) == {"program": 100}
         relocate(place, shutil.move)
     assert Path("repo/calls.log").read_text() == "call\n"
-
-
-# -- relative paths ----------------------------------------------------------------------------------------------------
-
-READ_WEIGHTS = "level = int(resolve_weights('hub:owner/model/model.pt', self.weights_dir).read_text())"
-
-
-@pytest.mark.parametrize("when", ["import", "generate"])
-@pytest.mark.parametrize(
-    ("setting", "value", "body", "level"),
-    [
-        ("run.weights_dir", "weights", READ_WEIGHTS, 50),
-        ("methods.ours.weights_dir", "weights", READ_WEIGHTS, 50),
-        ("methods.ours.checkpoint", "weights/last.pt", "level = int(Path(self.checkpoint).read_text())", 100),
-        ("methods.ours.checkpoint", "both.pt", "level = int(Path(self.checkpoint).read_text())", 70),
-    ],
-    ids=["run", "method", "setting", "the repository's own file"],
-)
-def test_a_relative_path_is_found_after_chdir(when, setting, value, body, level):
-    top = "import os\nfrom generators.weights import resolve_weights\n" + "os.chdir(HERE)\n" * (when == "import")
-    body = "os.chdir(HERE); " * (when == "generate") + body
-    write({"repo/method.py": define_method("ours", body, top, "weights_dir: str = ''; checkpoint: str = ''")})
-    write({"weights/owner/model/model.pt": 50, "both.pt": 60, "repo/both.pt": 70})
-    assert get_means(run("ours", "repo/method.py", set={setting: value})) == {"ours": level}
-
-
-def test_a_plugin_that_stays_in_the_directory_gets_its_settings_as_they_are():
-    write({"repo/method.py": define_method("ours", "level = 10 * len(self.mode)", fields="mode: str = ''")})
-    assert get_means(run("ours", "repo/method.py", set={"methods.ours.mode": "weights"})) == {"ours": 70}
-
-
-def test_a_metric_that_changes_the_directory_finds_its_file_and_leaves_the_results_in_place():
-    body = "os.chdir(HERE); levels += int(Path(self.checkpoint).read_text())"
-    write({"scoring/level.py": define_metric(body, "import os\n", "checkpoint: str = ''")})
-    assert generate(set={"metrics.level.checkpoint": "weights/last.pt"}) == (200, 2)
-    assert not Path("scoring/out").exists()
-
-
-# -- spawned processes -------------------------------------------------------------------------------------------------
-
-SPAWN = """
-import multiprocessing
-
-class Encoder(multiprocessing.get_context("spawn").Process):
-    def run(self):
-        sys.exit(get_level())
-
-def encode():
-    process = Encoder()
-    process.start()
-    process.join()
-    return process.exitcode
-"""
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("folder", "top"),
-    [("repo", "def get_level(): return 90"), ("my-repo", "from .levels import get_level")],
-    ids=["file", "package"],
-)
-def test_a_spawned_process_can_import_the_plugin(folder, top):
-    write({f"{folder}/method.py": define_method("ours", "level = encode()", top + SPAWN)})
-    write({f"{folder}/levels.py": "def get_level(): return 90"})
-    assert get_means(run("ours", f"{folder}/method.py")) == {"ours": 90}

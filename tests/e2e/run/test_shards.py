@@ -1,20 +1,18 @@
-"""What shards say about each other, their common `--redo all`, and the repair of mixed first chunks."""
+"""How shards divide a run, what they say about each other, and their common `--redo all`."""
 
 import json
 import re
-import shutil
 from pathlib import Path
 
 import numpy as np
 import pytest
 
+from bench.errors import ConfigError
 from bench.execution.phases import Phases
-from bench.execution.worker import Worker
+from bench.planning.grid import parse_shard, select_shard
 from bench.store.store import Store
-from tests.support.quick_runs import RUN, QuickRuns
-from tests.support.tiny_grid import WALK
-
-STILL = f"{RUN} --methods still --prompts 1 --seeds 0,1,2,3,4,5 --out out --quiet"
+from tests.e2e.run.trivial_grid import call, grid
+from tests.support.quick_runs import RUN, STILL, QuickRuns
 
 
 @pytest.fixture
@@ -100,82 +98,35 @@ def test_a_command_restores_its_metric_in_an_overwritten_run_json(bench, monkeyp
     assert [metric.name for metric in Store("out").info().metrics] == ["scuts", "exposure"]
 
 
-def mix_first_chunks(bench, methods, options=""):
-    """Let `methods` continue a first chunk that is then overwritten, and return the output of the run of Pan."""
-    Path("prompts.txt").write_text("a red circle\na blue square\n")
-    command = f"{RUN} --prompts prompts.txt --seeds 7 --out out --quiet --methods"
-    bench(f"{command} pan")  # With a plugin, the first chunks would be drawn in a process that lacks the stand-in.
-    bench(f"{command} {methods} {options}")
-    min(Path("out/starts").glob("*.json")).unlink()
-    bench.gpu = 1
-    bench(f"{command} pan --redo all")
-    return bench(f"{command} pan {options}")
+def test_shards_partition_the_grid() -> None:
+    spec = grid()
+    for shards in (1, 2, 4, 7):
+        cells = [cell for i in range(shards) for cell in select_shard(spec, (i + 1, shards)).cells]
+        assert sorted(cell.key for cell in cells) == sorted(cell.key for cell in spec.cells)
 
 
-def find_advice(output):
-    return re.search("only these videos again: python -m bench (.*)", output)[1]
+def test_shards_are_numbered_from_one() -> None:
+    with pytest.raises(ConfigError, match=r"shards are numbered from 1. Use 1/8 to 8/8"):
+        parse_shard("0/8")
 
 
-@pytest.mark.parametrize("adviser", ["run", "verify"])
-def test_the_printed_command_repairs_only_the_mixed_videos(bench, adviser):
-    Path("walk.py").write_text(WALK)
-    output = mix_first_chunks(bench, "still,walk", "--plugin walk.py --set methods.still.chunk=2")
-    bench("score --out out --metrics exposure --executor serial")
-    if adviser == "verify":
-        output = bench("verify out", code=4)
-    assert sorted(re.findall(r"^  (\w+) · .* · seed 7", output, re.MULTILINE)) == ["still", "walk"]
-    info, before = Store("out").info(), Store("out").records()
-
-    assert "warning" not in bench(find_advice(output))
-    after = Store("out").records()
-    assert [new.method for old, new in zip(before, after, strict=True) if old != new] == ["still", "walk"]
-    assert len({record.start for record in after}) == 2
-    assert all(record.scores.keys() == {"scuts", "exposure"} for record in after)
-    assert Store("out").info() == info
-    assert "all intact" in bench("verify out")
-    bench(find_advice(output))
-    assert Store("out").records() == after
+@pytest.mark.parametrize("text", ["0/0", "3/2", "2", "a/b", "1/0", "-1/2", "1/2/3"])
+def test_invalid_shard_is_rejected(text: str) -> None:
+    with pytest.raises(ConfigError, match="such as 2/8"):
+        parse_shard(text)
 
 
-def test_an_interrupted_repair_is_finished_by_the_same_command(bench, monkeypatch):
-    def interrupt(*_, **__):
-        raise KeyboardInterrupt
-
-    command = find_advice(mix_first_chunks(bench, "still"))
-    with monkeypatch.context() as patch:
-        patch.setattr(Worker, "_score", interrupt)
-        bench(command, code=130)
-    bench(command)
-    assert not bench.generated
-    assert all("scuts" in record.scores for record in Store("out").records())
+def test_shards_fill_one_folder_together(first_chunks: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert call("--shard", "1/2") == 0
+    assert "\nout: 3 videos ok." in capsys.readouterr().out
+    assert len(Store("out").info().cells) == 6
+    first = {path: path.stat().st_mtime_ns for path in Path("out").glob("cells/*/*")}
+    assert call("--shard", "2/2") == 0
+    assert "\nout: 3 videos ok." in capsys.readouterr().out
+    assert first == {path: path.stat().st_mtime_ns for path in first}
+    assert len(Store("out").records()) == 6
 
 
-@pytest.mark.usefixtures("blank_figures")
-def test_the_plan_and_the_report_warn_of_mixed_videos(bench):
-    mix_first_chunks(bench, "still")
-    for command in (f"{STILL} --dry-run", "report out"):
-        assert "1 video did not continue the stored first chunk. To repair this, run: " in bench(command)
-
-
-def test_a_repair_restores_the_settings_of_an_earlier_command(bench):
-    mix_first_chunks(bench, "still", "--set methods.other.class=pan")
-    bench(f"{STILL} --set methods.other.class=pan --methods other --frames 18 --set first_chunk.guidance_scale=2")
-    bench(find_advice(bench("verify out", code=4)))
-    assert bench.generated == [7]
-
-
-def test_a_repair_runs_no_code_that_only_the_folder_names(bench):
-    Path("walk.py").write_text(WALK)
-    mix_first_chunks(bench, "walk", "--plugin walk.py")
-    assert "stored videos of walk. Add the --profile, --plugin" in bench("run --out out --redo mixed", code=2)
-
-
-def test_deleted_first_chunks_are_no_mixture(bench):
-    bench(STILL)
-    bench.gpu = 1
-    bench(f"{STILL} --methods pan --set first_chunk.guidance_scale=2")
-    assert "all intact" in bench("verify out")
-    shutil.rmtree("out/starts")
-    assert "first chunk" not in bench(STILL)
-    assert "all intact" in bench("verify out")
-    assert "all selected videos continue their stored first chunks" in bench("run --out out --redo mixed")
+def test_empty_shard_succeeds(first_chunks: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert call("--shard", "7/8") == 0
+    assert capsys.readouterr().out.startswith("out: 0 videos ok.")

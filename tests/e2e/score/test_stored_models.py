@@ -13,6 +13,7 @@ import pytest
 
 import bench
 from bench.analysis.records.sources import gather
+from bench.analysis.regression.runs import open_versions
 from bench.store.renaming import Rename, rename_models
 from bench.store.run_info import list_aliases
 from bench.store.store import Store
@@ -238,3 +239,14 @@ def test_every_number_is_that_of_a_fresh_run_or_the_changed_file_is_named(seed, 
             is_fresh = mean == sum(lab.numbers[file] for file in lab.list_files(method))
             is_named = any(f"{name} changed after {method}" in messages for name in ("utils.py", f"{method}.ckpt"))
             assert is_fresh != is_named, messages
+
+
+@pytest.mark.usefixtures("here")
+@pytest.mark.parametrize("name", ["My Samples", "my_samples"])
+def test_an_earlier_name_or_title_selects_the_renamed_model(name):
+    score(write_gray_videos("a/My Samples", [1, 2]))
+    score(write_gray_videos("b/My Samples", [3, 4]))
+    assert gather([Store(SCORES_FOLDER)], name).info.methods == ("a",)
+    for argument in (name, f"{SCORES_FOLDER}:{name}"):
+        records = open_versions(argument, "b").records
+        assert [record.scores["brightness"].value for record in records] == [1, 2, 3, 4]

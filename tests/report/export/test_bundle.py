@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import math
 import shutil
 import zipfile
 from dataclasses import replace
@@ -15,7 +14,6 @@ import pandas as pd
 import pytest
 
 from bench import load
-from bench.analysis.human_eval.bradley_terry import estimate_strengths, fit_strengths, pairwise_accuracy
 from bench.analysis.human_eval.judgements import (
     JUDGEMENT_FORMAT,
     fit_judgements,
@@ -264,36 +262,6 @@ def test_a_corrupt_bundle_is_rejected(store: Store, tmp_path: Path, damage: str)
     with pytest.raises(StoreError, match=words.get(damage, "does not belong in a bundle")):
         unpack(tmp_path / "bad.zip", tmp_path / "scratch")
     assert not (tmp_path / "outside.txt").exists()
-
-
-# -- judgements --------------------------------------------------------------------------------------------------------
-
-
-def test_strengths_match_the_odds_of_winning() -> None:
-    first, second = fit_strengths(np.array([[0.0, 300.0], [100.0, 0.0]]))
-    assert first - second == pytest.approx(math.log(3), abs=0.01)  # the prior pulls a little
-    winner, loser = fit_strengths(np.array([[0.0, 5.0], [0.0, 0.0]]))
-    assert 1 < winner - loser < 10
-
-
-def test_confidence_intervals_resample_whole_prompts() -> None:
-    agreed = {f"p{i}": {("a", "b"): 1.0} for i in range(20)}
-    nearly = agreed | {"p0": {("b", "a"): 1.0}}
-    split = {f"p{i}": {("a", "b"): float(i % 2), ("b", "a"): float(1 - i % 2)} for i in range(6)}
-    sure, unsure = estimate_strengths(nearly)["a"], estimate_strengths(split)["a"]
-    assert estimate_strengths(agreed)["a"].low is None  # unanimous votes give no estimate of the variance
-    assert sure.low is not None
-    assert unsure.low is not None
-    assert unsure.high is not None
-    assert sure.low > 0 > unsure.low
-    assert unsure.high > 0
-    assert estimate_strengths({"p": {("a", "b"): 1.0}})["a"].low is None
-
-
-def test_agreement_is_the_fraction_of_pairs_ordered_alike() -> None:
-    assert pairwise_accuracy({"a": 3.0, "b": 2.0, "c": 1.0}, {"a": 9.0, "b": 7.0, "c": 8.0}) == pytest.approx(2 / 3)
-    assert pairwise_accuracy({"a": 1.0, "b": 1.0}, {"a": 1.0, "b": 2.0}) == 0.5
-    assert pairwise_accuracy({"a": 1.0}, {"a": 1.0}) is None
 
 
 def write_export(path: Path, *answers: dict[str, object], form: str = JUDGEMENT_FORMAT) -> Path:

@@ -121,3 +121,8 @@ def test_invalid_declaration_is_a_metric_error_and_a_value_error(overrides):
     with pytest.raises(MetricError, match=next(iter(overrides))) as raised:
         declare(**overrides)
     assert isinstance(raised.value, ValueError)
+
+
+def test_the_decorator_rejects_an_invalid_direction() -> None:
+    with pytest.raises(ValueError, match="better must be one of lower, higher, neither, not 'up'"):
+        metric(name="x", title="X", unit="px", better="up", version="1")  # type: ignore[arg-type]

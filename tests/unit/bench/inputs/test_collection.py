@@ -5,11 +5,17 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import numpy as np
 import pytest
 
+import bench
+from bench.analysis.records.sources import gather
+from bench.analysis.results import Results
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
 from bench.inputs.manifest import VideoEntry
+from bench.store.ffv1 import VideoWriter
+from bench.store.store import Store
 
 
 def test_external_videos_accept_changing_prompts_and_scoring_prompts(tmp_path: Path) -> None:
@@ -192,3 +198,18 @@ def test_ids_take_precedence_over_file_name_order(tmp_path: Path, names: str, id
         (tmp_path / f"{name}.mp4").touch()
     entries = collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv")
     assert [video.prompt for video in entries] == ["a dog", "a cat"]
+
+
+def test_videos_without_prompts_are_paired_by_file_name(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    for model, names in {"a": "012", "b": "013"}.items():
+        Path(model).mkdir()
+        for name in names:
+            with VideoWriter(Path(model, f"{name}.mkv"), 8) as video:
+                video.write(np.full((8, 16, 16, 3), ord(model) + int(name), np.uint8))
+    bench.score(["a", "b"], metrics="scuts", out="out", executor="serial")
+    assert "paired by file name (4 of 6 have a partner)" in capsys.readouterr().err
+    groups: dict[str, list[str]] = {}
+    for record in Results(gather([Store("out")])).records:
+        groups.setdefault(record.prompt_key, []).append(f"{record.method}/{Path(record.source).stem}")
+    assert sorted(groups.values()) == [["a/0", "b/0"], ["a/1", "b/1"], ["a/2"], ["b/3"]]

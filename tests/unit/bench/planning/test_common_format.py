@@ -11,8 +11,10 @@ import pytest
 
 import bench
 from bench.cli import main
-from bench.planning.common_format import VideoSpec, suggest_format_options
+from bench.config.prompt import Prompt
+from bench.planning.common_format import VideoSpec, advise_on_formats, common_spec, suggest_format_options
 from bench.store.ffv1 import VideoWriter
+from bench.store.records import Record
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, read_frames
 from metrics.errors import VideoError
@@ -129,3 +131,47 @@ def test_the_plan_suggests_the_remaining_format_options(tmp_path: Path, capsys: 
         main([*command, *options[:given], "--dry-run"])
         said = re.findall("To make them match, pass (.*?)(?: \\(.*)?\n", capsys.readouterr().err)
         assert " ".join(said) == " ".join(options[given:])
+
+
+def test_equal_frame_counts_suggest_a_wrong_frame_rate():
+    slow, fast = VideoSpec(96, 64, 16, 81), VideoSpec(96, 64, 24, 81)
+    assert "with --fps 16 or --fps 24 instead" in suggest_format_options([slow, fast])
+    assert "with --fps 16 instead" in suggest_format_options([fast], generated=[slow])
+    assert suggest_format_options([slow, fast._replace(frames=121)]) == "--rate 8"
+    cut = Record("k", "a", "a", Prompt("p", ""), 0, "ok", "", "", 81, 64, 96, 24.0, flags=("first 81 frames",))
+    assert "--fps" not in suggest_format_options([slow, VideoSpec.of(cut)])
+
+
+@pytest.mark.parametrize(
+    ("sizes", "advised", "kept"),
+    [
+        ([(832, 480), (480, 832)], (480, 480), "58%"),
+        ([(1280, 720), (480, 832)], (480, 474), "57%"),
+        ([(832, 480), (512, 512)], (512, 512), "58%"),
+    ],
+)
+def test_advised_size_keeps_half_of_every_picture_and_states_the_crop(sizes, advised, kept):
+    specs = [VideoSpec(*size, 16, 81) for size in sizes]
+    assert common_spec(specs)[:2] == advised
+    assert f"videos to {kept} of their picture" in suggest_format_options(specs)
+
+
+def test_a_size_that_generated_videos_dictate_states_the_crop():
+    advice = suggest_format_options([VideoSpec(480, 832, 16, 81)], generated=[VideoSpec(832, 480, 16, 81)])
+    assert advice.startswith("--size 832x480 (")
+    assert "crops the 480x832 videos to 33%" in advice
+
+
+def test_only_lengths_that_differ_between_models_lead_to_report_frames():
+    def advise(first: tuple[int, int], second: tuple[int, int], width: int = 64) -> str:
+        videos = [("a", 64, first), ("b", width, second)]
+        records = [
+            Record("k", name, name, Prompt("p", f"prompt {n}"), 0, "ok", "", "", frames, 64, side, 16.0, source="a.mp4")
+            for name, side, lengths in videos
+            for n, frames in enumerate(lengths)
+        ]
+        return advise_on_formats(records, "my results")
+
+    assert advise((81, 161), (81, 161)) == ""
+    assert advise((81, 161), (161, 161)).endswith("python -m bench report 'my results' --frames 81")
+    assert advise((81, 81), (161, 161), width=72).endswith("score again with --size 64x64 --frames 81")

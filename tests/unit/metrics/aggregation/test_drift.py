@@ -2,8 +2,9 @@
 
 import numpy as np
 import pytest
+from scipy.stats import theilslopes
 
-from metrics.aggregation.drift import DRIFTS, bind_window, vde, vde_even
+from metrics.aggregation.drift import DRIFTS, bind_window, first_and_last_5s, theil_sen, vde, vde_even
 from metrics.alignment.clip import ClipScore
 from metrics.continuity.scuts import SceneCuts
 from metrics.continuity.seams import Seams
@@ -119,3 +120,41 @@ def test_seam_counts_in_the_window_where_its_chunk_starts():
     window = bind_window(Seams(), {"seam": [16.0, 100.0], "contrast": [3.0, 5.0]})
     assert [window(0, 100), window(100, 200), window(200, 240)] == [3, 5, None]
     assert window(16, 240) == 4
+
+
+def test_both_ends_are_read_from_the_series():
+    cosine = [0.3] * 60 + [0.1] * 60
+    metric = ClipScore()
+    series = {"cosine": cosine}
+    window = bind_window(metric, series)
+    assert first_and_last_5s(window, 120, fps=8.0) == pytest.approx((30, 10))
+    assert first_and_last_5s(window, 70, fps=8.0) == pytest.approx(
+        (30, 25)
+    )  # the two 40-frame windows overlap by ten frames
+    assert first_and_last_5s(window, 39, fps=8.0) is None
+
+
+def test_theil_sen_ignores_an_outlier_and_undefined_points():
+    x = np.arange(20)
+    y = 0.5 * x
+    y[7] = 1e6
+    assert theil_sen(x, y) == pytest.approx(0.5)
+    assert theil_sen([1, 1], [0, 5]) is None
+    assert theil_sen([], []) is None
+
+
+@pytest.mark.parametrize("points", [2, 3, 4, 5, 236])
+def test_theil_sen_equals_scipy(points):
+    rng = np.random.default_rng(points)
+    x = rng.permutation(points).tolist()
+    y = rng.random(points).tolist()
+    assert theil_sen(x, y) == pytest.approx(theilslopes(y, x).slope, rel=1e-12)
+
+
+def test_theil_sen_of_a_constant_is_not_negative_zero():
+    assert str(theil_sen([3, 2, 1, 0], [5, 5, 5, 5])) == "0.0"
+
+
+def test_theil_sen_subsamples_long_inputs():
+    x = np.arange(50_000)
+    assert theil_sen(x.tolist(), (3.0 * x).tolist()) == pytest.approx(3)

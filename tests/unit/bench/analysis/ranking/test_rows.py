@@ -1,4 +1,4 @@
-"""The results table: means, undefined values, marks, flags, published results and costs."""
+"""The rows of the results table: their order, means, counts and published values."""
 
 from __future__ import annotations
 
@@ -10,18 +10,17 @@ import pytest
 
 from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.ranking.mismatches import find_mismatched_models
 from bench.analysis.ranking.precision import format_value
+from bench.analysis.ranking.rows import TableRow
 from bench.reporting import write_report
-from bench.reporting.figures.plots import draw_figures
-from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.formatting import format_cost_label, group_by_hardware
-from bench.reporting.tables.latex import format_costs_latex
 from bench.reporting.templates import format_results_markdown
-from bench.store.external_videos import ASSUMED_RATE_FLAG
-from bench.store.records import ChunkTime, Record, StoredScore
+from bench.reporting.terminal.summary import format_summary
+from bench.store.records import Record, StoredScore
 from bench.store.store import Store
-from tests.support.reports import make_report
+from metrics.alignment.clip import ClipScore
+from metrics.api import MetricInfo
+from tests.support.rankings import FAR, GROUPS, find_row
+from tests.support.reports import CLIP, make_report, report_from_scores
 from tests.support.sample_run import NUM_FRAMES, PROMPTS, record, row, run_info
 
 
@@ -39,15 +38,6 @@ def test_failed_skipped_and_pending_videos_are_counted(data: Report) -> None:
     assert (gamma.planned, gamma.ok, gamma.failed, gamma.skipped, gamma.pending) == (3, 0, 1, 1, 1)
     assert gamma.scores["match"].mean is None
     assert {status for method, _, status, _ in list_missing_results(data) if method == "gamma"} == {"failed", "skipped"}
-
-
-def test_a_model_with_another_first_chunk_is_neither_ranked_nor_tested(data: Report) -> None:
-    delta = row(data, "delta")
-    assert delta.scores["wobble"].mean < row(data, "alpha").scores["wobble"].mean
-    assert not delta.ranked
-    assert delta.marks == {}
-    assert any("a different first chunk" in note for note in data.notes)
-    assert {*data.comparisons["first"], *data.comparisons["second"]} == {"alpha", "beta"}
 
 
 def test_best_and_second_follow_the_direction_of_the_metric(data: Report) -> None:
@@ -88,129 +78,12 @@ def marks_of(levels: dict[str, float]) -> dict[str, str | None]:
     return {row.method: row.marks.get("match") for row in make_report(info, records).rows}
 
 
-def test_equal_durations_at_different_frame_rates_are_the_same_length() -> None:
-    def made(method: str, frames: int, fps: float) -> Record:
-        return record(method, PROMPTS[0], 1.0, num_frames=frames, fps=fps)
-
-    slow, fast, short = made("slow", 81, 16.0), made("fast", 121, 24.0), made("short", 60, 24.0)
-    assert find_mismatched_models([slow, fast], "length") == frozenset()
-    assert (
-        find_mismatched_models([slow, fast, short], "length")
-        == find_mismatched_models([short, slow, fast], "length")
-        == {"short"}
-    )
-    others = [record(r.method, PROMPTS[1], 1.0, num_frames=r.num_frames - 1, fps=r.fps) for r in (slow, fast)]
-    assert find_mismatched_models([*others, fast, slow], "length") == frozenset()
-    assert find_mismatched_models([fast, made("as many", 121, 8.0)], "length") == frozenset()
-    assert find_mismatched_models([made("slow", 33, 16.0), made("fast", 49, 24.0)], "length") == frozenset()
-    assert find_mismatched_models([fast, made("one more", 122, 24.0)], "length") == {"one more"}
-    assert find_mismatched_models([slow, replace(fast, flags=(ASSUMED_RATE_FLAG,))], "length") == {"fast"}
-
-
-def test_the_most_common_first_chunk_is_the_shared_one() -> None:
-    def made(method: str, start: str) -> Record:
-        return record(method, PROMPTS[0], 1.0, start=start)
-
-    assert find_mismatched_models([made("a", "x"), made("b", "y"), made("c", "y")], "start") == {"a"}
-    assert find_mismatched_models([made("a", "x"), made("b", "y")], "start") == {"b"}
-    assert find_mismatched_models([made("a", "x"), made("b", "")], "start") == frozenset()
-
-
 def test_published_values_are_shown_with_measured_ones() -> None:
     info = run_info(("svd",), Path("none"))
     data = make_report(info, [record("svd", PROMPTS[0], 1.0)])
     assert data.rows[0].published == {"mawe": 857.2, "scuts": 1.1, "clip": 23.95}
     assert "857.2 / 1.1 / 23.95" in format_results_markdown(data)
     assert data.rows[0].group == "I2V"
-
-
-def test_a_flag_counts_truncated_prompts() -> None:
-    cut = StoredScore(30.0, {"prompt_truncated": True}, version="1")
-    whole = replace(cut, parts={"prompt_truncated": False})
-    made = [record("alpha", prompt, 1.0, scores={"match": cut if n else whole}) for n, prompt in enumerate(PROMPTS)]
-    others = [record("beta", prompt, 1.0, scores={"match": whole}) for prompt in PROMPTS]
-    data = make_report(run_info(("alpha", "beta"), Path("none")), [*made, *others])
-    assert [[flag.word for flag in row.flags] for row in data.rows] == [["text cut 2/3"], []]
-    assert any(
-        note.startswith("Alpha: for 2 of its 3 videos, `match` read only part of the prompt") for note in data.notes
-    )
-
-
-def test_frozen_videos_are_flagged_and_cannot_win() -> None:
-    def still(made: Record, flag: str) -> Record:
-        return replace(made, scores={**made.scores, "stillness": StoredScore(0.0, {"flag": flag})})
-
-    flags = {"a": ("frozen", "loop", ""), "b": ("frozen", "", ""), "c": ("", "", "")}
-    records = [
-        still(record(method, prompt, level), flag)
-        for level, (method, of_method) in enumerate(flags.items(), start=1)
-        for prompt, flag in zip(PROMPTS, of_method, strict=True)
-    ]
-    rows = make_report(run_info(tuple(flags), Path("none")), records).rows
-    assert [[flag.word for flag in row.flags] for row in rows] == [["frozen 2/3"], ["frozen 1/3"], []]
-    assert [row.ranked for row in rows] == [False, True, True]
-    assert [row.marks.get("match") for row in rows] == [None, "best", "second"]
-
-
-def test_offloaded_videos_are_flagged_and_still_ranked() -> None:
-    records = [record(method, prompt, 1.0) for method in ("a", "b") for prompt in PROMPTS]
-    records[1] = replace(records[1], memory='offload = "model", because with "none" a raised OutOfMemoryError: x')
-    first, second = make_report(run_info(("a", "b"), Path("none")), records).rows
-    assert [flag.word for flag in first.flags] == ["offloaded 1/3"]
-    assert "because with" in first.flags[0].sentence
-    assert (first.ranked, second.flags) == (True, ())
-
-
-def test_loading_time_is_excluded_from_the_first_chunk_latency() -> None:
-    cold = record("a", PROMPTS[0], 1.0, cost={"seconds_to_first_chunk": 60.0, "cold": 1.0})
-    warm = record("a", PROMPTS[1], 1.0, cost={"seconds_to_first_chunk": 2.0, "cold": 0.0})
-    info = run_info(("a",), Path("none"))
-    assert make_report(info, [cold, warm]).rows[0].cost["seconds_to_first_chunk"] == 2.0
-    assert make_report(info, [cold]).rows[0].cost["seconds_to_first_chunk"] == 60.0
-
-
-@pytest.mark.parametrize(
-    ("known", "release"),
-    [({"peak_rss_mb": None}, ""), ({"peak_rss_mb": 100.0, "loading_seconds": 50.0}, "0.2.0 (3d66d7f7e205)")],
-)
-def test_times_that_include_loading_are_labeled(known: dict[str, float | None], release: str) -> None:
-    """The first times are from a program started once per video, the others from a method in an earlier release."""
-    info, cold_start = run_info(("a",), Path("none")), {"generation_seconds": 60.0, "cold": 1.0, **known}
-    names = []
-    for last in (1.0, 0.0):
-        costs = (cold_start, {**cold_start, "cold": last})
-        made = zip(PROMPTS, costs, strict=False)
-        records = [record("a", prompt, 1.0, cost=cost, release=release) for prompt, cost in made]
-        names.append(format_cost_label(make_report(info, records).rows[0]))
-    assert names == ["A (2/3 videos, with loading)", "A (2/3 videos)"]
-
-
-def test_costs_get_one_table_per_hardware(tmp_path: Path) -> None:
-    times = (ChunkTime(2.0, 8), ChunkTime(4.0, 8), ChunkTime(5.0, 8))
-    fast, slow = {"device": "cuda:0 (NVIDIA H100)"}, {"device": "cpu", "processor": "AMD EPYC"}
-    records = [record("a", PROMPTS[0], 1.0, machine=fast, chunks=times), record("b", PROMPTS[0], 2.0, machine=slow)]
-    data = make_report(run_info(("a", "b", "c"), Path("none")), records)
-    assert [(where, [row.method for row in rows]) for where, rows in group_by_hardware(data.rows)] == [
-        ("NVIDIA H100", ["a"]),
-        ("AMD EPYC", ["b"]),
-    ]
-    first, second = data.rows[:2]
-    assert (first.cost["steady_fps"], second.cost["steady_fps"]) == (pytest.approx(16 / 3), None)
-    for text in (format_results_markdown(data), format_costs_latex(data)):
-        assert text.index("Generated on NVIDIA H100") < text.index("Generated on AMD EPYC")
-    drawn = draw_figures(data, ReportFolder(tmp_path))
-    assert "NVIDIA H100" in drawn["live-1"].text  # the other model has no chunk times
-    assert "live-2" not in drawn
-
-
-def test_a_mean_is_never_over_different_hardware() -> None:
-    machines = ("NVIDIA H100", "NVIDIA L4", "NVIDIA H100")
-    records = [
-        record("a", prompt, 1.0, machine={"device": f"cuda ({gpu})"}, cost={"generation_seconds": seconds})
-        for prompt, gpu, seconds in zip(PROMPTS, machines, (2.0, 90.0, 4.0), strict=True)
-    ]
-    (row,) = make_report(run_info(("a",), Path("none")), records).rows
-    assert (row.hardware, row.cost["generation_seconds"]) == ("NVIDIA H100", 3.0)
 
 
 @pytest.mark.parametrize(
@@ -227,3 +100,89 @@ def test_a_mean_is_never_over_different_hardware() -> None:
 )
 def test_number_formatting(value: float | None, text: str) -> None:
     assert format_value(value) == text
+
+
+def test_baselines_and_upper_bound_come_last_and_are_not_ranked() -> None:
+    data = report_from_scores(FAR, GROUPS)
+    assert [(r.method, r.block) for r in data.rows] == [
+        ("seine", "systems"),
+        ("svd", "systems"),
+        ("opensora", "systems"),
+        ("pan", "floors"),
+        ("truth", "ceiling"),
+    ]
+    assert [r.method for r in data.rows if r.ranked] == ["seine", "svd", "opensora"]
+    assert find_row(data, "pan").marks == find_row(data, "truth").marks == {}
+    assert {*data.comparisons["first"], *data.comparisons["second"]} == {
+        "seine",
+        "svd",
+        "opensora",
+    }
+
+
+def test_models_follow_the_published_order_or_a_metric() -> None:
+    scores = {"mine": [1.0], "streaming_t2v": [4.0], "sparsectrl": [9.0], "still": [0.0], "pan": [2.0]}
+    assert [r.method for r in report_from_scores(scores, GROUPS).rows] == [
+        "sparsectrl",
+        "streaming_t2v",
+        "mine",
+        "still",
+        "pan",
+    ]
+    by_metric = report_from_scores(scores, GROUPS, CLIP, sort="clip")
+    assert [r.method for r in by_metric.rows] == ["sparsectrl", "streaming_t2v", "mine", "pan", "still"]
+
+
+def test_own_frames_reading_excludes_the_shared_first_chunk() -> None:
+    cosines = [-1.0] * 8 + [0.5] * 32  # the worst frames are the shared ones
+    data = report_from_scores({"svd": [1.0], "freenoise": [1.0]}, column=CLIP)
+    scored = tuple(
+        Record(**{**vars(r), "scores": {"clip": StoredScore(1.0, series={"cosine": cosines}, version="1")}})
+        for r in data.results.records
+    )
+    summary = make_report(data.info, scored, classes={"clip": ClipScore}).summary
+    own = summary[summary["reading"] == "own"].set_index("method")["mean"]
+    assert own["svd"] == pytest.approx(50.0)
+    assert own["freenoise"] == pytest.approx(100 * sum(cosines) / 40)
+
+
+def test_a_model_has_its_title_before_its_first_video() -> None:
+    assert find_row(report_from_scores({"a": [1.0] * 3, "b": [2.0] * 3}, without=("b", range(3))), "b").title == "B"
+
+
+@pytest.mark.parametrize("name", ["brightness", "collapse"])
+def test_the_terminal_shows_a_diagnostic_metric_if_it_is_a_plugin_or_the_only_one(name: str) -> None:
+    alone = report_from_scores({"a": [5.0] * 3}, column=MetricInfo(name, "Found", "px", "neither", "1"))
+    assert format_summary(alone).splitlines()[0].split() == ["model", "Found"]
+    beside = replace(alone, columns=(CLIP, *alone.columns), rows=tuple(_with_clip(row) for row in alone.rows))
+    assert ("Found" in format_summary(beside)) is (name == "brightness")
+
+
+def _with_clip(row: TableRow) -> TableRow:
+    return replace(row, scores={**row.scores, "clip": next(iter(row.scores.values()))})
+
+
+def test_decibel_scores_are_compared_as_mean_squared_errors() -> None:
+    """One video of A is identical to the reference, which counts as 200 dB; on every other one B is closer."""
+    psnr = MetricInfo("psnr", "PSNR", "dB", "higher", "1")
+    data = report_from_scores({"a": [200.0] + [30.0] * 11, "b": [31.0 + 0.01 * i for i in range(12)]}, column=psnr)
+    (test,) = data.comparisons.itertuples()
+    means = [find_row(data, method).scores["psnr"].mean for method in "ab"]
+    assert test.difference == pytest.approx(means[0] - means[1])  # type: ignore[operator]
+    assert test.difference < 0
+    apart = report_from_scores({"a": [200.0] + [20.0] * 11, "b": [31.0 + 0.01 * i for i in range(12)]}, column=psnr)
+    assert apart.scorecard.verdict.startswith("B is significantly best on PSNR")
+    (test,) = apart.comparisons.itertuples()
+    assert test.low < test.difference < test.high < 0
+
+
+def test_identical_videos_give_no_spurious_decibel_statistics() -> None:
+    psnr = MetricInfo("psnr", "PSNR", "dB", "higher", "1")
+    near = [42.0 + 0.01 * i for i in range(12)]
+    data = report_from_scores({"same": [200.0] * 12, "near": near, "half": [200.0, 28.0] * 6}, column=psnr)
+    half = find_row(data, "half").scores["psnr"]
+    assert half.mean == pytest.approx(half.median) == pytest.approx(28 + 10 * np.log10(2))
+    tests = data.comparisons.set_index(["first", "second"])
+    assert tests.difference["same", "near"] == pytest.approx(200 - find_row(data, "near").scores["psnr"].mean)
+    assert tests.loc["same", ["low", "high", "std"]].isna().all(axis=None)
+    assert tests.p_holm["same", "near"] < 0.05

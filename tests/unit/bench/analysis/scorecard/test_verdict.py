@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from dataclasses import replace
 
@@ -14,7 +15,9 @@ from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
 from bench.store.records import StoredScore
-from tests.support.reports import make_report, make_sources
+from metrics.api import MetricInfo
+from tests.support.rankings import FAR, GROUPS, find_row, with_metrics
+from tests.support.reports import CLIP, MAWE, make_report, make_sources, report_from_scores
 from tests.support.sample_run import FPS, NUM_FRAMES
 from tests.support.stable_runs import stability_report, stability_run, stability_scores
 
@@ -202,3 +205,80 @@ def test_a_table_without_the_time_to_failure_has_a_verdict_that_hides_no_failure
     report = build_full_report(make_sources(*run), ReportOptions(**options))
     assert "No failure" not in report.scorecard.verdict
     assert not any(row.holds_up for row in report.scorecard.rows)
+
+
+def test_the_scorecard_names_only_a_sole_winner_and_the_baseline_that_beats_it() -> None:
+    scorecard = report_from_scores(FAR, GROUPS).scorecard
+    assert scorecard.verdict.startswith("No clear winner on MAWE")
+    assert scorecard.notes == ("The trivial baseline Pan beats every model on MAWE.",)
+    alone = report_from_scores({"svd": FAR["svd"], "seine": FAR["seine"]})
+    assert alone.scorecard.verdict.startswith("Seine is significantly best on MAWE")
+
+
+def test_the_verdict_names_significant_differences_instead_of_best_means() -> None:
+    level = [50.0 + i for i in range(12)]
+    data = report_from_scores({"old": level, "new": [v - 0.1 * (-1) ** i - 0.03 for i, v in enumerate(level)]})
+    exposure = {"old": [0.25 + 0.01 * i for i in range(12)], "new": [10.9 + 0.1 * i for i in range(12)]}
+    report = with_metrics(data, {"exposure": exposure})
+    assert report.scorecard.verdict.startswith("Old is significantly best on Exposure change (")
+
+
+def test_metrics_with_the_same_result_share_a_sentence() -> None:
+    data = report_from_scores({"a": [1.0 + i % 2 for i in range(12)], "b": [3.0 + i % 3 for i in range(12)]})
+    far = {"a": [1.0 + 0.1 * (i % 2) for i in range(12)], "b": [90.0 + i % 3 for i in range(12)]}
+    report = with_metrics(data, {"flicker": far, "wobble": {"a": far["b"], "b": far["a"]}})
+    assert report.scorecard.verdict.startswith("A is significantly best on MAWE and Flicker; B on Wobble (")
+
+
+def test_no_model_wins_if_the_best_mean_beats_no_other() -> None:
+    steady = [10.0 + i for i in range(12)]
+    wild = [v - 3 + 40 * (-1) ** i for i, v in enumerate(steady)]
+    data = report_from_scores({"wild": wild, "good": steady, "poor": [v + 5 for v in steady]})
+    assert data.scorecard.verdict.startswith("No clear winner on MAWE")
+
+
+def test_a_better_mean_over_easier_prompts_is_no_win() -> None:
+    """A has ten more easy videos, but B is better on all shared prompts. There is no mark or ≈, and B does not lose."""
+    hard, easy = [50.0 + i for i in range(10)], [1.0 + 0.1 * i for i in range(10)]
+    scores = {"a": [*hard, *easy], "b": [v - 5 for v in hard] + [math.nan] * 10}
+    data = report_from_scores(scores, without=("b", range(10, 20)))
+    assert find_row(data, "a").scores["mawe"].mean < find_row(data, "b").scores["mawe"].mean
+    assert not find_row(data, "a").marks
+    assert not find_row(data, "b").tied
+    assert data.scorecard.verdict.startswith("No clear winner")
+    assert [flag.word for flag in find_row(data, "b").flags] == []
+
+
+def test_verdict_for_a_single_model_and_for_diagnostic_columns() -> None:
+    assert report_from_scores({"a": [1.0, 2.0]}).scorecard.verdict == "Scores of A (2 prompts, 4 s)."
+    assert "none is ranked" in report_from_scores({"still": [1.0], "truth": [2.0]}, GROUPS).scorecard.verdict
+    diagnosis = MetricInfo("mawe", "M", "px", "neither", "1")
+    assert "name no winner" in report_from_scores({"a": [1.0], "b": [2.0]}, column=diagnosis).scorecard.verdict
+
+
+def test_only_baselines_that_beat_every_model_are_named() -> None:
+    scores = {"svd": [3.0] * 8, "seine": [4.0] * 8, "still": [0.0] * 8, "pan": [0.0] * 8}
+    assert (
+        "The trivial baselines Pan and Still beat every model on MAWE."
+        in report_from_scores(scores, GROUPS).scorecard.notes
+    )
+    level = scores | {"still": [3.0 + 1e-12] * 8, "pan": [3.0] * 8}
+    assert not any("baseline" in sentence for sentence in report_from_scores(level, GROUPS).scorecard.all_notes)
+
+
+def test_the_only_model_with_a_score_is_not_a_winner() -> None:
+    data = report_from_scores({"svd": [1.0] * 8, "seine": [2.0] * 8})
+    scored = [
+        replace(r, scores={**r.scores, "clip": StoredScore(90.0, version="1")}) if r.method == "svd" else r
+        for r in data.results.records
+    ]
+    info = replace(data.info, metrics=(MAWE, CLIP))
+    assert make_report(info, scored).scorecard.verdict.startswith("Svd is significantly best on MAWE (")
+
+
+def test_the_best_mean_over_easier_prompts_is_not_called_best() -> None:
+    """B lacks the hard prompts; on those that both have, A is better on every one."""
+    data = report_from_scores({"a": [1.0, 2, 1, 2, 1, 30, 40, 50], "b": [5.0] * 8}, without=("b", (5, 6, 7)))
+    assert find_row(data, "b").scores["mawe"].mean < find_row(data, "a").scores["mawe"].mean  # type: ignore[operator]
+    assert not any(row.marks for row in data.rows)
+    assert "best" not in data.scorecard.verdict

@@ -1,8 +1,7 @@
-"""Breaks from `degradation` and `stagnation`, flashes, and changes of the subject."""
+"""Breaks from `degradation` and `stagnation`, and flashes."""
 
 from dataclasses import replace
 
-import numpy as np
 import pytest
 
 from bench import compare
@@ -16,6 +15,7 @@ from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
 from metrics.stability.kinds import KINDS
 from tests.conftest import shared_data
+from tests.support.series.onsets import degradation, events
 from tests.support.stores import PROMPTS, info, record
 
 SCENE = parse("a red circle bouncing up and down on grass, the camera pans left")
@@ -23,17 +23,8 @@ BRIGHTENING = StoredScore(1.0, series={"luma": [0.4] * 20 + [0.4 + 0.002 * frame
 """An `exposure` score in which the rules of release 0.2.0 find a drift."""
 
 
-def degradation(onset=None, kinds=""):
-    parts = {"variant": "pixels", "onset_frame": onset, "kinds": kinds}
-    return StoredScore(0.2 if onset is None else 2.5, parts, {"frame": [0.0], "severity": [0.0]})
-
-
 def stagnation(onset):
     return StoredScore(50.0, {"onset_frame": onset}, {"frame": [0.0], "stagnant": [1.0]})
-
-
-def events(breaks):
-    return [(one.kind, one.frame) for one in breaks]
 
 
 @pytest.fixture(scope="module")
@@ -102,26 +93,3 @@ def test_the_flash_in_a_real_video_is_not_a_cut():
         shared_data("real", "videos", "memrope", "longlive", "freckles.mp4"), networks=False
     )
     assert [event for event in events(breaks) if event[0] in ("cut", "flash")] == [("flash", 477)]
-
-
-@pytest.mark.parametrize(
-    ("similarity", "expected"),
-    [
-        ([0.9] * 59 + [0.1] * 40, [("identity", 60)]),
-        (np.linspace(1.0, 0.6, 99).tolist(), []),
-        ([0.9] * 30 + [0.1] * 30 + [0.9] * 39, []),
-    ],
-    ids=["another subject", "slow camera motion", "the subject returns"],
-)
-def test_the_subject_changes_only_if_the_video_ends_far_from_its_start(similarity, expected):
-    scores = {"degradation": degradation(), "subject_consistency": StoredScore(0.5, series={"first": similarity})}
-    assert events(find_breaks(scores, 10.0)) == expected
-
-
-def test_the_onset_of_subject_drift_replaces_the_estimate_from_subject_consistency():
-    consistency = StoredScore(0.5, series={"first": [0.9] * 59 + [0.1] * 40})
-    scores = {"degradation": degradation(), "subject_consistency": consistency}
-    changed = StoredScore(0.9, parts={"onset_frame": 20, "onset_seconds": 2.0})
-    assert events(find_breaks({**scores, "subject_drift": changed}, 10.0)) == [("identity", 20)]
-    kept = StoredScore(0.2, parts={"onset_frame": None, "onset_seconds": None})
-    assert events(find_breaks({**scores, "subject_drift": kept}, 10.0)) == []

@@ -1,0 +1,68 @@
+"""The times of a report, by model and hardware."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from bench.reporting.figures.plots import draw_figures
+from bench.reporting.folder import ReportFolder
+from bench.reporting.tables.formatting import format_cost_label, group_by_hardware
+from bench.reporting.tables.latex import format_costs_latex
+from bench.reporting.templates import format_results_markdown
+from bench.store.records import ChunkTime
+from tests.support.reports import make_report
+from tests.support.sample_run import PROMPTS, record, run_info
+
+
+def test_loading_time_is_excluded_from_the_first_chunk_latency() -> None:
+    cold = record("a", PROMPTS[0], 1.0, cost={"seconds_to_first_chunk": 60.0, "cold": 1.0})
+    warm = record("a", PROMPTS[1], 1.0, cost={"seconds_to_first_chunk": 2.0, "cold": 0.0})
+    info = run_info(("a",), Path("none"))
+    assert make_report(info, [cold, warm]).rows[0].cost["seconds_to_first_chunk"] == 2.0
+    assert make_report(info, [cold]).rows[0].cost["seconds_to_first_chunk"] == 60.0
+
+
+@pytest.mark.parametrize(
+    ("known", "release"),
+    [({"peak_rss_mb": None}, ""), ({"peak_rss_mb": 100.0, "loading_seconds": 50.0}, "0.2.0 (3d66d7f7e205)")],
+)
+def test_times_that_include_loading_are_labeled(known: dict[str, float | None], release: str) -> None:
+    """The first times are from a program started once per video, the others from a method in an earlier release."""
+    info, cold_start = run_info(("a",), Path("none")), {"generation_seconds": 60.0, "cold": 1.0, **known}
+    names = []
+    for last in (1.0, 0.0):
+        costs = (cold_start, {**cold_start, "cold": last})
+        made = zip(PROMPTS, costs, strict=False)
+        records = [record("a", prompt, 1.0, cost=cost, release=release) for prompt, cost in made]
+        names.append(format_cost_label(make_report(info, records).rows[0]))
+    assert names == ["A (2/3 videos, with loading)", "A (2/3 videos)"]
+
+
+def test_costs_get_one_table_per_hardware(tmp_path: Path) -> None:
+    times = (ChunkTime(2.0, 8), ChunkTime(4.0, 8), ChunkTime(5.0, 8))
+    fast, slow = {"device": "cuda:0 (NVIDIA H100)"}, {"device": "cpu", "processor": "AMD EPYC"}
+    records = [record("a", PROMPTS[0], 1.0, machine=fast, chunks=times), record("b", PROMPTS[0], 2.0, machine=slow)]
+    data = make_report(run_info(("a", "b", "c"), Path("none")), records)
+    assert [(where, [row.method for row in rows]) for where, rows in group_by_hardware(data.rows)] == [
+        ("NVIDIA H100", ["a"]),
+        ("AMD EPYC", ["b"]),
+    ]
+    first, second = data.rows[:2]
+    assert (first.cost["steady_fps"], second.cost["steady_fps"]) == (pytest.approx(16 / 3), None)
+    for text in (format_results_markdown(data), format_costs_latex(data)):
+        assert text.index("Generated on NVIDIA H100") < text.index("Generated on AMD EPYC")
+    drawn = draw_figures(data, ReportFolder(tmp_path))
+    assert "NVIDIA H100" in drawn["live-1"].text  # the other model has no chunk times
+    assert "live-2" not in drawn
+
+
+def test_a_mean_is_never_over_different_hardware() -> None:
+    machines = ("NVIDIA H100", "NVIDIA L4", "NVIDIA H100")
+    records = [
+        record("a", prompt, 1.0, machine={"device": f"cuda ({gpu})"}, cost={"generation_seconds": seconds})
+        for prompt, gpu, seconds in zip(PROMPTS, machines, (2.0, 90.0, 4.0), strict=True)
+    ]
+    (row,) = make_report(run_info(("a",), Path("none")), records).rows
+    assert (row.hardware, row.cost["generation_seconds"]) == ("NVIDIA H100", 3.0)

@@ -1,0 +1,123 @@
+"""The caveats and footnotes under the results table."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from bench.analysis.records.selection import select_models
+from bench.analysis.sentences.caveats import write_caveats
+from bench.analysis.stats.intervals import NO_SUMMARY
+from bench.config.prompt import Prompt
+from bench.reporting.tables.latex import format_results_latex
+from bench.reporting.templates import format_results_markdown
+from bench.reporting.terminal.summary import format_summary
+from bench.store.records import StoredScore
+from metrics.api import MetricInfo
+from tests.support.rankings import FAR, GROUPS, find_row
+from tests.support.reports import CLIP, make_report, report_from_scores
+
+
+def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
+    scores = {"a": [*map(float, range(12))], "b": [*map(float, range(12))]}
+    assert "too narrow" not in " ".join(report_from_scores(scores).notes)
+    assert "too narrow with 4 prompts" in " ".join(report_from_scores(scores, without=("b", range(4, 12))).notes)
+
+
+@pytest.mark.parametrize("flow", ["dis", "raft_large"])
+def test_every_table_names_a_nonstandard_flow_estimator(flow: str) -> None:
+    data = report_from_scores({"a": [1.0, 2.0]})
+    records = [
+        replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"flow": flow})}) for r in data.results.records
+    ]
+    data = make_report(data.info, records)
+    for text in (format_summary(data), format_results_markdown(data), format_results_latex(data)):
+        assert ("MAWE uses the optical flow" in text) == (flow == "dis")
+
+
+def test_pending_videos_are_not_called_excluded() -> None:
+    data = report_from_scores({"a": [1.0] * 3, "b": [2.0] * 3})
+    assert format_summary(data).splitlines()[0].split() == ["model", "MAWE", "↓"]
+    rows = [replace(row, planned=row.planned + 2 * (row.method == "b")) for row in data.rows]
+    head, first, second, *_ = format_summary(replace(data, rows=tuple(rows))).splitlines()
+    assert head.endswith("↓  pending")
+    assert (first.split()[2], second.split()[2]) == ("0", "2")
+
+
+def test_equal_models_on_many_prompts_get_no_sample_size_warning() -> None:
+    same = [*range(30)]
+    data = report_from_scores({"a": same, "b": same[::-1], "c": same})
+    notes = " ".join(data.notes)
+    assert "no difference can be significant" not in notes
+
+
+def test_equal_values_have_no_interval_and_the_notes_say_why() -> None:
+    data = report_from_scores({"a": [0.0] * 4, "b": [0.0, 1.0, 2.0, 5.0]})
+    assert (find_row(data, "a").scores["mawe"].low, find_row(data, "a").scores["mawe"].high) == (None, None)
+    assert find_row(data, "b").scores["mawe"].low is not None
+    assert "bootstrap confidence intervals" in " ".join(data.notes)
+    assert "[0.00, 0.00]" not in format_results_markdown(data)
+
+
+def test_the_scorecard_names_a_toy_network_by_the_title_of_its_column() -> None:
+    data = report_from_scores({"svd": [1.0] * 3, "seine": [2.0] * 3})
+    stillness = MetricInfo("stillness", "Still", "% of frame pairs", "lower", "2")
+    score = StoredScore(0.0, {}, {}, "2", "", {"flow_weights": "mini:raft"})
+    records = [replace(record, scores={"stillness": score}) for record in data.results.records]
+    new_report = make_report(replace(data.info, metrics=(stillness,)), records)
+    assert new_report.scorecard.notes[0] == "Toy networks in Frozen frames: not comparable with papers."
+
+
+def test_every_format_warns_about_toy_models() -> None:
+    data = report_from_scores({"svd": [1.0] * 3, "seine": [2.0] * 3})
+    settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
+    new_report = make_report(replace(data.info, settings=settings), data.results.records)
+    assert new_report.scorecard.notes[0] == "Toy models: not comparable with papers."
+    assert "Toy models: not comparable with papers." in format_results_latex(new_report)
+    settings["methods"]["seine"] = {"weights": "hub:seine"}
+    new_report = make_report(replace(data.info, settings=settings), data.results.records)
+    assert new_report.caveats[0] == "Toy models (Svd): not comparable with papers."
+
+
+def test_a_selection_of_models_counts_only_their_prompts() -> None:
+    data = report_from_scores({"a": [1.0] * 3, "b": [2.0] * 3})
+    records = [replace(r, prompt=Prompt(r.key, f"text {r.key}")) for r in data.results.records]
+    info = replace(data.info, prompts=tuple(record.prompt for record in records))
+    assert [prompt.id for prompt in select_models(info, records, "a")[0].prompts] == ["a-p0", "a-p1", "a-p2"]
+
+
+def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
+    exposure = replace(report_from_scores(FAR, GROUPS).columns[0], name="exposure", title="Exposure")
+    rows = report_from_scores(FAR, GROUPS).rows
+    (said,) = [sentence for sentence in write_caveats(rows, [exposure], []) if "frozen frames" in sentence]
+    assert "Exposure change. Add `stillness` to `--metrics`" in said
+    stillness = replace(exposure, name="stillness")
+    for score, is_warned in ((rows[0].scores["mawe"], False), (NO_SUMMARY, True)):
+        scored = [replace(row, scores={"stillness": score}) for row in rows]
+        assert any("frozen frames" in text for text in write_caveats(scored, [exposure, stillness], [])) == is_warned
+
+
+@pytest.mark.parametrize(
+    ("settings", "said"),
+    [
+        ({"model": "ViT-B-32-quickgelu", "weights": ""}, ""),
+        ({"model": "ViT-B-32-quickgelu", "weights": "mini:clip_score#ec2c"}, "CLIP uses our toy model"),
+        (
+            {"model": "hub:google/siglip-base-patch16-224", "weights": ""},
+            "CLIP uses hub:google/siglip-base-patch16-224",
+        ),
+    ],
+)
+def test_every_format_names_a_substitute_clip_model(settings: dict[str, str], said: str) -> None:
+    data = report_from_scores({"a": [1.0, 2.0]}, column=CLIP)
+    records = [replace(r, scores={"clip": replace(r.scores["clip"], settings=settings)}) for r in data.results.records]
+    assert [sentence[: len(said)] for sentence in make_report(data.info, records).caveats] == ([said] if said else [])
+
+
+def test_videos_without_any_value_are_not_called_unscored() -> None:
+    data = report_from_scores({"a": [1.0, 2.0]})
+    records = [replace(r, scores={"mawe": StoredScore(None, reason="nothing moves")}) for r in data.results.records]
+    assert make_report(data.info, records).scorecard.notes == (
+        "No model in this table has a score for MAWE: nothing moves.",
+    )
