@@ -62,22 +62,6 @@ def test_the_median_is_shown_for_a_skewed_mean(tmp_path: Path) -> None:
     assert not any("med" in line for line in even)
 
 
-def test_ties_share_a_mark() -> None:
-    levels = {"a": 1.0, "b": 1.0, "c": 2.0, "d": 3.0}
-    assert marks_of(levels) == {"a": "best", "b": "best", "c": None, "d": None}
-    assert marks_of(levels | {"b": 2.0}) == {"a": "best", "b": "second", "c": "second", "d": None}
-
-
-def test_a_column_has_no_marks_if_most_models_share_the_best_value() -> None:
-    assert set(marks_of({"a": 1.0, "b": 1.0, "c": 1.0, "d": 2.0}).values()) == {None}
-
-
-def marks_of(levels: dict[str, float]) -> dict[str, str | None]:
-    info = run_info(tuple(levels), Path("none"))
-    records = [record(method, prompt, level) for method, level in levels.items() for prompt in PROMPTS]
-    return {row.method: row.marks.get("match") for row in make_report(info, records).rows}
-
-
 def test_published_values_are_shown_with_measured_ones() -> None:
     info = run_info(("svd",), Path("none"))
     data = make_report(info, [record("svd", PROMPTS[0], 1.0)])

@@ -237,16 +237,26 @@ def test_no_model_wins_if_the_best_mean_beats_no_other() -> None:
     assert data.scorecard.verdict.startswith("No clear winner on MAWE")
 
 
-def test_a_better_mean_over_easier_prompts_is_no_win() -> None:
-    """A has ten more easy videos, but B is better on all shared prompts. There is no mark or ≈, and B does not lose."""
-    hard, easy = [50.0 + i for i in range(10)], [1.0 + 0.1 * i for i in range(10)]
-    scores = {"a": [*hard, *easy], "b": [v - 5 for v in hard] + [math.nan] * 10}
-    data = report_from_scores(scores, without=("b", range(10, 20)))
-    assert find_row(data, "a").scores["mawe"].mean < find_row(data, "b").scores["mawe"].mean
-    assert not find_row(data, "a").marks
-    assert not find_row(data, "b").tied
-    assert data.scorecard.verdict.startswith("No clear winner")
-    assert [flag.word for flag in find_row(data, "b").flags] == []
+HARD, EASY = [50.0 + i for i in range(10)], [1.0 + 0.1 * i for i in range(10)]
+
+
+@pytest.mark.parametrize(
+    ("scores", "missing", "lucky", "better", "verdict"),
+    [
+        ({"a": HARD + EASY, "b": [v - 5 for v in HARD] + [math.nan] * 10}, range(10, 20), "a", "b", "No clear winner"),
+        ({"a": [1.0, 2, 1, 2, 1, 30, 40, 50], "b": [5.0] * 8}, (5, 6, 7), "b", "a", "No clear winner"),
+    ],
+    ids=["has more easy prompts", "lacks the hard prompts"],
+)
+def test_a_better_mean_over_easier_prompts_is_no_win(scores, missing, lucky, better, verdict) -> None:
+    """The lucky model has the better mean, but the other one is better on every shared prompt."""
+    data = report_from_scores(scores, without=("b", missing))
+    assert find_row(data, lucky).scores["mawe"].mean < find_row(data, better).scores["mawe"].mean
+    assert not any(row.marks for row in data.rows)
+    assert not find_row(data, better).tied
+    assert not find_row(data, better).flags
+    assert data.scorecard.verdict.startswith(verdict)
+    assert "best" not in data.scorecard.verdict
 
 
 def test_verdict_for_a_single_model_and_for_diagnostic_columns() -> None:
@@ -274,11 +284,3 @@ def test_the_only_model_with_a_score_is_not_a_winner() -> None:
     ]
     info = replace(data.info, metrics=(MAWE, CLIP))
     assert make_report(info, scored).scorecard.verdict.startswith("Svd is significantly best on MAWE (")
-
-
-def test_the_best_mean_over_easier_prompts_is_not_called_best() -> None:
-    """B lacks the hard prompts; on those that both have, A is better on every one."""
-    data = report_from_scores({"a": [1.0, 2, 1, 2, 1, 30, 40, 50], "b": [5.0] * 8}, without=("b", (5, 6, 7)))
-    assert find_row(data, "b").scores["mawe"].mean < find_row(data, "a").scores["mawe"].mean  # type: ignore[operator]
-    assert not any(row.marks for row in data.rows)
-    assert "best" not in data.scorecard.verdict
