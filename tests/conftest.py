@@ -27,6 +27,7 @@ from hypothesis.internal.conjecture import providers
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.importing.scopes import list_plugin_folders
+from tests.support.commands import CommandRunner
 
 TESTS = Path(__file__).resolve().parent
 REPOSITORY = TESTS.parent
@@ -155,6 +156,19 @@ def pytest_runtest_teardown() -> Generator[None, None, None]:
     if constants is not None and not constants.HF_HUB_OFFLINE:
         constants.HF_HUB_OFFLINE = True
         pytest.fail("the test left the Hub client online. Undo patches in the reverse order of applying them")
+
+
+@pytest.fixture
+def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Make an empty folder the current directory."""
+    monkeypatch.chdir(tmp_path)
+    return tmp_path
+
+
+@pytest.fixture
+def run_command(capsys: pytest.CaptureFixture[str]) -> CommandRunner:
+    """Run commands in this process, as in `run_command("verify out", code=4)`."""
+    return CommandRunner(capsys)
 
 
 @pytest.fixture

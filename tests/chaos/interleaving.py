@@ -29,7 +29,8 @@ from bench.store.findings.verify import verify
 from bench.store.store import open_store
 from generators.api import InitialChunk
 from generators.first_chunk import FirstChunk
-from tests.support.tiny_grid import PROFILE, PROMPTS, call
+from tests.support.commands import call
+from tests.support.tiny_grid import PROFILE, PROMPTS
 
 FORK = multiprocessing.get_context("fork")
 METHODS = ("one", "two", "three")

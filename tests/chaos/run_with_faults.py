@@ -18,7 +18,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from bench.store.store import Store
-from tests.support.tiny_grid import arguments, call
+from tests.support.commands import call
+from tests.support.tiny_grid import arguments
 
 
 def finished_video_times(folder: str) -> dict[str, int]:

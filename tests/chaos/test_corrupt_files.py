@@ -19,7 +19,8 @@ from bench.store.ffv1 import read_whole_video
 from tests.chaos.conftest import SuiteSize
 from tests.chaos.slow_plugin import plugin_source
 from tests.chaos.snapshots import leftover_files, snapshot_results
-from tests.support.tiny_grid import arguments, call, write_first_chunks, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import arguments, write_first_chunks, write_inputs
 
 pytestmark = [pytest.mark.chaos, pytest.mark.usefixtures("blank_figures")]
 

@@ -21,7 +21,8 @@ from tests.chaos.faulty_bucket import faulty_server
 from tests.chaos.run_with_faults import rescore_options, short_retry_delays
 from tests.chaos.slow_plugin import plugin_source
 from tests.chaos.snapshots import leftover_files, snapshot_results
-from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, environment, write_first_chunks, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, environment, write_first_chunks, write_inputs
 
 pytestmark = pytest.mark.chaos
 
@@ -88,7 +89,7 @@ class Hoards:
 SHORT_DELAYS_SCRIPT = """
 import sys
 from tests.chaos.run_with_faults import short_retry_delays
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 with short_retry_delays():
     sys.exit(call(*sys.argv[1:]))
 """

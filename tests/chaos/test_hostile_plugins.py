@@ -9,7 +9,8 @@ import pytest
 from bench.store.store import Store
 from tests.chaos.grid import build_command, run_command
 from tests.chaos.hostile import METHODS, METRICS, killing_plugin_source, plugin_source
-from tests.support.tiny_grid import arguments, call, videos, write_first_chunks, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import arguments, videos, write_first_chunks, write_inputs
 
 pytestmark = pytest.mark.chaos
 

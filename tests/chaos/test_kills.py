@@ -22,7 +22,8 @@ from tests.chaos.conftest import SuiteSize
 from tests.chaos.grid import build_command, run_command
 from tests.chaos.slow_plugin import plugin_source
 from tests.chaos.snapshots import leftover_files, snapshot_results
-from tests.support.tiny_grid import arguments, call, environment, write_first_chunks, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import arguments, environment, write_first_chunks, write_inputs
 
 pytestmark = pytest.mark.chaos
 

@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 
 import baselines
-from bench.cli import main
 from bench.config.catalog import find_plugins
 from bench.config.discovery import list_user_modules
 from bench.errors import PluginError, StoreError
@@ -41,14 +40,6 @@ def folder(tmp_path, monkeypatch):
     return path
 
 
-def call(*words):
-    try:
-        main(list(words))
-    except SystemExit as ended:
-        return ended.code or 0
-    return 0
-
-
 def prepare(methods):
     return prepare_run(RunOptions(methods=methods, prompts="2", overrides=SETTINGS))
 
@@ -76,11 +67,10 @@ def test_built_in_modules_are_not_mistaken_for_the_users():
     assert [path for path in modules if f"baselines/{path.name}" not in origins] == []
 
 
-def test_the_example_is_listed_and_passes_the_checks(folder, capsys):
+def test_the_example_is_listed_and_passes_the_checks(folder, run_command):
     (folder / "zoom.py").write_text(EXAMPLE)
-    assert call("list", "methods") == 0
-    assert re.search(r"^zoom +Zoom +ready", capsys.readouterr().out, re.MULTILINE)
-    assert call("check", str(folder / "zoom.py")) == 0
+    assert re.search(r"^zoom +Zoom +ready", run_command("list", "methods").out, re.MULTILINE)
+    run_command("check", str(folder / "zoom.py"))
 
 
 def test_all_includes_a_new_method_and_keeps_its_results_folder(folder):
@@ -92,10 +82,10 @@ def test_all_includes_a_new_method_and_keeps_its_results_folder(folder):
     assert after.grid.cells[:-2] == before.grid.cells
 
 
-def test_adding_and_editing_a_method_generates_only_its_videos(folder):
+def test_adding_and_editing_a_method_generates_only_its_videos(run_command, folder):
     def generate(methods):
         before = {(video, video.stat().st_mtime_ns) for video in Path().glob("results/*/cells/*/*.mkv")}
-        assert call(*RUN, "--executor", "serial", "--methods", methods) == 0
+        run_command(*RUN, "--executor", "serial", "--methods", methods)
         after = {(video, video.stat().st_mtime_ns) for video in Path().glob("results/*/cells/*/*.mkv")}
         return [video.parent.name for video, _ in after - before]
 
@@ -109,10 +99,10 @@ def test_adding_and_editing_a_method_generates_only_its_videos(folder):
 
 
 @pytest.mark.parametrize("snapshot", ["wandb/run-1/files/code", "experiments/first/code"])
-def test_a_snapshot_of_the_code_regenerates_nothing(folder, snapshot):
+def test_a_snapshot_of_the_code_regenerates_nothing(run_command, folder, snapshot):
     package = write_package(folder)
     store_first_chunks()
-    assert call(*RUN, "--executor", "serial", "--methods", "still,zoom") == 0
+    run_command(*RUN, "--executor", "serial", "--methods", "still,zoom")
     cells = prepare("still,zoom").grid.cells
     files = list(package.glob("*.py"))
     (package / snapshot).mkdir(parents=True)
@@ -138,8 +128,8 @@ def test_an_edit_in_a_package_changes_the_key_and_the_code(folder, has_init):
 
 
 @pytest.mark.parametrize("file", ["", "method.py"])
-def test_check_accepts_a_package(folder, file):
-    assert call("check", str(write_package(folder) / file)) == 0
+def test_check_accepts_a_package(run_command, folder, file):
+    run_command("check", str(write_package(folder) / file))
 
 
 @pytest.mark.parametrize(
@@ -224,10 +214,9 @@ def test_a_dangling_link_in_a_package_is_skipped(folder):
 
 
 @pytest.mark.parametrize("has_fingerprints", [True, False])
-def test_a_new_file_in_a_package_is_named_before_the_videos_are_replaced(folder, capsys, has_fingerprints):
+def test_a_new_file_in_a_package_is_named_before_the_videos_are_replaced(folder, run_command, has_fingerprints):
     def run(*options):
-        assert call(*RUN, "--executor", "serial", "--methods", "still,zoom", *options) == 0
-        return capsys.readouterr().err
+        return run_command(*RUN, "--executor", "serial", "--methods", "still,zoom", *options).err
 
     package = write_package(folder)
     store = store_first_chunks()

@@ -19,7 +19,8 @@ from bench.planning.grid import plan
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.api import InitialChunk
-from tests.support.tiny_grid import BRIGHTNESS, PROFILE, call, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import BRIGHTNESS, PROFILE, write_inputs
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 

@@ -16,17 +16,9 @@ from PIL import Image
 import bench
 from bench import load, report, run, score
 from bench.errors import BenchError, ConfigError
+from tests.support.commands import call
 from tests.support.synthetic_scenes import make_pan
-from tests.support.tiny_grid import (
-    BRIGHTNESS,
-    WALK,
-    arguments,
-    call,
-    environment,
-    videos,
-    write_first_chunks,
-    write_inputs,
-)
+from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, environment, videos, write_first_chunks, write_inputs
 
 CHOICES = {"profile": "tiny.toml", "prompts": "p.txt", "plugins": ["plugin.py"], "metrics": ["brightness"]}
 

@@ -20,7 +20,7 @@ from bench.store.findings.verify import verify
 from bench.store.store import Store, open_store
 from generators.api import InitialChunk
 from tests.support import stores
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 
 GRID = ["--methods", "still,pan", "--prompts", "1", "--frames", "20", "--set", "run.metrics=['scuts']"]
 GRID += ["--set", "video.height=32", "--set", "video.width=32"]

@@ -17,7 +17,7 @@ import bench
 import metrics
 from bench.config.catalog import find_plugins
 from metrics.runtime.standard_input import withhold_stdin
-from tests.support import tiny_grid
+from tests.support import commands, tiny_grid
 from tests.support.stores import write_flat_video
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="elsewhere, the threads of pytest disable the feature")
@@ -85,8 +85,8 @@ def create_greedy_metric():
 
 
 CALLS = {
-    "score": lambda: tiny_grid.call("score", "video.mkv", "--plugin", "greedy.py", "--metrics", "greedy") == 0,
-    "check": lambda: tiny_grid.call("check", "greedy.py") in (0, 3),
+    "score": lambda: commands.call("score", "video.mkv", "--plugin", "greedy.py", "--metrics", "greedy") == 0,
+    "check": lambda: commands.call("check", "greedy.py") in (0, 3),
     "bench.score": lambda: bench.score("video.mkv", plugins=["greedy.py"], metrics="greedy").value.tolist() == [1.0],
     "metrics.score": lambda: metrics.score("video.mkv", metrics=[create_greedy_metric()])["greedy"].value == 1.0,
     "score_frames": lambda: metrics.score_frames(FRAMES, 8, metrics=[create_greedy_metric()])["greedy"].value == 1.0,

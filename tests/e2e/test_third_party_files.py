@@ -16,9 +16,7 @@ import msgspec
 import numpy as np
 import pandas as pd
 import pytest
-from click.testing import CliRunner, Result
 
-from bench.cli import cli
 from bench.config.profile import load_profile, restore_profile
 from bench.errors import ConfigError, StoreError
 from bench.store.bundles import unpack
@@ -46,19 +44,13 @@ def sample(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def bench(*arguments: str) -> Result:
-    result = CliRunner().invoke(cli, arguments)
-    assert result.exit_code == 0, result.output + repr(result.exception)
-    return result
-
-
-def test_plugins_listed_in_run_json_are_not_imported(sample: Path) -> None:
+def test_plugins_listed_in_run_json_are_not_imported(run_command, sample: Path) -> None:
     def curves(*options: str) -> set[str]:
-        bench("report", "run", *options)
+        run_command("report", "run", *options)
         return set(pd.read_csv(sample / "run/report/curves.csv")["metric"])
 
     assert "brightness" not in curves()
-    bench("compare", "run:drift", "run:still")
+    run_command("compare", "run:drift", "run:still")
     assert not Path("imported").exists()
     assert "pass it with --plugin" in (sample / "run/report/index.html").read_text()
     assert "brightness" in curves("--plugin", "brightness.py")
@@ -79,11 +71,13 @@ env = { API_KEY = "sk-0123456789" }
 """
 
 
-def test_secret_in_a_program_environment_is_not_stored(sample: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_secret_in_a_program_environment_is_not_stored(
+    run_command, sample: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def made(key: str) -> set[str]:
         Path("program.toml").write_text(profile.replace("sk-0123456789", key))
         command = ["run", "--profile", "program.toml", "--methods", "mine", "--out", "run"]
-        assert CliRunner().invoke(cli, command).exit_code == 1
+        run_command(*command, code=1)
         return {path.stem for path in Path("run/cells/mine").glob("*.json")}
 
     monkeypatch.setattr("socket.gethostname", lambda: "adas-laptop")
@@ -94,7 +88,7 @@ def test_secret_in_a_program_environment_is_not_stored(sample: Path, monkeypatch
     info = Path("run/run.json")
     assert "sk-01234567" not in info.read_text()
     info.write_text(info.read_text().replace('"API_KEY": "not stored"', '"API_KEY": "sk-0123456789"'))  # the old format
-    bench("report", "run", "--xlsx", "--bundle", "made.zip")
+    run_command("report", "run", "--xlsx", "--bundle", "made.zip")
     with zipfile.ZipFile("made.zip") as archive:
         packed = {name: archive.read(name) for name in archive.namelist()}
     with zipfile.ZipFile(BytesIO(packed["report/tables.xlsx"])) as archive:

@@ -17,14 +17,12 @@ from metrics import read_frames
 from metrics.arrays import frame_chunks
 from metrics.conversion import detect_batch_range
 from tests.support import stores
+from tests.support.commands import call
 from tests.support.fake_gpus import report_gpus
-from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, write_inputs
+from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, write_inputs
 from tests.support.video_files import write_video
 
-
-@pytest.fixture(autouse=True)
-def _work_in_a_temporary_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
+pytestmark = pytest.mark.usefixtures("workdir")
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,8 @@ from bench.analysis.records.sources import gather
 from bench.analysis.regression.runs import open_versions
 from bench.store.records import write_record
 from bench.store.store import Store
-from tests.support.tiny_grid import PROFILE, arguments, call, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import PROFILE, arguments, write_inputs
 
 pytestmark = pytest.mark.slow
 

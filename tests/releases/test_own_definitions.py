@@ -18,6 +18,9 @@ from bench.planning.prepare import prepare_run
 from bench.planning.programs import program_skip_reasons
 from tests.support.repositories import define_method, define_metric, write
 
+pytestmark = pytest.mark.usefixtures("workdir")
+
+
 PROGRAM = 'class = "command"\ncwd = "."\nargv = ["python", "sample.py", "{out_dir}", "{num_frames}"]\nresult = "out"\n'
 PIPELINE = 'class = "diffusers_video"\npipeline = "WanImageToVideoPipeline"\nweights = "tuned"\n'
 
@@ -30,11 +33,6 @@ for number in range(int(sys.argv[2])):
 """
 
 SMALL = 'name = "lab"\nvideo = { num_frames = 4, height = 16, width = 16 }\nrun = { device = "cpu", num_prompts = 1 }\n'
-
-
-@pytest.fixture(autouse=True)
-def _project(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 def write_profile(sections, parent="modern"):

@@ -15,14 +15,12 @@ from bench.store.run_info import merge_run_info, write_info
 from bench.store.store import Store
 from tests.support.releases import write_run
 
+pytestmark = pytest.mark.usefixtures("workdir")
+
+
 OPTIONS = RunOptions(methods="freenoise", prompts="1", out="out")
 RELEASED_KEY = "ee4b16747313c40b"
 """The key that release 0.15.0 planned for `OPTIONS`."""
-
-
-@pytest.fixture(autouse=True)
-def _work_in_a_temporary_folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 def with_mode(options, mode):

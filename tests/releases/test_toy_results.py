@@ -13,8 +13,11 @@ from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from bench.store.store import Store
 from bench.studies import ablations, paper_curves
+from tests.support.commands import call
 from tests.support.releases import write_run
-from tests.support.tiny_grid import call
+
+pytestmark = pytest.mark.usefixtures("workdir")
+
 
 # The default folders and the keys that release 0.8.0 planned for the first prompt.
 PLANS = {
@@ -32,11 +35,6 @@ PLANS = {
         "streaming_t2v_refined": "2f038b47460a714b",
     },
 }
-
-
-@pytest.fixture(autouse=True)
-def _work_in_a_temporary_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
 
 
 @pytest.mark.parametrize(("profile", "methods", "folder"), PLANS)

@@ -1,6 +1,5 @@
 """Commands of the default profile that finish at once, because a stand-in draws their first chunks."""
 
-import shlex
 import signal
 import zlib
 
@@ -9,7 +8,7 @@ import numpy as np
 from baselines.still import Still
 from generators.api import InitialChunk
 from generators.first_chunk import FirstChunk
-from tests.support.tiny_grid import call
+from tests.support.commands import CommandRunner
 
 RUN = "run --frames 20 --metrics scuts --executor serial --set video.height=32 --set video.width=32"
 
@@ -25,7 +24,7 @@ class QuickRuns:
         self.gpu = 0
         self.generated = []
         self.fatal_seed = None
-        self._capsys = capsys
+        self._run_command = CommandRunner(capsys)
         original = Still.generate
 
         def draw(model, request):
@@ -47,9 +46,7 @@ class QuickRuns:
     def __call__(self, command, code=0):
         """Run a command, check its exit code, and return its messages followed by its output."""
         self.generated.clear()
-        actual = call(*shlex.split(command))
-        stdout, stderr = self._capsys.readouterr()
-        assert actual == code, stderr + stdout
+        stdout, stderr = self._run_command(command, code=code)
         return stderr + stdout
 
 

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import numpy as np
 
-from bench.cli import main
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
@@ -115,15 +114,6 @@ def arguments(*options: str, methods: str = "walk", out: str = "out") -> list[st
     if "--metrics" not in options:  # otherwise all of the plugin's metrics are scored, including the faulty ones
         fixed += ["--metrics", "brightness"]
     return ["run", "--methods", methods, "--out", out, *fixed, *options]
-
-
-def call(*argv: str) -> int:
-    """Run a command in this process and return its exit code."""
-    try:
-        main(list(argv))
-    except SystemExit as ended:
-        return int(ended.code or 0)
-    return 0
 
 
 def videos(folder: str | Path) -> dict[str, str]:

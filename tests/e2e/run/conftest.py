@@ -10,23 +10,27 @@ import pytest
 from bench.store.store import Store
 from generators.api import InitialChunk
 from tests.e2e.run.faulty import PLUGIN
-from tests.e2e.run.trivial_grid import grid
+from tests.e2e.run.trivial_grid import TRIVIAL_RUN, grid
 from tests.support.tiny_grid import write_inputs
 
 
 @pytest.fixture
-def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    monkeypatch.chdir(tmp_path)
-    write_inputs(tmp_path, PLUGIN)
-    return tmp_path
+def here(workdir: Path) -> Path:
+    write_inputs(workdir, PLUGIN)
+    return workdir
 
 
 @pytest.fixture
-def first_chunks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def first_chunks(workdir: Path) -> Path:
     """Create a folder with the grid's first chunks, so that no text-to-video model is needed."""
-    monkeypatch.chdir(tmp_path)
     Path("out/starts").mkdir(parents=True)
     for cell in grid().cells:
         frames = np.full((8, 32, 32, 3), len(cell.prompt.text), np.uint8)
         Store("out").save_start(cell.start_key, InitialChunk(frames, frames), 10.0)
-    return tmp_path
+    return workdir
+
+
+@pytest.fixture
+def run_grid(first_chunks, run_command):
+    """Run the grid of `trivial_grid` with further options."""
+    return lambda *words, prompts=3, code=0: run_command(TRIVIAL_RUN, f"--prompts={prompts}", *words, code=code)

@@ -6,7 +6,8 @@ from pathlib import Path
 from typing import Any
 
 from bench.store.store import Store
-from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, write_first_chunks
+from tests.support.commands import call
+from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, write_first_chunks
 
 PLUGIN = (
     WALK

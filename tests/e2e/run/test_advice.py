@@ -7,15 +7,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tests.support.tiny_grid import call
+from tests.support.commands import call
+
+pytestmark = pytest.mark.usefixtures("workdir")
+
 
 QUICK = ("--metrics", "exposure", "--frames", "17", "--executor", "serial", "--out", "out")
 ODD_SIZE = ("--prompts", "1", "--set", "video.height=20", "--set", "video.width=36")
-
-
-@pytest.fixture(autouse=True)
-def _work_in_a_temporary_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
 
 
 def list_warnings(capsys: pytest.CaptureFixture[str]) -> list[str]:

@@ -10,7 +10,7 @@ import pytest
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.store.store import Store
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 
 STEPS = {"opensora_plan": 4, "seine": 2}
 """The minimum number of solver steps, for methods that have one."""

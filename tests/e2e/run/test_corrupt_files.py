@@ -11,7 +11,8 @@ import pytest
 
 from bench.store.store import Store
 from tests.e2e.run.faulty import command, scores
-from tests.support.tiny_grid import arguments, call, videos, write_first_chunks
+from tests.support.commands import call
+from tests.support.tiny_grid import arguments, videos, write_first_chunks
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 

@@ -8,8 +8,8 @@ import pytest
 
 from bench.config.profile import load_profile
 from bench.errors import MethodFailure, wrap_errors
+from tests.support.commands import call
 from tests.support.repositories import define_method, define_metric, write
-from tests.support.tiny_grid import call
 
 FAULTY = "def load():\n    return 1 / 0\n"
 

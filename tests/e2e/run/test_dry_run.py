@@ -10,32 +10,25 @@ from bench.errors import ConfigError
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from bench.store.store import Store
-from tests.e2e.run.trivial_grid import call
 from tests.support.fake_gpus import report_gpus
 
 
 @pytest.mark.parametrize("prompts", ["²", "--3", "00"])
-def test_invalid_number_of_prompts_is_rejected(
-    first_chunks: Path, capsys: pytest.CaptureFixture[str], prompts: str
-) -> None:
-    assert call(prompts=prompts) == ConfigError.exit_code
-    assert capsys.readouterr().err.count("\n") == 1
+def test_invalid_number_of_prompts_is_rejected(run_grid, prompts: str) -> None:
+    assert run_grid(prompts=prompts, code=ConfigError.exit_code).err.count("\n") == 1
 
 
-def test_dry_run_shows_pending_work_and_changes_nothing(first_chunks: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_dry_run_shows_pending_work_and_changes_nothing(run_grid) -> None:
     before = sorted(Path().rglob("*"))
-    assert call("--dry-run") == 0
-    output = capsys.readouterr().out
+    output = run_grid("--dry-run").out
     assert "6 videos to generate, 0 to score again, by this process" in output
     assert "no timings yet for: pan, still" in output
     assert sorted(Path().rglob("*")) == before
-    assert call("--methods", "still") == 0
+    run_grid("--methods", "still")
     corrupt = next(iter(Path("out").glob("cells/still/*.json")))
     corrupt.write_text("{")
     before = {path: path.stat().st_mtime_ns for path in Path().rglob("*")}
-    capsys.readouterr()
-    assert call("--dry-run", "--executor", "processes", "--workers", "2") == 0
-    output = capsys.readouterr().out
+    output = run_grid("--dry-run", "--executor", "processes", "--workers", "2").out
     assert "corrupt" in output
     assert "4 videos to generate, 0 to score again, by 2 processes on this machine" in output
     assert [line.split()[:4] for line in output.splitlines() if line.startswith(("still", "pan "))] == [
@@ -46,9 +39,8 @@ def test_dry_run_shows_pending_work_and_changes_nothing(first_chunks: Path, caps
     assert before == {path: path.stat().st_mtime_ns for path in Path().rglob("*")}
 
 
-def test_dry_run_does_not_create_the_folder(first_chunks: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert call("--dry-run", "--out", "other", "--shard", "1/3") == 0
-    assert "2 videos to generate" in capsys.readouterr().out
+def test_dry_run_does_not_create_the_folder(run_grid) -> None:
+    assert "2 videos to generate" in run_grid("--dry-run", "--out", "other", "--shard", "1/3").out
     assert not Path("other").exists()
 
 
@@ -62,11 +54,14 @@ def test_dry_run_does_not_create_the_folder(first_chunks: Path, capsys: pytest.C
         ([24] * 8, ["--executor", "processes"], ""),
     ],
 )
-def test_idle_gpus_are_reported(first_chunks, capsys, monkeypatch, free_gb, options, idle) -> None:
+def test_idle_gpus_are_reported(run_grid, monkeypatch, free_gb, options, idle) -> None:
     report_gpus(monkeypatch, free_gb)
     output = [f"note: only one of {idle} is used. Pass --executor processes to use all of them"] if idle else []
-    assert call("--dry-run", "--set", "run.device=cuda", *options) == 0
-    assert [line for line in capsys.readouterr().out.splitlines() if "GPUs is used" in line] == output
+    assert [
+        line
+        for line in run_grid("--dry-run", "--set", "run.device=cuda", *options).out.splitlines()
+        if "GPUs is used" in line
+    ] == output
 
 
 def test_workers_take_effect_with_a_serial_profile() -> None:
@@ -76,15 +71,13 @@ def test_workers_take_effect_with_a_serial_profile() -> None:
 
 @pytest.mark.parametrize(("free_gb", "message"), [([], "no NVIDIA driver"), ([32], "has compute capability 7.0")])
 def test_a_run_checks_its_gpu_before_it_stores_anything(
-    first_chunks: Path,
-    capsys: pytest.CaptureFixture[str],
+    run_grid,
     monkeypatch: pytest.MonkeyPatch,
     free_gb: list[int],
     message: str,
 ) -> None:
     report_gpus(monkeypatch, free_gb, capability=(7, 0))
-    assert call("--set", "run.device=cuda", "--out", "other") == 2
-    error = capsys.readouterr().err
+    error = run_grid("--set", "run.device=cuda", "--out", "other", code=2).err
     assert message in error
     assert "pass --set run.device=cpu" in error
     assert not Path("other").exists()

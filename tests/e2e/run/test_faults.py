@@ -9,7 +9,8 @@ import pytest
 
 from bench.store.store import Store
 from tests.e2e.run.faulty import command
-from tests.support.tiny_grid import arguments, call, videos
+from tests.support.commands import call
+from tests.support.tiny_grid import arguments, videos
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,8 @@ from bench.planning.schedule import FIRST_TABLE, PAPER_MODELS, schedule_tasks
 from bench.planning.task import Task
 from bench.store.store import Store
 from tests.e2e.run.faulty import PLUGIN, command
-from tests.support.tiny_grid import PROFILE, call
+from tests.support.commands import call
+from tests.support.tiny_grid import PROFILE
 
 
 def test_the_toy_run_starts_with_the_models_of_the_paper_and_goes_on_prompt_by_prompt():

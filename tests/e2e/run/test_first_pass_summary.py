@@ -16,7 +16,8 @@ from bench.config.profile import load_profile
 from bench.planning.grid import plan
 from bench.store.store import Store
 from generators.api import InitialChunk
-from tests.support.tiny_grid import BRIGHTNESS, PROFILE, arguments, call, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import BRIGHTNESS, PROFILE, arguments, write_inputs
 
 LARGE_PROFILE = (
     PROFILE.replace("together = true", "together = false")

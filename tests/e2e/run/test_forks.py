@@ -11,8 +11,9 @@ import pytest
 
 import baselines
 from bench.errors import PluginError
+from tests.support.commands import call
 from tests.support.repositories import METHOD, define_method, define_metric, get_means, run, write
-from tests.support.tiny_grid import call, environment
+from tests.support.tiny_grid import environment
 
 LEVELS = {"base": 100, "fork": 200}
 PLUGINS = ("base/plugin.py", "fork/plugin.py")

@@ -1,7 +1,6 @@
 """Below compute capability 8.0, attention in bfloat16 is not fused. The plan, `doctor` and errors account for that."""
 
 import re
-import shlex
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -12,7 +11,6 @@ from bench.execution.retries import RetryingMethod
 from bench.store.records import Failure
 from tests.conftest import REPOSITORY
 from tests.support.fake_gpus import report_gpus
-from tests.support.tiny_grid import call
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("without_downloaded_weights")]
 
@@ -22,17 +20,15 @@ WARNING = "cannot fuse attention"
 
 
 @pytest.fixture
-def bench(tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
+def bench(workdir, monkeypatch, run_command):
 
-    def run_command(gpu, line, count=1):
+    def run_on_gpu(gpu, line, count=1):
         capability, size = GPUS[gpu]
         report_gpus(monkeypatch, [size] * count, capability, total_gb=size)
         monkeypatch.setattr("torch.cuda.get_arch_list", lambda: ["sm_70", "sm_80"])
-        assert call(*shlex.split(line)) == 0
-        return "".join(capsys.readouterr()).replace("\n  ", " ")
+        return run_command(line).text.replace("\n  ", " ")
 
-    return run_command
+    return run_on_gpu
 
 
 def read_step(folder):

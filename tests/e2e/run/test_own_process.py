@@ -20,8 +20,9 @@ from bench.execution.method_process import MethodProcess, Setup
 from bench.execution.methods import Attempt, AttemptFailed
 from bench.store.store import Store
 from generators.api import InitialChunk, Request
+from tests.support.commands import call
 from tests.support.repositories import define_method, define_metric, get_means, run, write, write_changing_methods
-from tests.support.tiny_grid import call, environment
+from tests.support.tiny_grid import environment
 
 pytestmark = pytest.mark.slow
 

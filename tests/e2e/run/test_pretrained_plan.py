@@ -1,31 +1,23 @@
 """`run --dry-run` and `doctor` lead from a pretrained profile to a run, with commands that keep the user's options."""
 
 import re
-import shlex
 from pathlib import Path
 
 import numpy as np
 import pytest
 from safetensors.numpy import save
 
-from bench.cli import main
 from bench.config.prompt import prompts_fingerprint
 from bench.planning.readiness import Machine
 from generators.weights import required_weights
 
 
 @pytest.fixture
-def bench(tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
+def bench(workdir, monkeypatch, run_command):
     monkeypatch.setattr(Machine, "detect", lambda *arguments: Machine((24.0,), 100.0))
-    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path / "hub"))
-    monkeypatch.setenv("TORCH_HOME", str(tmp_path / "torch"))
-
-    def call(line):
-        main(shlex.split(line))
-        return capsys.readouterr().out.replace("\n  ", " ")
-
-    return call
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(workdir / "hub"))
+    monkeypatch.setenv("TORCH_HOME", str(workdir / "torch"))
+    return lambda line: run_command(line).out.replace("\n  ", " ")
 
 
 def list_sizes(names):

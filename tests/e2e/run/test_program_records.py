@@ -8,7 +8,8 @@ from pathlib import Path
 
 import bench
 from bench.store.store import open_store
-from tests.support.tiny_grid import BRIGHTNESS, arguments, call, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import BRIGHTNESS, arguments, write_inputs
 
 PROGRAM = """
 echo "console output with $LICENSE and seed $2"

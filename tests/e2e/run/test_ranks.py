@@ -10,7 +10,11 @@ import pytest
 import bench
 from baselines.adapters.program.process_group import build_environment
 from bench.cli import cli
-from tests.support.tiny_grid import PROFILE, PROMPTS, arguments, call, videos
+from tests.support.commands import call
+from tests.support.tiny_grid import PROFILE, PROMPTS, arguments, videos
+
+pytestmark = pytest.mark.usefixtures("workdir")
+
 
 PLUGIN = """
 import os
@@ -33,11 +37,6 @@ class Joins:
         rng = np.random.default_rng([len(request.prompt), int(os.environ.get("RANK", 0))])
         yield rng.integers(0, 256, (request.num_frames, request.height, request.width, 3), np.uint8)
 """
-
-
-@pytest.fixture(autouse=True)
-def workdir(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 @pytest.fixture

@@ -28,7 +28,8 @@ from bench.store.ffv1 import read_video
 from bench.store.files import file_digest
 from bench.store.store import Store
 from tests.e2e.run.faulty import PLUGIN, command, scores
-from tests.support.tiny_grid import BRIGHTNESS, arguments, call, environment, videos, write_first_chunks
+from tests.support.commands import call
+from tests.support.tiny_grid import BRIGHTNESS, arguments, environment, videos, write_first_chunks
 
 BARS = '''
 from dataclasses import dataclass

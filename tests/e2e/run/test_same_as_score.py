@@ -1,7 +1,6 @@
 """A program gets the same numbers from `run` as its file from `score`, and no conversion of its video is silent."""
 
 import re
-import shlex
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,8 +13,8 @@ from bench.planning.prepare import prepare_run
 from bench.store.ffv1 import read_verified_video
 from bench.store.store import Store
 from metrics.decoding import VideoReader
+from tests.support.commands import call
 from tests.support.copying_program import NUM_FRAMES, write_clip, write_profile
-from tests.support.tiny_grid import call
 
 CLIP = Path("videos/copy/0.mp4")
 SQUARE = "video = { width = 48, height = 48, fps = 10, num_frames = 8 }"
@@ -34,14 +33,12 @@ def _folder_with_clip(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def run(capsys):
-    def run_command(options, methods="copy", profile="own.toml", metrics="exposure"):
-        capsys.readouterr()
+def run(run_command):
+    def run_method(options, methods="copy", profile="own.toml", metrics="exposure"):
         fixed = f"--profile {profile} --methods {methods} --metrics {metrics} --prompts 1 --out ran"
-        assert call("run", *shlex.split(f"{fixed} {options}")) == 0
-        return capsys.readouterr()
+        return run_command(f"run {fixed} {options}")
 
-    return run_command
+    return run_method
 
 
 def read_stored_frames():

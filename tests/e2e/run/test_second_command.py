@@ -12,15 +12,13 @@ import pandas as pd
 import pytest
 
 from bench import compare, load
+from tests.support.commands import call
 from tests.support.stores import write_flat_video
-from tests.support.tiny_grid import call
+
+pytestmark = pytest.mark.usefixtures("workdir")
+
 
 FIRST_RUN = "--methods truth --prompts 2 --frames 16 --metrics exposure --set video.height=16 --set video.width=16"
-
-
-@pytest.fixture(autouse=True)
-def _work_in_a_temporary_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
 
 
 def run(options: str = "", out: str = "out") -> None:

@@ -16,7 +16,8 @@ import pytest
 from bench.analysis.records.sources import gather
 from bench.store.records import write_record
 from bench.store.store import Store
-from tests.support.tiny_grid import BRIGHTNESS, PROFILE, arguments, call, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import BRIGHTNESS, PROFILE, arguments, write_inputs
 
 pytestmark = pytest.mark.slow
 

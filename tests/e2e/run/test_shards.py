@@ -11,7 +11,7 @@ from bench.errors import ConfigError
 from bench.execution.phases import Phases
 from bench.planning.grid import parse_shard, select_shard
 from bench.store.store import Store
-from tests.e2e.run.trivial_grid import call, grid
+from tests.e2e.run.trivial_grid import grid
 from tests.support.quick_runs import RUN, STILL, QuickRuns
 
 
@@ -116,17 +116,14 @@ def test_invalid_shard_is_rejected(text: str) -> None:
         parse_shard(text)
 
 
-def test_shards_fill_one_folder_together(first_chunks: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert call("--shard", "1/2") == 0
-    assert "\nout: 3 videos ok." in capsys.readouterr().out
+def test_shards_fill_one_folder_together(run_grid) -> None:
+    assert "\nout: 3 videos ok." in run_grid("--shard", "1/2").out
     assert len(Store("out").info().cells) == 6
     first = {path: path.stat().st_mtime_ns for path in Path("out").glob("cells/*/*")}
-    assert call("--shard", "2/2") == 0
-    assert "\nout: 3 videos ok." in capsys.readouterr().out
+    assert "\nout: 3 videos ok." in run_grid("--shard", "2/2").out
     assert first == {path: path.stat().st_mtime_ns for path in first}
     assert len(Store("out").records()) == 6
 
 
-def test_empty_shard_succeeds(first_chunks: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert call("--shard", "7/8") == 0
-    assert capsys.readouterr().out.startswith("out: 0 videos ok.")
+def test_empty_shard_succeeds(run_grid) -> None:
+    assert run_grid("--shard", "7/8").out.startswith("out: 0 videos ok.")

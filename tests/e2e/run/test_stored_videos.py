@@ -10,7 +10,8 @@ import pytest
 
 import bench
 from bench.store.store import Store
-from tests.support.tiny_grid import BRIGHTNESS, call, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import BRIGHTNESS, write_inputs
 
 PROGRAM = """
 echo "$1" >> calls

@@ -9,7 +9,10 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError, PluginError
 from bench.planning.grid import plan
-from tests.support.tiny_grid import call
+from tests.support.commands import call
+
+pytestmark = pytest.mark.usefixtures("workdir")
+
 
 SMALL = (
     "--prompts 1 --frames 16 --metrics exposure --set video.height=16 --set video.width=16 --executor serial --quiet"
@@ -28,11 +31,6 @@ class Gray:
     def generate(self, request, start):
         yield np.full((request.num_frames, request.height, request.width, 3), self.level, np.uint8)
 """
-
-
-@pytest.fixture(autouse=True)
-def _work_in_a_temporary_folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 def write_profile(sections, parent="mini"):

@@ -18,8 +18,8 @@ from bench.analysis.ranking.mismatches import find_other_settings
 from bench.analysis.records.sources import gather
 from bench.config.importing import file_versions
 from bench.store.store import Store
+from tests.support.commands import call
 from tests.support.repositories import define_method, define_metric, get_means, run, write
-from tests.support.tiny_grid import call
 
 MODEL = define_method("ours", "level = int(Path(self.checkpoint).read_text())", fields="checkpoint: str = 'last.ckpt'")
 

@@ -18,7 +18,7 @@ from bench.store.records import read_record
 from metrics.decoding import VideoReader, read_frames
 from metrics.errors import SettingError
 from tests.e2e.score.scoring import get_brightness, load_records, replace_stored_score, score
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 
 FAST = f"--set={COLOR_CONVERSION}=fast"
 

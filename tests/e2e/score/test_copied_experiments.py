@@ -20,10 +20,7 @@ from tests.e2e.score.experiments import load_levels, score_levels
 from tests.support.quick_runs import QuickRuns
 from tests.support.video_files import write_gray_videos
 
-
-@pytest.fixture(autouse=True)
-def _work_in_empty_folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
+pytestmark = pytest.mark.usefixtures("workdir")
 
 
 def branch(old, new, transfer=shutil.copytree, **options):

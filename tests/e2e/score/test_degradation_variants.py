@@ -13,9 +13,9 @@ from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.weights import find_entry, find_weights
 from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE
+from tests.support.commands import call
 from tests.support.copying_program import write_clip, write_profile
 from tests.support.hub import Hub, accept_mock_files, use_hub
-from tests.support.tiny_grid import call
 
 STABILITY = ["degradation", "stagnation", "stable_time"]
 SERIAL = {"executor": "serial", "cache": False}

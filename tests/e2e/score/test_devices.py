@@ -20,9 +20,9 @@ from bench.planning.prepare import prepare_scoring
 from bench.planning.task import find_pending_work
 from metrics.stability.variants import DINOV2
 from tests.e2e.score.scoring import PLUGIN, get_brightness, replace_stored_score, score
+from tests.support.commands import call
 from tests.support.fake_gpus import report_gpus
 from tests.support.stores import write_flat_video
-from tests.support.tiny_grid import call
 
 ON_DEVICE = "import os\n" + PLUGIN.replace("limit: int = 1000", 'limit: int = 1000\n    device: str = "cpu"').replace(
     '"prompt": self.prompt', '"gpu": os.environ.get("CUDA_VISIBLE_DEVICES", "all")'

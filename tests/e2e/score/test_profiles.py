@@ -11,8 +11,9 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.records.sources import gather
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
+from tests.support.commands import call
 from tests.support.reports import make_report
-from tests.support.tiny_grid import BRIGHTNESS, call
+from tests.support.tiny_grid import BRIGHTNESS
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 

@@ -22,7 +22,7 @@ from bench.errors import ConfigError
 from bench.execution.reference_scoring import compare
 from bench.store.records import Record, StoredScore
 from metrics.reference.fidelity import IDENTICAL_PSNR, NO_REFERENCE, Psnr
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 
 TEXTURE = np.random.default_rng(0).integers(0, 200, (32, 48, 3), dtype=np.uint8)
 

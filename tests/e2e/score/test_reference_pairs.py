@@ -14,15 +14,13 @@ from bench.execution.executors.pool import Pool
 from bench.execution.executors.processes import ProcessWorker
 from bench.store.ffv1 import VideoWriter
 from metrics.reference.fidelity import Psnr
-from tests.support.tiny_grid import call
+from tests.support.commands import call
+
+pytestmark = pytest.mark.usefixtures("workdir")
+
 
 RIGHT_PARTNER = pytest.approx(10 * np.log10(255**2 / 4))
 """PSNR of a video that is its reference plus 2 gray levels."""
-
-
-@pytest.fixture(autouse=True)
-def in_empty_folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 def write_rows(names, lost=(), sidecar="", num_frames=4):

@@ -12,7 +12,7 @@ from bench.cli.progress import ProgressDisplay
 from bench.reporting.terminal.plan_table import format_path
 from bench.store.ffv1 import VideoWriter
 from tests.e2e.score.scoring import PLUGIN, score
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 
 
 @pytest.fixture(autouse=True)

@@ -11,7 +11,6 @@ import bench
 from bench.errors import ConfigError
 from bench.store.store import Store
 from tests.e2e.score.scoring import RAMP, RUN
-from tests.support.tiny_grid import call
 from tests.support.video_files import picture_frames, write_video
 
 
@@ -25,13 +24,9 @@ def videos(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def score(capsys):
+def score(run_command):
     def run(arguments, code=0, out="out"):
-        capsys.readouterr()
-        actual = call("score", *arguments.split(), "--out", out, "--no-cache")
-        output = "".join(capsys.readouterr())
-        assert actual == code, output
-        return output
+        return run_command("score", *arguments.split(), "--out", out, "--no-cache", code=code).text
 
     return run
 

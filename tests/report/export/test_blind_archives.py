@@ -23,8 +23,8 @@ from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest
 from bench.store.reviews import REVIEW_FORMAT
 from bench.store.store import Store
+from tests.support.commands import call
 from tests.support.stable_runs import stability_run, stability_scores
-from tests.support.tiny_grid import call
 
 FORMATS = {"walrus": (2.0, 24, 16, 24), "zebra": (3.0, 35, 32, 32), "quokka": (2.0, 8, 16, 24)}
 """The frame rate, length, height and width of each model's videos."""

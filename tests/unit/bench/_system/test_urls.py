@@ -11,7 +11,7 @@ from bench.errors import ConfigError
 from bench.store.store import open_store
 from metrics.errors import VideoError
 from metrics.features.cache import FeatureCache
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 
 
 @pytest.fixture(autouse=True)

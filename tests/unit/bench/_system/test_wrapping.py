@@ -13,7 +13,7 @@ from bench._system.wrapping import wrap_text
 from bench.cli import cli
 from bench.reporting.terminal import summary
 from bench.reporting.terminal.screen import PIPE, Screen
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 
 NOTE = (
     "note: the light installation lacks 视频视频视频 pretrained weights for --frame-by-frame, see `list metrics mawe`."

@@ -20,9 +20,9 @@ from metrics import score_frames
 from metrics.appearance.exposure import Exposure
 from metrics.stability.degradation import Degradation
 from metrics.stability.stable_time import StableTime
+from tests.support.commands import call
 from tests.support.stores import WOBBLE, info, record
 from tests.support.synthetic_scenes import FPS, make_pan
-from tests.support.tiny_grid import call
 
 PROMPTS = [Prompt(f"p{number}", f"prompt {number}") for number in range(12)]
 

@@ -19,6 +19,9 @@ from bench.planning.prepare import prepare_run
 from tests.support.command_lines import bench
 from tests.support.repositories import define_method, get_means, run
 
+pytestmark = pytest.mark.usefixtures("workdir")
+
+
 TEXTS = [
     "False",
     "None",
@@ -62,11 +65,6 @@ FIELDS = {
     "anything": "Any = None",
     "arguments": "dict[str, Any] = field(default_factory=defaults)",
 }
-
-
-@pytest.fixture(autouse=True)
-def _project(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 @pytest.fixture(scope="module")

@@ -14,8 +14,8 @@ from bench.execution.interruptions import postpone_interrupted
 from bench.planning.task import Task
 from bench.store.cell import Cell
 from bench.store.store import open_store
+from tests.support.commands import call
 from tests.support.repositories import define_metric, write
-from tests.support.tiny_grid import call
 
 
 def simulate_command(tasks, fatal, marks, finished, num_workers):

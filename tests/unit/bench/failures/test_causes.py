@@ -49,9 +49,10 @@ from bench.store.records import (
 from bench.store.store import Store
 from generators.supervision.first_error import ErrorFinder
 from metrics.appearance.exposure import Exposure
+from tests.support.commands import call
 from tests.support.fake_gpus import report_gpus
 from tests.support.repositories import define_method, define_metric, get_means, run, write
-from tests.support.tiny_grid import BRIGHTNESS, PROFILE, arguments, call, write_first_chunks, write_inputs
+from tests.support.tiny_grid import BRIGHTNESS, PROFILE, arguments, write_first_chunks, write_inputs
 
 
 def wrap(error):

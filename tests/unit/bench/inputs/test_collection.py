@@ -200,8 +200,7 @@ def test_ids_take_precedence_over_file_name_order(tmp_path: Path, names: str, id
     assert [video.prompt for video in entries] == ["a dog", "a cat"]
 
 
-def test_videos_without_prompts_are_paired_by_file_name(tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
+def test_videos_without_prompts_are_paired_by_file_name(workdir, capsys):
     for model, names in {"a": "012", "b": "013"}.items():
         Path(model).mkdir()
         for name in names:

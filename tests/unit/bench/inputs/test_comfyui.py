@@ -11,14 +11,12 @@ from PIL import Image, PngImagePlugin
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
 from bench.inputs.comfyui import Generation, parse_graph, read_generation
-from tests.support.tiny_grid import call
+from tests.support.commands import call
+
+pytestmark = pytest.mark.usefixtures("workdir")
+
 
 PROMPTS = ["a red kite", "a tram in the rain", "an otter"]
-
-
-@pytest.fixture(autouse=True)
-def in_empty_folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 def node(class_type, **inputs):

@@ -25,14 +25,12 @@ from bench.store.store import Store
 from metrics.api import PromptSchedule
 from metrics.errors import SettingError
 
+pytestmark = pytest.mark.usefixtures("workdir")
+
+
 STORY = ["A fox sleeps.", "A fox wakes.", "A fox runs.", "A fox swims.", "A fox eats.", "A fox yawns."]
 SVI_NAME = "i2v_fox_natural_cfgt5.0_step50_20250101_120000"
 DITCTRL = "args:\n  seed: 42\n{settings}  prompts:\n" + "".join(f'  - "{text}"\n' for text in STORY[:3])
-
-
-@pytest.fixture(autouse=True)
-def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
 
 
 def save(name: str, text: str) -> str:

@@ -15,13 +15,11 @@ from bench.inputs.prompt_lists import list_packaged_sets, load_prompts
 from bench.inputs.prompt_schedules import SCHEDULE_ADVICE
 from tests.conftest import shared_data
 
+pytestmark = pytest.mark.usefixtures("workdir")
+
+
 FPS = 8
 RAIN_THEN_SUN = [(0, "rain"), (40, "sun")]
-
-
-@pytest.fixture(autouse=True)
-def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
 
 
 def load(name: str, text: str, every: str = "") -> list[list[tuple[int, str]]]:

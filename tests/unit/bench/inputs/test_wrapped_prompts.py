@@ -9,12 +9,10 @@ import pytest
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
 
+pytestmark = pytest.mark.usefixtures("workdir")
+
+
 BEFORE, AFTER = ["A fox runs."], ["A cook slices an onion.", "A tram climbs a street."]
-
-
-@pytest.fixture(autouse=True)
-def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
 
 
 def pair(lines: list[str], names: list[object], pattern: str = "") -> list[str]:

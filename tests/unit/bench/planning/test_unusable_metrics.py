@@ -18,7 +18,7 @@ from bench.planning.unusable_metrics import find_unusable_metrics, lacks_network
 from bench.store.ffv1 import VideoWriter
 from generators.weights import required_weights
 from metrics.registry import BUILT_IN
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 
 pytestmark = pytest.mark.usefixtures("without_downloaded_weights")
 

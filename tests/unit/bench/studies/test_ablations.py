@@ -21,7 +21,7 @@ from bench.studies.attribute_accuracy import check_attributes
 from generators.mini.grammar import parse
 from generators.mini.renderer import Clip
 from generators.weights import resolve_weights
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 
 RED = "a red circle bouncing up and down on grass"
 

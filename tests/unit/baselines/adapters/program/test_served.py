@@ -25,7 +25,8 @@ from bench.execution.cost import CostMeter
 from bench.store.store import Store
 from generators.api import ChunkTiming, InitialChunk, Request, TextChange, TimedFrames
 from tests.conftest import REPOSITORY
-from tests.support.tiny_grid import BRIGHTNESS, arguments, call, write_first_chunks, write_inputs
+from tests.support.commands import call
+from tests.support.tiny_grid import BRIGHTNESS, arguments, write_first_chunks, write_inputs
 
 TOY_PROGRAM = """
 import json, os, sys, time

@@ -12,8 +12,8 @@ from bench.config.prompt import Prompt
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
+from tests.support.commands import call
 from tests.support.stores import info, record
-from tests.support.tiny_grid import call
 
 ADDED = ("breaks", "degradation", "stagnation", "stable_time")
 SIX = tuple(f"metric_{number}" for number in range(6))

@@ -25,9 +25,9 @@ from bench.reporting.tables.comparison_text import list_comparison_notes, summar
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.studies.regression_gate import NO_FAULT, VideoSpec, compare_videos, render_and_score
+from tests.support.commands import call
 from tests.support.reports import make_report
 from tests.support.stores import info, record
-from tests.support.tiny_grid import call
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 

@@ -18,8 +18,8 @@ from bench.store.store import Store
 from bench.studies.regression_gate import RealVideos, resample_outcome
 from metrics.api import MetricInfo
 from metrics.cards import load_cards
+from tests.support.commands import call
 from tests.support.stores import info, record
-from tests.support.tiny_grid import call
 
 DEGRADATION = MetricInfo("degradation", "Degradation", "0 to 3", "lower", "2")
 OTHERS = [MetricInfo(f"metric_{number}", f"Metric {number}", "px", "lower", "1") for number in range(8)]

@@ -20,8 +20,8 @@ from bench.validation import breaks as validation
 from generators.mini.faults import Fault, FaultyClip, add_noise
 from generators.mini.grammar import parse
 from metrics.api import MetricInfo
+from tests.support.commands import call
 from tests.support.stores import PROMPTS, info, record
-from tests.support.tiny_grid import call
 
 SCENE = parse("a red circle bouncing up and down on grass, the camera pans left")
 

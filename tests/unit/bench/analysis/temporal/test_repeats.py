@@ -18,8 +18,8 @@ from metrics.continuity import replay_matching, replays
 from metrics.failures.rules import ScoredVideo, find_failures
 from metrics.failures.switches import Switches
 from metrics.failures.time_to_failure import score_failures
+from tests.support.commands import call
 from tests.support.stores import PROMPTS, record
-from tests.support.tiny_grid import call
 
 FPS = 10.0
 

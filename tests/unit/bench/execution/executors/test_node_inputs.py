@@ -35,10 +35,7 @@ from bench.store.external_videos import video_digest
 from bench.store.store import Store
 from tests.support.ray_project import PROFILE, method_source
 
-
-@pytest.fixture(autouse=True)
-def _enter_empty_folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
+pytestmark = pytest.mark.usefixtures("workdir")
 
 
 def write(name, text=""):

@@ -1,7 +1,6 @@
 """The plan, `doctor` and out-of-memory errors agree with traces of the pipelines at full size."""
 
 import re
-import shlex
 from pathlib import Path
 from types import SimpleNamespace
 from typing import NamedTuple
@@ -20,7 +19,6 @@ from bench.planning.readiness import find_pipeline_memory
 from bench.store.records import Failure
 from generators.weights.gpu_memory import MARGIN_GB
 from tests.support.fake_gpus import report_gpus
-from tests.support.tiny_grid import call
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("without_downloaded_weights")]
 
@@ -74,15 +72,13 @@ DOCTOR = "doctor --profile modern"
 
 
 @pytest.fixture
-def bench(tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
+def bench(workdir, monkeypatch, run_command):
 
-    def run_command(gpu_gb, line):
+    def run_on_gpu(gpu_gb, line):
         report_gpus(monkeypatch, [gpu_gb], total_gb=gpu_gb)
-        assert call(*shlex.split(line)) == 0
-        return "".join(capsys.readouterr())
+        return run_command(line).text
 
-    return run_command
+    return run_on_gpu
 
 
 @pytest.fixture

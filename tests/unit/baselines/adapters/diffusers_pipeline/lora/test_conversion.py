@@ -21,15 +21,13 @@ from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
 from generators.weights import resolve_weights
 from tests.support import tiny_modern
 
-pytestmark = pytest.mark.filterwarnings("ignore")  # diffusers and transformers warn about the tiny configurations.
+pytestmark = [
+    pytest.mark.filterwarnings("ignore"),  # diffusers and transformers warn about the tiny configurations.
+    pytest.mark.usefixtures("workdir"),
+]
 
 FILE = "tuned.safetensors"
 RANK = 4
-
-
-@pytest.fixture(autouse=True)
-def workdir(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 def build_network(model, part="transformer"):

@@ -18,9 +18,12 @@ from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed
 from generators.weights import MissingWeightsError
 from tests.support import tiny_modern
-from tests.support.tiny_grid import call
+from tests.support.commands import call
 
-pytestmark = pytest.mark.filterwarnings("ignore")  # diffusers and transformers warn about the tiny configurations.
+pytestmark = [
+    pytest.mark.filterwarnings("ignore"),  # diffusers and transformers warn about the tiny configurations.
+    pytest.mark.usefixtures("workdir"),
+]
 
 PIPELINE = "WanImageToVideoPipeline"
 QUICK = {"num_inference_steps": 3, "max_sequence_length": 8, "guidance_scale": 1.0}
@@ -32,11 +35,6 @@ LAYER = "transformer.blocks.0.attn1.to_v"
 def weights(tmp_path_factory):
     """A Wan 2.2 with two experts."""
     return tiny_modern.save("wan22_a14b_i2v", tmp_path_factory.mktemp("wan"))
-
-
-@pytest.fixture(autouse=True)
-def workdir(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
 
 
 def make_lora(*layers, width=24, seed=0):
