@@ -14,7 +14,7 @@ from bench.store.store import Store
 from tests.chaos.grid import build_command, run_command
 from tests.chaos.slow_plugin import plugin_source
 from tests.chaos.snapshots import leftover_files, snapshot_results
-from tests.support.commands import call
+from tests.support.commands import call, read_counts
 from tests.support.tiny_grid import arguments, environment, write_first_chunks, write_inputs
 
 pytestmark = pytest.mark.chaos
@@ -39,7 +39,7 @@ def test_concurrent_identical_commands_generate_each_video_once(
     generated = 0
     for (stdout, stderr), code in result:
         assert code == 0, stderr
-        assert "out: 8 videos ok." in stdout, stdout
+        assert read_counts(stdout) == {"ok": 8}
         times = re.findall(r"videos\] walk .*: ok, ([0-9.]+) s", stderr)  # `still` always reports zero seconds
         generated += sum(float(seconds) > 0 for seconds in times)
     assert generated == 4, [stderr for (_, stderr), _ in result]
@@ -55,8 +55,8 @@ def test_two_grids_in_one_folder_have_their_own_summaries(tmp_path: Path) -> Non
     other = start(tmp_path, build_command(methods="still"))
     (stdout, stderr), (other_stdout, other_stderr) = failing.communicate(timeout=600), other.communicate(timeout=600)
     assert (failing.returncode, other.returncode) == (1, 0), stderr + other_stderr
-    assert "out: 0 videos ok, 2 failed." in stdout
-    assert "out: 2 videos ok." in other_stdout
+    assert read_counts(stdout) == {"ok": 0, "failed": 2}
+    assert read_counts(other_stdout) == {"ok": 2}
 
 
 def assert_full_disk_is_reported(folder: Path, limit: int, command: list[str]) -> None:

@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 
 from bench.config.environment import OUR_PACKAGES
+from tests.support.commands import read_counts
 from tests.support.tiny_grid import BRIGHTNESS
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -56,7 +57,7 @@ def test_modules_on_pythonpath_do_not_hide_our_packages(tmp_path: Path) -> None:
         np.save(tmp_path / f"{name}.npy", np.full((4, 32, 32, 3), ord(name), np.uint8))
     line = "-m bench score a.npy b.npy --metrics exposure --executor processes --workers 2"
     output = run(tmp_path, *line.split(), PYTHONPATH=f"{tmp_path}{os.pathsep}{ROOT}")
-    assert "2 videos ok" in output.stdout, output.stderr
+    assert read_counts(output.stdout) == {"ok": 2}, output.stderr
 
 
 def test_plugin_can_import_its_sibling_modules(tmp_path: Path) -> None:

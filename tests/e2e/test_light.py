@@ -13,6 +13,8 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from tests.support.commands import read_counts
+
 WITHOUT_NETWORKS = """
 import sys
 from metrics.errors import NETWORK_PACKAGES
@@ -87,7 +89,8 @@ def test_neural_metric_explains_how_to_install_torch(videos: Path) -> None:
 def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None:
     scored = command(videos, "score", "new", "--reference", "old", "--out", "default")
     assert scored.returncode == 0, scored.stderr
-    assert "2 videos ok, clip" in scored.stdout
+    counts = read_counts(scored.stdout)
+    assert (counts["ok"], counts["not computed"][0]) == (2, "clip")
     assert "weights are missing" not in scored.stdout + scored.stderr
 
 

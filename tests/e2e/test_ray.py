@@ -30,6 +30,7 @@ from bench.store.files import file_digest
 from bench.store.store import Store
 from generators.api import InitialChunk
 from tests.chaos.grid import run_schedules
+from tests.support.commands import ClosingLine, read_closing_line
 from tests.support.repositories import write_changing_methods
 from tests.support.tiny_grid import BRIGHTNESS, environment
 
@@ -260,7 +261,8 @@ def test_videos_are_identical_across_executors_and_node_changes(here: Path, clus
             os.kill(int(second.name.removeprefix("at-")), signal.SIGKILL)
         Path("go").touch()
         out, stderr = run.communicate(timeout=240)
-    assert (run.returncode, out) == (0, "two: 6 videos ok. Next: python -m bench report two\n")
+    assert (run.returncode, len(out.splitlines())) == (0, 1)
+    assert read_closing_line(out) == ClosingLine("two", {"ok": 6}, "python -m bench report two")
     assert stderr.count("retrying in a new process") == 1
     after_first_pass = stderr[stderr.index("[1/5 videos]") :].splitlines()
     assert [line for line in after_first_pass if not line.startswith(("[", "note: walk", "warning: a video"))] == [

@@ -20,7 +20,7 @@ from bench.store.findings.verify import verify
 from bench.store.store import Store, open_store
 from generators.api import InitialChunk
 from tests.support import stores
-from tests.support.commands import call
+from tests.support.commands import ClosingLine, call, read_closing_line
 
 GRID = ["--methods", "still,pan", "--prompts", "1", "--frames", "20", "--set", "run.metrics=['scuts']"]
 GRID += ["--set", "video.height=32", "--set", "video.width=32"]
@@ -95,7 +95,8 @@ def test_a_run_in_a_bucket_equals_a_run_in_a_folder(
     lay_start("here")
     options = ["--executor", executor, "--workers", "1" if executor == "serial" else "2"]
     assert call("run", *GRID, *options, "--out", remote_url) == 0
-    assert capsys.readouterr().out.endswith(f"{remote_url}: 2 videos ok. Next: python -m bench report {remote_url}\n")
+    last = read_closing_line(capsys.readouterr().out.splitlines()[-1])
+    assert last == ClosingLine(remote_url, {"ok": 2}, f"python -m bench report {remote_url}")
     assert call("run", *GRID, "--executor", "serial", "--out", "here") == 0
     records, expected = open_store(remote_url).records(), Store("here").records()
     assert [(r.key, r.video_sha256) for r in records] == [(r.key, r.video_sha256) for r in expected]
@@ -133,7 +134,8 @@ def test_external_videos_are_scored_into_a_bucket(bucket: str, capsys: pytest.Ca
     assert "2 videos to score, 0 to score again, by this process" in capsys.readouterr().out
     assert objects(remote_url) == {}
     assert call(*words) == 0
-    assert f"{remote_url}: 2 videos ok. Next: python -m bench report {remote_url}" in capsys.readouterr().out
+    last = read_closing_line(capsys.readouterr().out)
+    assert last == ClosingLine(remote_url, {"ok": 2}, f"python -m bench report {remote_url}")
     records = open_store(remote_url).records()
     assert [record.source for record in records] == [str(Path(name).absolute()) for name in ("a.mkv", "b.mkv")]
     before = objects(remote_url)

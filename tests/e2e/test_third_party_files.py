@@ -22,6 +22,7 @@ from bench.errors import ConfigError, StoreError
 from bench.store.bundles import unpack
 from bench.store.ffv1 import VideoWriter
 from bench.store.folder import ObjectStorage
+from tests.support.commands import read_counts
 from tests.support.releases import SAMPLES_FOLDER
 from tests.support.tiny_grid import environment
 
@@ -166,5 +167,5 @@ def test_workers_do_not_import_from_the_working_directory(tmp_path: Path) -> Non
     words = ["score", "a.mkv", "--metrics", "scuts", "--no-cache", "--executor", "processes", "--workers", "1"]
     command = [sys.executable, tmp_path / "longvideo-bench", *words]
     output = subprocess.run(command, cwd=folder, env=environment(), capture_output=True, text=True, check=False)
-    assert "1 video ok" in output.stdout, output.stderr
+    assert read_counts(output.stdout) == {"ok": 1}, output.stderr
     assert not (folder / "imported").exists()

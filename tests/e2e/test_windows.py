@@ -12,6 +12,8 @@ import psutil
 import pytest
 from PIL import Image
 
+from tests.support.commands import read_counts
+
 pytestmark = pytest.mark.skipif(sys.platform != "win32", reason="needs Windows")
 
 SCORE = ("score", "我的 视频\\*", "--metrics", "scuts,exposure")
@@ -55,7 +57,7 @@ def reported(folder, scored):
 
 
 def test_a_wildcard_gives_one_model_per_folder(folder, scored):
-    assert "2 videos ok" in scored
+    assert read_counts(scored)["ok"] == 2
     assert "Exposure" in bench(folder, "compare", f"{RUN}:模型甲", f"{RUN}:Aux!", "--metrics", "exposure")
 
 
@@ -104,7 +106,7 @@ def test_a_killed_command_ends_its_workers_and_resumes(tmp_path):
     finished = {file: file.stat().st_mtime_ns for file in cells.glob("[!.]*.json")}
     assert len(finished) < 20
 
-    assert "20 videos ok" in bench(tmp_path, *words)
+    assert read_counts(bench(tmp_path, *words))["ok"] == 20
     assert {file: file.stat().st_mtime_ns for file in finished} == finished
     assert list(cells.glob(".*")) == []
 

@@ -11,7 +11,7 @@ import pytest
 
 from bench.store.store import Store
 from tests.e2e.run.faulty import command, scores
-from tests.support.commands import call
+from tests.support.commands import call, read_counts
 from tests.support.tiny_grid import arguments, videos, write_first_chunks
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
@@ -75,7 +75,7 @@ def test_a_corrupt_video_is_regenerated_when_it_is_read(
     ]
     assert command(*again) == 0
     output = capsys.readouterr()
-    assert "out: 2 videos ok, 1 corrupt file regenerated." in output.out
+    assert read_counts(output.out) == {"ok": 2, "regenerated": 1}
     assert f"{video}: corrupt" in output.err
     assert videos("out") == before
     assert scores("out") == scores("clean")

@@ -9,7 +9,7 @@ import pytest
 
 from bench.store.store import Store
 from tests.e2e.run.faulty import command
-from tests.support.commands import call
+from tests.support.commands import call, read_counts
 from tests.support.tiny_grid import arguments, videos
 
 
@@ -32,7 +32,7 @@ def test_a_failing_method_loses_only_its_own_video(
     options = ["--set", f"methods.faulty.fault={fault}", "--set", "methods.faulty.word=blue"]
     assert command(*options, methods="faulty,still") == 1
     output = capsys.readouterr()
-    assert "out: 3 videos ok, 1 failed." in output.out
+    assert read_counts(output.out) == {"ok": 3, "failed": 1}
     assert f"1 x {words}" in output.err
     status = {(r.method, r.prompt.text): (r.status, r.reason) for r in Store("out").records()}
     assert status["faulty", "a blue square"] == ("failed", status["faulty", "a blue square"][1])
@@ -47,16 +47,16 @@ def test_skipped_videos_are_generated_once_weights_are_fetched(
 ) -> None:
     options = ["--set", "methods.faulty.fault=weights", "--seeds", "0,1", "--executor", executor]
     assert command(*options, methods="faulty,still") == 0
-    assert "4 videos ok, 4 skipped" in capsys.readouterr().out
+    assert read_counts(capsys.readouterr().out) == {"ok": 4, "skipped": 4}
     assert command(*options, methods="faulty,still") == 0
     captured = capsys.readouterr()
-    assert "4 videos ok, 4 skipped" in captured.out
+    assert read_counts(captured.out) == {"ok": 4, "skipped": 4}
     assert "[4/4 videos] faulty" in captured.err
     assert call(*arguments(*options, "--dry-run", methods="faulty,still")) == 0
     assert "4 videos to generate" in capsys.readouterr().out
     Path("fetched").touch()
     assert command(*options, methods="faulty,still") == 0
-    assert "out: 8 videos ok. " in capsys.readouterr().out
+    assert read_counts(capsys.readouterr().out) == {"ok": 8}
     assert command(*options, methods="faulty,still") == 0
     assert "videos]" not in capsys.readouterr().err
 
@@ -70,12 +70,12 @@ def test_skipped_scores_are_computed_once_weights_are_fetched(
         unread.setattr("bench.execution.worker.read_verified_video", None)  # without a metric, no video is read
         assert command(*options) == 1
     captured = capsys.readouterr()
-    assert "4 videos ok, darkness not computed. " in captured.out
+    assert read_counts(captured.out) == {"ok": 4, "not computed": ["darkness"]}
     assert "error: requested metrics were not computed: darkness" in captured.err
     Path("fetched").touch()
     hashes = videos("out")
     assert command(*options) == 0
-    assert "out: 4 videos ok. " in capsys.readouterr().out
+    assert read_counts(capsys.readouterr().out) == {"ok": 4}
     assert videos("out") == hashes
     assert command(*options) == 0
     assert "videos]" not in capsys.readouterr().err
@@ -116,7 +116,7 @@ def test_a_method_without_its_weights_is_skipped_before_the_run_and_keeps_its_vi
     capsys.readouterr()
     assert command(*options, "--redo", "all", methods="networked,still") == 0
     captured = capsys.readouterr()
-    assert "3 videos ok, 1 skipped" in captured.out
+    assert read_counts(captured.out) == {"ok": 3, "skipped": 1}
     assert "1 x no me/mine" in captured.err
     assert "[2/2 videos] still" in captured.err
     assert videos("out") == hashes
@@ -124,7 +124,7 @@ def test_a_method_without_its_weights_is_skipped_before_the_run_and_keeps_its_vi
     assert "videos]" not in capsys.readouterr().err
     Path("weights/me/mine").mkdir()
     assert command(*options, methods="networked,still") == 0
-    assert "4 videos ok. " in capsys.readouterr().out
+    assert read_counts(capsys.readouterr().out) == {"ok": 4}
 
 
 @pytest.mark.parametrize(("fault", "counted"), [("refuses", "skipped"), ("raises", "failed")])
@@ -134,7 +134,7 @@ def test_unsupported_requests_are_retried_only_with_redo(
     options = ["--set", f"methods.faulty.fault={fault}", "--set", "methods.faulty.word=blue"]
     code = int(counted == "failed")
     assert command(*options, methods="faulty") == code
-    assert f"1 video ok, 1 {counted}" in capsys.readouterr().out
+    assert read_counts(capsys.readouterr().out) == {"ok": 1, counted: 1}
     assert command(*options, methods="faulty") == code
     assert "videos]" not in capsys.readouterr().err
     assert command(*options, "--redo", "failed", methods="faulty") == code
@@ -158,7 +158,7 @@ def test_dying_process_loses_only_its_own_video(here: Path) -> None:
 def test_a_faulty_metric_loses_its_own_score_only(here: Path, capsys: pytest.CaptureFixture[str], breaks: str) -> None:
     options = ["--metrics", "darkness,brightness", "--set", f"metrics.darkness.breaks={breaks}"]
     assert command(*options) == 1
-    assert "0 videos ok, 2 incomplete, 2 scores failed" in capsys.readouterr().out
+    assert read_counts(capsys.readouterr().out) == {"ok": 0, "incomplete": 2, "scores failed": 2}
     for record in Store("out").records():
         assert set(record.scores) == {"darkness", "brightness"}
         assert record.scores["brightness"].value is not None
@@ -175,7 +175,7 @@ def test_missing_first_chunk_weights_are_recorded_for_every_video(
 ) -> None:
     options = ["--set", "first_chunk.weights=mini:none_such"]
     assert call(*arguments(*options)) == 1
-    assert "out: 0 videos ok, 2 skipped" in capsys.readouterr().out
+    assert read_counts(capsys.readouterr().out) == {"ok": 0, "skipped": 2}
     assert all("first chunk: no toy weights" in record.reason for record in Store("out").records())
 
 

@@ -28,7 +28,7 @@ from bench.store.ffv1 import read_video
 from bench.store.files import file_digest
 from bench.store.store import Store
 from tests.e2e.run.faulty import PLUGIN, command, scores
-from tests.support.commands import call
+from tests.support.commands import ClosingLine, call, read_closing_line
 from tests.support.tiny_grid import BRIGHTNESS, arguments, environment, videos, write_first_chunks
 
 BARS = '''
@@ -53,7 +53,7 @@ def test_run_writes_videos_scores_and_costs(here: Path, capsys: pytest.CaptureFi
     output = capsys.readouterr()
     header, *_, last = output.out.splitlines(keepends=True)
     assert header.split() == ["model", "Brightness", "↑"]
-    assert last == "out: 4 videos ok. Next: python -m bench report out\n"
+    assert read_closing_line(last) == ClosingLine("out", {"ok": 4}, "python -m bench report out")
     assert "[4/4 videos] walk · p002 · seed 1: ok" in output.err
     records = Store("out").records()
     assert [(r.prompt.id, r.seed) for r in records] == [("p001", 0), ("p001", 1), ("p002", 0), ("p002", 1)]
@@ -159,7 +159,9 @@ def test_the_same_command_again_does_nothing_and_loads_nothing(here: Path) -> No
     result = subprocess.run(
         [sys.executable, "-c", script], env=environment(), capture_output=True, text=True, check=True
     )
-    assert result.stdout.endswith("\nout: 2 videos ok. Next: python -m bench report out\nFalse\n")
+    *_, closing_line, last = result.stdout.splitlines()
+    assert read_closing_line(closing_line) == ClosingLine("out", {"ok": 2}, "python -m bench report out")
+    assert last == "False"
     assert before == {path: path.stat().st_mtime_ns for path in Path("out").glob("cells/*/*")}
 
 

@@ -12,6 +12,7 @@ from bench.execution.phases import Phases
 from bench.planning.grid import parse_shard, select_shard
 from bench.store.store import Store
 from tests.e2e.run.trivial_grid import grid
+from tests.support.commands import read_closing_line, read_counts
 from tests.support.quick_runs import RUN, STILL, QuickRuns
 
 
@@ -24,8 +25,11 @@ def bench(tmp_path, monkeypatch, capsys):
 def test_the_last_line_has_the_progress_of_all_shards(bench):
     for options in ("", "--metrics exposure", "--redo all"):
         first, last = (bench(f"{STILL} {options} --shard {number}/2").splitlines()[-1] for number in (1, 2))
-        assert first.startswith("out: 3 videos ok. This was shard 1/2. Whole run: 3 of 6 videos ok, 3 pending. When")
-        assert last.endswith("Whole run: 6 of 6 videos ok. Next: python -m bench report out")
+        first, last = read_closing_line(first), read_closing_line(last)
+        assert (first.folder, first.counts, first.shard) == ("out", {"ok": 3}, "1/2")
+        assert first.whole_run == {"ok": 3, "planned": 6, "pending": 3}
+        assert first.advice.startswith("When")
+        assert (last.whole_run, last.advice) == ({"ok": 6, "planned": 6}, "python -m bench report out")
     assert not list(Path("out").glob("redo-*"))
 
 
@@ -117,13 +121,13 @@ def test_invalid_shard_is_rejected(text: str) -> None:
 
 
 def test_shards_fill_one_folder_together(run_grid) -> None:
-    assert "\nout: 3 videos ok." in run_grid("--shard", "1/2").out
+    assert read_counts(run_grid("--shard", "1/2").out) == {"ok": 3}
     assert len(Store("out").info().cells) == 6
     first = {path: path.stat().st_mtime_ns for path in Path("out").glob("cells/*/*")}
-    assert "\nout: 3 videos ok." in run_grid("--shard", "2/2").out
+    assert read_counts(run_grid("--shard", "2/2").out) == {"ok": 3}
     assert first == {path: path.stat().st_mtime_ns for path in first}
     assert len(Store("out").records()) == 6
 
 
 def test_empty_shard_succeeds(run_grid) -> None:
-    assert run_grid("--shard", "7/8").out.startswith("out: 0 videos ok.")
+    assert read_counts(run_grid("--shard", "7/8").out.splitlines()[0]) == {"ok": 0}

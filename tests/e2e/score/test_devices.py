@@ -20,7 +20,7 @@ from bench.planning.prepare import prepare_scoring
 from bench.planning.task import find_pending_work
 from metrics.stability.variants import DINOV2
 from tests.e2e.score.scoring import PLUGIN, get_brightness, replace_stored_score, score
-from tests.support.commands import call
+from tests.support.commands import call, read_counts
 from tests.support.fake_gpus import report_gpus
 from tests.support.stores import write_flat_video
 
@@ -211,4 +211,4 @@ def test_a_video_whose_metric_failed_is_not_shown_as_ok(capsys):
     output = capsys.readouterr()
     assert output.err.count(".mkv: error in brightness, ") == 2
     assert ": ok" not in output.err
-    assert "0 videos ok, 2 incomplete" in output.out
+    assert read_counts(output.out) == {"ok": 0, "incomplete": 2}

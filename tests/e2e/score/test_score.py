@@ -31,6 +31,7 @@ from tests.e2e.score.scoring import (
     score,
     write,
 )
+from tests.support.commands import ClosingLine, read_closing_line, read_counts
 
 
 @pytest.mark.parametrize("video", ["a.mkv", "pictures"])
@@ -82,7 +83,8 @@ def test_files_folders_and_globs_are_scored(here: Path, capsys: pytest.CaptureFi
     assert [video["num_frames"] for video in content["videos"]] == [24, 12, 11]
     assert content["rows"][0]["mean"] == {"brightness": 15}
     output = capsys.readouterr()
-    assert output.out.endswith("3 videos ok. Next: python -m bench report results/scores\n")
+    last = read_closing_line(output.out.splitlines()[-1])
+    assert last == ClosingLine("results/scores", {"ok": 3}, "python -m bench report results/scores")
     assert "[3/3 videos] pictures: ok" in output.err
     assert "frames/s" in output.err
     assert [record["source"] for record in load_records()] == [
@@ -290,7 +292,7 @@ def test_moved_video_is_missing_not_corrupt(here: Path, capsys: pytest.CaptureFi
 
 def test_shards_partition_external_videos(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert get_brightness(score("[ab].mkv", "pictures", "--shard", "1/2")) == [10, 5]
-    assert "2 videos ok" in capsys.readouterr().out
+    assert read_counts(capsys.readouterr().out) == {"ok": 2}
     replace_stored_score(10.0, 99.0)
     assert get_brightness(score("[ab].mkv", "pictures", "--shard", "2/2")) == [30]
     assert [record["scores"]["brightness"]["value"] for record in load_records()] == [99, 30, 5]

@@ -12,7 +12,7 @@ from bench.cli.progress import ProgressDisplay
 from bench.reporting.terminal.plan_table import format_path
 from bench.store.ffv1 import VideoWriter
 from tests.e2e.score.scoring import PLUGIN, score
-from tests.support.commands import call
+from tests.support.commands import call, read_closing_line
 
 
 @pytest.fixture(autouse=True)
@@ -110,7 +110,9 @@ def test_the_progress_shortens_a_path_that_is_too_wide(monkeypatch, capsys):
 
 def test_an_empty_shard_succeeds(capsys):
     score("clips/model0", "--shard", "3/4")
-    assert re.search(r": 0 videos ok. This was shard ./4. Whole run: 0 of 2 videos ok", capsys.readouterr().out)
+    last = read_closing_line(capsys.readouterr().out)
+    assert (last.counts, last.whole_run) == ({"ok": 0}, {"ok": 0, "planned": 2, "pending": 2})
+    assert last.shard.endswith("/4")
 
 
 def test_paths_next_to_the_working_directory_are_relative(tmp_path, monkeypatch):

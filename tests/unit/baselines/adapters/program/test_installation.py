@@ -9,6 +9,7 @@ from click.testing import CliRunner
 
 from baselines.adapters.program.command import Command
 from bench.cli import cli
+from tests.support.commands import read_counts
 
 CHECKPOINT = "checkpoints/self_forcing_dmd.pt"
 BASE_MODEL = "wan_models/Wan2.1-T2V-1.3B"
@@ -68,13 +69,14 @@ def test_a_missing_checkpoint_is_named_before_generation_and_the_advice_finishes
     assert "skipping self_forcing: incomplete installation" in plan
     assert plan.count(advice) == 1
     output = run()
-    assert output.index(f"warning: self_forcing cannot generate videos here: {advice}") < output.index("0 videos ok")
-    assert "0 videos ok, 1 skipped" in output
+    _, warning, afterwards = output.partition(f"warning: self_forcing cannot generate videos here: {advice}")
+    assert warning
+    assert read_counts(afterwards) == {"ok": 0, "skipped": 1}
     assert not (clone / "started").exists()
 
     (clone / CHECKPOINT).touch()
     assert f"self_forcing: can run here it starts {sys.executable}" in doctor()
-    assert "1 video ok" in run()
+    assert read_counts(run()) == {"ok": 1}
     executable, path, utf8_mode = json.loads((clone / "started").read_text())
     assert (executable, path.partition(":")[0], utf8_mode) == (sys.executable, str(Path(sys.executable).parent), 1)
     assert "Reused 1 of 1" in run("python=/moved/bin/python", "requires=[]"), "neither setting is part of the key"
@@ -121,7 +123,7 @@ def test_a_profile_with_its_own_checkpoint_and_base_model_still_runs(clone):
     warning = f"warning: self_forcing: {clone / BASE_MODEL}, which inference.py refers to, is missing"
     assert output.index(warning) < output.index("[1/1 videos]")
     assert CHECKPOINT not in output
-    assert "1 video ok" in output
+    assert read_counts(output) == {"ok": 1}
 
 
 def test_doctor_says_if_a_program_would_run_in_the_environment_of_the_benchmark(clone, monkeypatch):
