@@ -53,6 +53,9 @@ ABANDONED_AFTER_SECONDS = 86400
 TALLY_FILE, TALLY_UNIT = ".size", 1024
 """The file whose length, times `TALLY_UNIT`, estimates the cache's size. Processes append to it without a lock."""
 
+_OWN_FILE_NAME = re.compile(r"[0-9a-f]{64}\.npz|([0-9a-f]{16}|tmp\w{8})\.part")
+"""The names of entries and of their temporary files. The folder may also hold a user's own arrays."""
+
 _CORRUPT_ENTRY_ERRORS = (
     OSError,
     ValueError,
@@ -162,6 +165,8 @@ class FeatureCache:
         """Delete the least recently used entries down to `FILL_AFTER_EVICTION`, and return the remaining size."""
         entries = []
         for path in folder.glob("*"):
+            if not _OWN_FILE_NAME.fullmatch(path.name):
+                continue
             with contextlib.suppress(FileNotFoundError):  # another process may have evicted the entry
                 status = path.stat()
                 if path.suffix == ".npz":
