@@ -167,7 +167,7 @@ def _describe_other_versions(
         elif 0 < num_replaced < len(records):  # Models without a common video are simply namesakes.
             warning = (
                 f"{records[0].title} has {count_noun(num_replaced, 'different video')} in {first_label} and "
-                f"{other_label}, so each version has its own row."
+                f"{other_label}, so each version has its own row. To show only one, use --methods."
             )
         elif any(first_hashes.get(video.key, video.video_sha256) != video.video_sha256 for video in videos):
             warning = (

@@ -1,0 +1,75 @@
+"""Decide whether two results folders have different videos for one sample of a model, or just different samples.
+
+For one prompt:
+
+    First folder              Second folder             Same sample
+    exp1/ours/a/0.mp4         exp2/ours/a/0.mp4         yes: the subfolder and the file name are equal
+    ours/a/0_monday.mp4       ours/a/0_friday.mp4       if the seeds are equal
+    ours/b/0.mp4              ours/c/0.mp4              if the seeds are equal, and were stated instead of counted
+
+Subfolders tell equal seeds apart only if both results folders keep a prompt's samples in several subfolders.
+"""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+
+from bench._system.containers import group_by
+from bench._system.portability import parse_stored_path, remove_common_folder
+from bench.store.records import Record
+
+Subfolder = tuple[str, ...]
+Sample = tuple[str, Subfolder, str | int]
+"""A prompt, a subfolder, and a file name or a seed."""
+
+
+def find_replacements(first: Sequence[Record], other: Sequence[Record]) -> set[str]:
+    """Return the hashes of the `other` videos for whose sample `first` has another video."""
+    depth = min(_count_subfolder_levels(first), _count_subfolder_levels(other))
+    first_hashes = _group_hashes(first, depth, {})
+    hashes = _group_hashes(other, depth, _match_subfolders(first, other, depth))
+    shared = {record.video_sha256 for record in first} & {record.video_sha256 for record in other}
+    replacements: set[str] = set()
+    for sample in hashes.keys() & first_hashes.keys():
+        _, _, name_or_seed = sample
+        old, new = first_hashes[sample], hashes[sample]
+        if isinstance(name_or_seed, int):
+            if old - shared:  # An added file shifts the automatic seeds of the shared videos.
+                replacements |= new - shared
+        elif len(old) == len(new) == 1:  # A bundle has no subfolders, so its file names may repeat.
+            replacements |= new - old
+    return replacements
+
+
+def _count_subfolder_levels(records: Sequence[Record]) -> int:
+    """Return how many folder names tell a prompt's samples apart, such as 2 for a/videos/0.mp4 and b/videos/0.mp4."""
+    names = []
+    for samples in group_by(records, lambda record: record.prompt_key).values():
+        names += remove_common_folder([parse_stored_path(record.source) for record in samples])
+    return max((name.count("/") for name in names), default=0)
+
+
+def _get_subfolder(record: Record, depth: int) -> Subfolder:
+    return parse_stored_path(record.source).parent.parts[-max(depth, 1) :]
+
+
+def _match_subfolders(first: Sequence[Record], other: Sequence[Record], depth: int) -> dict[Subfolder, Subfolder]:
+    """Map subfolders of `other` to those of `first` that have one of their videos. They may have been renamed."""
+    subfolders = {(record.video_sha256, record.seed): _get_subfolder(record, depth) for record in first}
+    shared = (record for record in other if (record.video_sha256, record.seed) in subfolders)
+    return {_get_subfolder(record, depth): subfolders[record.video_sha256, record.seed] for record in shared}
+
+
+def _group_hashes(
+    records: Sequence[Record], depth: int, renamed: Mapping[Subfolder, Subfolder]
+) -> dict[Sample, set[str]]:
+    """Return the hashes of the videos by file name, and also by seed."""
+    hashes: dict[Sample, set[str]] = defaultdict(set)
+    for record in records:
+        subfolder = _get_subfolder(record, depth)
+        subfolder = renamed.get(subfolder, subfolder)
+        hashes[record.prompt_key, subfolder, parse_stored_path(record.source).name].add(record.video_sha256)
+        hashes[record.prompt_key, subfolder, record.seed].add(record.video_sha256)
+        is_seed_stated = record.by_position is not None and "seed" not in record.by_position
+        if is_seed_stated or depth == 0:
+            hashes[record.prompt_key, (), record.seed].add(record.video_sha256)
+    return hashes
