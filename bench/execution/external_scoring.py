@@ -50,7 +50,7 @@ def score_external(
     """
     earlier_record = record
     content = record.content or external.content  # The stored hash may include a frame limit beyond the video's end.
-    record = replace(record, source=external.path, content=content, extra=dict(external.extra))
+    record = replace(record, content=content, extra=dict(external.extra))
     try:
         with wrap_errors(MethodFailure, "reading", passing=(VideoError,)):
             return _read_and_score(record, external, metrics, scorer, cache, color_conversion)

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from bench._system.console import abbreviate, count_noun, escape_text
+from bench._system.containers import group_by
 from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
@@ -496,7 +497,9 @@ def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: Task
     if cell.external is None:
         updates["prompt"] = replace(cell.prompt, id=record.prompt.id, tags=record.prompt.tags)
     else:
-        updates |= {"title": grid.titles[cell.method], "prompt": cell.prompt, "source": cell.external.path}
+        updates |= {"title": grid.titles[cell.method], "prompt": cell.prompt}
+        if not grid.is_stored:  # Only a path that the user names assigns a file to a model.
+            updates["source"] = cell.external.path
         updates["extra"] = dict(cell.external.extra)
         if cell.external.fps and record.status == "ok" and not is_resampled(record):
             updates["fps"] = cell.external.fps
@@ -517,7 +520,7 @@ class _EarlierRecords:
         self._store = store
         info = store.info_or_none()
         self._former_names = {} if info is None else rename_in_run_info(info, grid.renames).former_names
-        self._records_by_method: dict[str, list[Record]] = {}
+        self._records_by_method: dict[str, dict[tuple[str, int], list[Record]]] = {}
 
     def find(self, cell: Cell) -> Record | None:
         """Return the video's earlier record with the cell's key and prompt, or None if there is none."""
@@ -526,10 +529,9 @@ class _EarlierRecords:
             return None
         names = {cell.method, *self._former_names.get(cell.method, ())}
         if cell.method not in self._records_by_method:
-            self._records_by_method[cell.method] = self._store.records_of_methods(names)
-        for old in reversed(self._records_by_method[cell.method]):
-            if (old.status, old.content, old.seed) != ("ok", video.content, cell.seed):
-                continue
+            finished = (record for record in self._store.records_of_methods(names) if record.status == "ok")
+            self._records_by_method[cell.method] = group_by(finished, lambda record: (record.content, record.seed))
+        for old in reversed(self._records_by_method[cell.method].get((video.content, cell.seed), [])):
             if any(old.key == external_key(video, name, old.prompt.identity, old.seed) for name in names):
                 text = serialize_prompt(old.prompt.scored_text)  # Earlier releases used this prompt without storing it.
                 scores = {name: replace(score, text=score.text or text) for name, score in old.scores.items()}

@@ -51,6 +51,14 @@ def has_stored_size(path: str, record: Record) -> bool:
         return False
 
 
+def may_be_uncompressed(path: str, record: Record) -> bool:
+    """Return whether a file's size may say nothing about its frames, as for arrays, Y4M files and BMP images."""
+    width, height = record.source_size or (record.width, record.height)
+    if record.lossy or record.video_bytes < record.num_frames * height * width:
+        return False
+    return not any(Path(path).glob("*.png"))
+
+
 def video_exists(path: str) -> bool:
     """Return whether a video or folder exists. The parent of a video is a file if an array holds several videos."""
     # Unlike pathlib, os.path takes a path without permission, such as another user's original, for a missing one.

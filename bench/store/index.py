@@ -18,7 +18,7 @@ from bench._system.file_state import is_settled
 from bench._system.garbage_collection import gc_disabled
 from bench.config.provenance import current_release
 from bench.errors import StoreError, raise_if_transient
-from bench.store.external_videos import HashedFiles, has_stored_size, hash_video, stat_fingerprint
+from bench.store.external_videos import HashedFiles, has_stored_size, hash_video, size_on_disk, stat_fingerprint
 from bench.store.files import atomic_write, find_file, read_bytes, retry_transient
 from bench.store.folder import FileStamp, Folder
 from bench.store.records import Record, read_record
@@ -31,6 +31,9 @@ INDEX_FILE = ".index"
 
 MIN_READS_TO_SAVE = 100
 """The index is saved only if a command had to read this many files. Reading fewer takes no noticeable time."""
+
+BYTES_PER_READ = 2**20
+"""A large video counts as one more file for each of these."""
 
 DIGEST_BYTES = 32
 
@@ -87,7 +90,7 @@ class Index:
         entry = self._content.videos.get(name)
         if entry is None or not marks or entry.marks != marks:
             entry = self._content.videos[name] = hash_video(path, num_frames)
-            self._num_reads += 1
+            self._num_reads += 1 + size_on_disk(path) // BYTES_PER_READ
         return entry
 
     @retry_transient

@@ -25,7 +25,7 @@ from bench._system.urls import find_url
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
 from bench.store.coordination import Coordination
-from bench.store.external_videos import HashedFiles, size_on_disk, verify_external_video
+from bench.store.external_videos import HashedFiles, may_be_uncompressed, size_on_disk, verify_external_video
 from bench.store.ffv1 import read_verified_video
 from bench.store.files import (
     CREATE_RUN_HINT,
@@ -44,6 +44,7 @@ from bench.store.record_secrets import RecordRedactor
 from bench.store.records import Record, read_record, write_record
 from bench.store.relocation import Relocation
 from bench.store.run_info import RunInfo, external_methods, read_info, read_secrets, write_info
+from bench.store.scored_files import ScoredFiles
 from generators.api import Frames, InitialChunk
 from generators.supervision.redaction import find_secrets
 from metrics.decoding import ColorConversion, read_frames
@@ -463,7 +464,12 @@ class Store:
         Call this inside `temporary_video`, or a generated video from object storage stays on the local disk.
         """
         if record.source:
-            return verify_external_video(replace(record, source=str(self.video_path(record))))
+            try:
+                return verify_external_video(replace(record, source=str(self.video_path(record))))
+            except CorruptFileError as error:
+                if problem := self.scored_files.describe_successor(record):
+                    raise CorruptFileError(escape_text(f"{record.source}: {problem}.")) from error
+                raise
         path = self.video_path(record)
         self._files.fetch(_file_name(record, ".mkv"))
         with self._files.naming_addresses():
@@ -471,15 +477,23 @@ class Store:
                 raise CorruptFileError(f"{path}: corrupt (its SHA-256 does not match the record); `run` regenerates it")
         return path
 
-    def is_overwritten(self, record: Record) -> bool:
+    def is_overwritten(self, record: Record, *, trusts_size: bool = False) -> bool:
         """Return whether the path of an external video now has other content. A missing video is not overwritten."""
         path = Path(record.source)
         if not path.is_absolute() or not record.video_sha256:  # A bundle stores only file names.
             return False
         try:
-            return size_on_disk(path) != record.video_bytes or self.hash_video(path, None).sha256 != record.video_sha256
+            if size_on_disk(path) != record.video_bytes:
+                return True
+            needs_hash = not trusts_size or may_be_uncompressed(record.source, record)
+            return needs_hash and self.hash_video(path, None).sha256 != record.video_sha256
         except (VideoError, OSError):  # `verified_video` reports a missing or unreadable video.
             return False
+
+    @cached_property
+    def scored_files(self) -> ScoredFiles:
+        """The external videos that had scores when this property was first read."""
+        return ScoredFiles(self.records_without_series(), self.relocation)
 
     def frames(self, record: Record, color_conversion: ColorConversion = "exact") -> Generator[Frames, None, None]:
         """Verify a finished video, and yield its frames [t, H, W, 3] as they were scored."""

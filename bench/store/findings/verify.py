@@ -97,7 +97,8 @@ def verify(store: Store) -> Verification:
                 continue  # Another video has replaced this one in the run, possibly at the same path.
             if record.status == "ok" and record.source and not store.has_video_file(record):
                 name = escape_text(record.source)
-                result.away.append(f"{name}: moved or deleted. Its scores are intact; pass its new path to `score`")
+                moved = "moved or deleted. Its scores are intact; pass its new path to `score`"
+                result.away.append(f"{name}: {escape_text(store.scored_files.describe_successor(record)) or moved}")
             elif record.status == "ok":
                 with store.temporary_video(record):
                     store.verified_video(record)
