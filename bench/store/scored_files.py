@@ -19,7 +19,7 @@ class ScoredFiles:
 
     def find_successor(self, record: Record, path: str) -> Record | None:
         """Return the record of the video that has taken the place of this record's video at `path`."""
-        for other in (*self._by_path.get(_resolve(path), ()), *self._by_path.get(Path(path).name, ())):
+        for other in self._by_path.get(_resolve(path), []) + self._by_path.get(Path(path).name, []):
             if other.video_sha256 != record.video_sha256 and self._relocation.has_video(path, other):
                 return other
         return None
