@@ -1,6 +1,8 @@
 """A copied experiment never gets the scores of another. The random sequences are in test_moved_projects.py."""
 
 import json
+import os
+import re
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -10,15 +12,18 @@ import pytest
 
 import bench
 from bench._system.containers import group_by
+from bench.analysis.records.replaced_samples import find_replacements
 from bench.analysis.records.sources import gather
+from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.store import index
 from bench.store.bundles import open_records
-from bench.store.records import read_record, write_record
+from bench.store.findings.verify import verify
+from bench.store.records import Record, read_record, write_record
 from bench.store.store import Store
 from tests.e2e.score.experiments import load_levels, score_levels
 from tests.support.quick_runs import QuickRuns
-from tests.support.video_files import write_gray_videos
+from tests.support.video_files import picture_frames, write_gray_videos, write_video
 
 pytestmark = pytest.mark.usefixtures("workdir")
 
@@ -122,13 +127,22 @@ def test_a_copy_with_additional_videos_is_the_same_version():
 
 
 @pytest.mark.parametrize("transfer", [shutil.move, shutil.copytree])
-def test_loading_reads_one_video_per_model(transfer, monkeypatch):
-    branch([1, 2, 3], [1, 2, 3], transfer)
+def test_loading_reads_at_most_two_compressed_videos_per_model(transfer, monkeypatch):
+    Path("exp1/ours").mkdir(parents=True)
+    for seed in range(4):
+        write_video(f"exp1/ours/{seed}.mp4", picture_frames(seed=seed), codec="libx264", pixels="yuv420p")
+    score_levels("exp1", "exp1/ours")
+    transfer("exp1", "exp2")
     hashed = []
     hash_video = index.hash_video
     monkeypatch.setattr(index, "hash_video", lambda path, length: hashed.append(path) or hash_video(path, length))
     load_levels("exp2")
     assert len(hashed) == 1
+    hashed.clear()
+    for video in Path("exp2/ours").iterdir():
+        video.touch()  # `cp -r` renews the timestamps.
+    load_levels("exp2")
+    assert len(hashed) == 2
 
 
 @pytest.mark.parametrize("new", [[1, 3], [3, 4]])
@@ -189,3 +203,107 @@ def test_commands_say_that_the_scores_belong_to_the_old_videos(command, tmp_path
     assert "replaced in this copy" not in bench("compare one/out two/out")
     np.save("two/ours/1.npy", np.full((5, 32, 32, 3), 90, np.uint8))
     assert f"1 video was replaced in this copy of the project: {tmp_path}/two/ours/1.npy" in bench(command)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("transfer", [shutil.copytree, shutil.move, None])
+def test_videos_that_another_model_has_scored_are_not_called_unscored(transfer, capsys):
+    score_levels("exp1", write_gray_videos("exp1/ours", [1, 2]))
+    project = transfer("exp1", "exp2") if transfer else "exp1"
+    score_levels(project, write_gray_videos(f"{project}/ours", [1, 3]), method="new")
+    out = f"{project}/results"
+    capsys.readouterr()
+
+    assert load_levels(project, methods="ours") == {"ours": [1, 2]}
+    assert ("1 file was overwritten" in capsys.readouterr().err) == (transfer is None)
+    sources = gather([Store(out)], "ours")
+    assert not sources.describe_changed_videos()
+    bench.score(out=out, metrics="flickering", executor="serial")
+    verification = verify(Store(out))
+    messages = [capsys.readouterr().err, *sources.changed(sources.records), *verification.damage, *verification.away]
+    messages += bench.compare(f"{out}:ours", f"{out}:new", metrics="brightness").notes
+    assert not re.search("replaced|changed since|`score`|score its model", " ".join(messages))
+
+    write_gray_videos(f"{project}/ours", [1, 4])
+    assert len(gather([Store(out)], "ours").describe_changed_videos()) == 1
+
+
+@pytest.mark.parametrize("project", ["exp1", "exp2"])
+@pytest.mark.parametrize("is_compressed", [False, True])
+def test_load_warns_of_a_regenerated_file_of_the_same_size(project, is_compressed, capsys):
+    Path("exp1/ours").mkdir(parents=True)
+    if is_compressed:
+        for seed in range(2):
+            write_video(f"exp1/ours/{seed}.mp4", picture_frames(seed=seed), codec="libx264", pixels="yuv420p")
+    else:
+        for level in range(2):
+            np.save(f"exp1/ours/{level}.npy", np.full((2, 16, 16, 3), level, np.uint8))
+    score_levels("exp1", "exp1/ours")
+    shutil.copytree("exp1", "exp2")
+    capsys.readouterr()
+    load_levels(project)
+    assert not capsys.readouterr().err
+
+    video = max(Path(project, "ours").resolve().iterdir())
+    video.write_bytes(video.read_bytes()[:-2] + b"??")
+    if not is_compressed:
+        os.utime(video, (0, 0))
+    load_levels(project)
+    assert str(video) in capsys.readouterr().err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("method", ["named", None])
+def test_a_metric_is_added_to_videos_that_stayed_behind_at_first(method):
+    score_levels("exp1", write_gray_videos("exp1/ours", [1, 2]), method=method)
+    score_levels("exp1", write_gray_videos("exp1/base", [3]))
+    Path("exp2").mkdir()
+    for folder in ("exp1/results", "exp1/base"):
+        shutil.move(folder, "exp2")
+    score_levels("exp2", "exp2/base")
+    Path("exp2/ours").mkdir()
+    shutil.move("exp1/ours/1.mkv", "exp2/ours")
+    scores = bench.score(out="exp2/results", metrics="flickering", executor="serial")
+    assert list(scores.query("metric == 'flickering'")["status"]) == ["ok"] * 3
+    # A model that is named after its folder could lose its scores if it took over another folder.
+    assert list_projects("exp2") == ["exp1", "exp2" if method else "exp1", "exp2"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("subfolders", ["seed1 seed0 seed2", "a b c", "a/videos b/videos c/videos"])
+def test_other_subfolders_are_more_samples_and_regenerated_ones_are_a_version(subfolders):
+    shared, first, second = subfolders.split()
+
+    def score(project, subfolder, level):
+        paths = [write_gray_videos(f"{project}/ours/{shared}", [1])]
+        paths.append(write_gray_videos(f"{project}/ours/{subfolder}", [level]))
+        score_levels(project, *paths, prompts=["a gray wall"], method="ours")
+
+    score("exp1", first, 2)
+    score("exp2", second, 3)
+    score("exp3", second, 4)
+    assert load_levels("exp1", "exp2") == load_levels("exp2", "exp1") == {"ours": [1, 2, 3]}
+    assert list(load_levels("exp1", "exp2", "exp3").values()) == [[1, 2, 3], [1, 4]]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "is_replaced"),
+    [
+        ("/p/a/x:0 /p/b/x:1", "/p/a/x:0 /p/c/x:1", False),
+        ("/p/a/x:0 /p/b/monday:1", "/q/a/x:0 /q/b/friday:1", True),
+        ("/p/a/x:0 /p/b/x:7", "/p/a/x:0 /p/c/x:7", True),
+        ("/p/x:0 /p/y:7", "/q/x:0 /q/y:8", True),
+        ("x:7 x:8", "/p/a/x:7 /p/c/x:9", False),
+        ("x:0 y:1", "/p/x:0 /p/y:1", True),
+    ],
+)
+def test_which_paths_and_seeds_are_one_sample(old, new, is_replaced):
+    def make_records(videos, version):
+        """Parse PATH:SEED. The seeds 0 and 1 are automatic, and both versions share their first video."""
+        for video, sha256 in zip(videos.split(), ("shared", version), strict=True):
+            path, seed = video.split(":")
+            record = Record(sha256, "ours", "ours", Prompt("p", "a gray wall"), int(seed), "ok", source=path)
+            yield replace(record, video_sha256=sha256, by_position=("seed",) if record.seed < 2 else ())
+
+    first, other = list(make_records(old, "old")), list(make_records(new, "new"))
+    assert bool(find_replacements(first, other)) == bool(find_replacements(other, first)) == is_replaced

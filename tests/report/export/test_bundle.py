@@ -502,3 +502,14 @@ def test_judgements_from_a_combined_report_are_added_to_both_runs(
 def test_a_bundle_drops_the_cluster_address(store: Store, others: dict[str, str]) -> None:
     info = replace(store.info(), settings={"run": {"address": "cluster.example:10001", **others}})
     assert PathRedactor([]).redact_run_info(info).settings == {"run": others}
+
+
+@pytest.mark.usefixtures("without_report")
+@pytest.mark.parametrize(("digits", "later", "total"), [(1, [1, 3], 3), (16, [1], 2)], ids=["table", "older export"])
+def test_a_shared_id_does_not_delete_the_other_answers_of_a_file(
+    store: Store, tmp_path: Path, digits: int, later: list[int], total: int
+) -> None:
+    for numbers in ([1, 2], later):
+        answers = [{"id": f"{number:0{digits}}", "a": "one-fox", "b": "two-fox", "answer": "a"} for number in numbers]
+        main(["judge", str(write_export(tmp_path / "answers.json", *answers)), "--out", str(store.path)])
+    assert len(load_saved_judgements(gather([store]))[0]) == total

@@ -110,3 +110,13 @@ def test_an_unchanged_video_is_hashed_once(tmp_path: Path, monkeypatch: pytest.M
     shutil.copy(other, video)
     os.utime(video, (0, 0))
     assert Store(tmp_path).hash_video(video, None).content == "read"
+
+
+def test_one_large_video_is_worth_an_index(tmp_path, monkeypatch):
+    monkeypatch.setattr(index, "MIN_READS_TO_SAVE", 3)
+    video = tmp_path / "video.npy"
+    video.write_bytes(bytes(2 * index.BYTES_PER_READ))
+    store = Store(tmp_path)
+    store.hash_video(video, None)
+    store.save_index()
+    assert (tmp_path / index.INDEX_FILE).exists()

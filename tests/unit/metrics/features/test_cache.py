@@ -34,10 +34,19 @@ def test_cache_of_an_earlier_release_is_counted(tmp_path):
 
 
 def test_a_shared_cache_follows_the_umask_and_drops_abandoned_files(tmp_path):
-    for name in ("abandoned.part", "active.part"):
+    for name in ("0123456789abcdef.part", "fedcba9876543210.part"):
         (tmp_path / name).touch()
-    os.utime(tmp_path / "abandoned.part", (0, 0))
+    os.utime(tmp_path / "0123456789abcdef.part", (0, 0))
     FeatureCache(tmp_path).put("video", "feature", {"values": np.zeros(3)})
     (entry,) = tmp_path.glob("*.npz")
-    assert list(tmp_path.glob("*.part")) == [tmp_path / "active.part"]
-    assert entry.stat().st_mode == (tmp_path / "active.part").stat().st_mode
+    assert list(tmp_path.glob("*.part")) == [tmp_path / "fedcba9876543210.part"]
+    assert entry.stat().st_mode == (tmp_path / "fedcba9876543210.part").stat().st_mode
+
+
+def test_eviction_spares_a_user_s_files(tmp_path):
+    files = [tmp_path / "video.npz", tmp_path / "video.mp4.part"]
+    for file in files:
+        file.write_bytes(bytes(100))
+        os.utime(file, (0, 0))
+    FeatureCache(tmp_path, max_bytes=10).put("video", "feature", {"values": np.zeros(3)})
+    assert all(file.exists() for file in files)

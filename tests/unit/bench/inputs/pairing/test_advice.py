@@ -3,11 +3,14 @@
 import re
 import shlex
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
+from bench.inputs.manifest import VideoEntry
+from bench.inputs.rank_repeats import warn_of_repeats_across_ranks
 
 PROMPTS = ["A camel crosses dunes", "Kites above a beach", "Snow covers a barn", "Otters play in kelp"]
 SLUGS = [prompt.replace(" ", "_") for prompt in PROMPTS]
@@ -256,3 +259,14 @@ def test_videos_that_repeat_across_ranks_are_named(template, shares, is_identica
             Path("out", f"{name}.mp4").write_text(line if is_identical else name)
     pair("out")
     assert capsys.readouterr().err.partition("of another rank")[2].count(".mp4") == repeats
+
+
+def test_finding_repeats_across_ranks_opens_each_file_once(tmp_path, monkeypatch):
+    paths = [tmp_path / f"rank{number % 8}_{number}.npy" for number in range(40)]
+    for number, path in enumerate(paths):
+        path.write_bytes(bytes([number]) * 100)
+    counted_open = Mock(wraps=open)
+    monkeypatch.setattr("builtins.open", counted_open)
+    monkeypatch.setattr("io.open", counted_open)
+    warn_of_repeats_across_ranks([VideoEntry(str(path)) for path in paths])
+    assert counted_open.call_count == len(paths)
