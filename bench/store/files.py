@@ -446,6 +446,8 @@ def remove_leftovers(folder: Path) -> None:
 
 
 def _remove_if_abandoned(path: Path) -> None:
+    if "~" not in path.name and path.lstat().st_size:  # It is the user's: temporary names have a "~", locks are empty.
+        return
     temporary = path.with_name(path.name.removesuffix(WRITER_LOCK)) if path.name.startswith(".tmp-") else path
     if path.name.startswith(f".tmp-{_machine_id()}."):
         if may_have_other_writer(path):

@@ -147,6 +147,15 @@ def test_files_of_other_machines_are_swept_after_a_day(tmp_path: Path) -> None:
     assert sorted(path.name for path in tmp_path.iterdir()) == [young.name, "k1.json"]
 
 
+@pytest.mark.parametrize("name", [".tmp-take2.mp4", ".lock-notes"])
+def test_a_user_s_hidden_file_is_no_leftover(tmp_path, name):
+    file = tmp_path / name
+    file.write_text("mine")
+    os.utime(file, (0, 0))
+    files.remove_leftovers(tmp_path)
+    assert file.exists()
+
+
 def test_the_file_that_is_written_is_not_locked(tmp_path):
     """On SMB mounts, a locked file cannot be written through another descriptor."""
     with atomic_write(tmp_path / "a.json") as temporary, temporary.open("w") as file:
