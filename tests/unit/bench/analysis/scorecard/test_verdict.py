@@ -241,21 +241,21 @@ HARD, EASY = [50.0 + i for i in range(10)], [1.0 + 0.1 * i for i in range(10)]
 
 
 @pytest.mark.parametrize(
-    ("scores", "missing", "lucky", "better"),
+    ("scores", "missing", "lucky", "better", "verdict"),
     [
-        ({"a": HARD + EASY, "b": [v - 5 for v in HARD] + [math.nan] * 10}, range(10, 20), "a", "b"),
-        ({"a": [1.0, 2, 1, 2, 1, 30, 40, 50], "b": [5.0] * 8}, (5, 6, 7), "b", "a"),
+        ({"a": HARD + EASY, "b": [v - 5 for v in HARD] + [math.nan] * 10}, range(10, 20), "a", "b", "No clear winner"),
+        ({"a": [1.0, 2, 1, 2, 1, 30, 40, 50], "b": [5.0] * 8}, (5, 6, 7), "b", "a", "Too few prompts"),
     ],
     ids=["has more easy prompts", "lacks the hard prompts"],
 )
-def test_a_better_mean_over_easier_prompts_is_no_win(scores, missing, lucky, better) -> None:
+def test_a_better_mean_over_easier_prompts_is_no_win(scores, missing, lucky, better, verdict) -> None:
     """The lucky model has the better mean, but the other one is better on every shared prompt."""
     data = report_from_scores(scores, without=("b", missing))
     assert find_row(data, lucky).scores["mawe"].mean < find_row(data, better).scores["mawe"].mean
     assert not any(row.marks for row in data.rows)
     assert not find_row(data, better).tied
     assert not find_row(data, "b").flags
-    assert data.scorecard.verdict.startswith("No clear winner")
+    assert data.scorecard.verdict.startswith(verdict)
     assert "best" not in data.scorecard.verdict
 
 
