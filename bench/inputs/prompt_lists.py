@@ -17,7 +17,7 @@ from importlib import resources
 from pathlib import Path
 from typing import TypeVar
 
-from bench._system.console import abbreviate, escape_text, log_message
+from bench._system.console import abbreviate, escape_text, join_words, log_message
 from bench._system.urls import require_local_input
 from bench.config.prompt import DIMENSION_PREFIX, Prompt, PromptSet, normalize_prompt
 from bench.errors import ConfigError
@@ -50,6 +50,7 @@ from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.comments import starts_with_hash
 from bench.inputs.tables.file_formats import decode_text, read_file_bytes
 from bench.inputs.tables.reader import MAX_TEXT_LENGTH, TABLE_EXTENSIONS, Row, build_row, read_table
+from bench.inputs.tables.text_prompts import parse_caption
 from bench.inputs.times import find_time_labels
 from bench.inputs.unread_fields import describe_unread_fields, format_warning, read_video_rows
 from bench.store.files import is_visible
@@ -408,7 +409,7 @@ def find_caption_file(video: Path) -> Path | None:
 
 
 def read_caption_files(files: Sequence[Path]) -> list[Schedule]:
-    """Return the prompts in the caption file of each video, and log one warning about the parts that are not used.
+    """Return the prompts in the caption file of each video, and log the parts that are removed or not used.
 
     Settings of no video, or of several, give no prompts.
 
@@ -417,32 +418,45 @@ def read_caption_files(files: Sequence[Path]) -> list[Schedule]:
     """
     schedules = []
     problems_by_file = {}
+    removed_by_file = {}
     for file in files:
-        schedule, problems = _read_caption_file(file)
+        schedule, problems, removed = _read_caption_file(file)
         schedules.append(schedule)
         if problems:
             problems_by_file[escape_text(str(file))] = problems
+        if removed:
+            removed_by_file[escape_text(str(file))] = removed
+    if removed_by_file:
+        kinds = list(dict.fromkeys(kind for found in removed_by_file.values() for kind in found))
+        log_message(f"note: {abbreviate(list(removed_by_file), 1)}: read without {join_words(kinds)}")
     if problems_by_file:
         problems = list(dict.fromkeys(problem for found in problems_by_file.values() for problem in found))
         log_message(format_warning(abbreviate(list(problems_by_file), 1), problems[:MAX_CAPTION_PROBLEMS]))
     return schedules
 
 
-def _read_caption_file(file: Path) -> tuple[Schedule, list[str]]:
-    """Return the prompts in a caption file, and a sentence on each part of it that is not used."""
+def _read_caption_file(file: Path) -> tuple[Schedule, list[str], list[str]]:
+    """Return a caption file's prompts, a sentence on each part that is not used, and the kinds of removed markup."""
     if schedule := read_generator_file(file, one_video=True):
-        return schedule, []
+        return schedule, [], []
     if file.suffix.lower() in SETTINGS_EXTENSIONS:
-        return _read_settings_file(file)
+        return *_read_settings_file(file), []
     name = f"caption file {escape_text(str(file))}"
     text, _ = decode_text(read_file_bytes(file, name), name)
     if len(text) > MAX_TEXT_LENGTH:
         raise ConfigError(f"{name} has {len(text):,} characters, but the limit is {MAX_TEXT_LENGTH:,}. Shorten it")
-    return parse_schedule({"prompt": " ".join(text.split())}, name), []
+    removed: list[str] = []
+    if text.lstrip().startswith("{"):  # Either settings in JSON, or a structured caption that stays whole.
+        schedule, problems = _read_settings_file(file) if '"prompt"' in text else ((), [])
+        if schedule:
+            return schedule, problems, []
+    else:
+        text, removed = parse_caption(text)
+    return parse_schedule({"prompt": " ".join(text.split())}, name), [], removed
 
 
 def _read_settings_file(file: Path) -> tuple[Schedule, list[str]]:
-    """Like `_read_caption_file`, for a file that may contain arbitrary data."""
+    """Return the prompts in a file that may contain arbitrary data, and a sentence on each part that is not used."""
     try:
         table = read_table(file, PROMPT_LIST_SCHEMA, quiet=True)
     except ConfigError:  # The file has no prompt.

@@ -26,6 +26,7 @@ from bench.inputs.tables import comments, file_formats, headers
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.file_formats import NO_SEPARATOR, PADDING_CHARS, NumberedRows
 from bench.inputs.tables.json_layouts import Entry, convert_to_cells, find_entries, find_row_keys, flatten_entry
+from bench.inputs.tables.sections import strip_sections
 from bench.inputs.tables.text_prompts import LINE_FIELDS, parse_prompt_lines, split_below_header
 
 SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "bars"}
@@ -160,6 +161,11 @@ class _TableReader:
         if extension in DOCUMENT_PARSERS:
             return self._read_values([(1, DOCUMENT_PARSERS[extension](text, self.name))])
         is_plain_text = extension in PLAIN_TEXT_EXTENSIONS
+        if is_plain_text and self.schema.is_prompt_list:
+            text, removed = strip_sections(text)
+            if removed:
+                self.guesses.append(f"without {join_words(removed)}")
+                return Table(self._read_prompt_lines(text))
         if extension not in DEFAULT_SEPARATORS or (is_plain_text and _JSON_START.match(text)):
             return self._read_values(file_formats.parse_json(text, self.name), extension in JSON_LINES_EXTENSIONS)
         may_have_prompt_per_line = self.schema.is_prompt_list and (is_plain_text or _PYTHON_LIST_ITEMS.fullmatch(text))
