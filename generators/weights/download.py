@@ -7,7 +7,9 @@ before the download starts. A folder is complete only when every file has the ex
 from __future__ import annotations
 
 import glob
+import importlib
 import json
+import os
 import shutil
 import socket
 import urllib.error
@@ -51,6 +53,8 @@ UNEXPECTED_RESPONSE = (
 
 GITHUB_FILE_URL = "https://raw.githubusercontent.com/{repository}/{revision}/{name}"
 
+PROXY_VARIABLES = ("ALL_PROXY", "HTTP_PROXY", "HTTPS_PROXY")
+
 TIMEOUT_SECONDS = 30.0
 """Timeout for the requests that the download libraries would otherwise send without one."""
 
@@ -86,7 +90,7 @@ def repository_info(entry: Weights, weights_dir: str = "") -> ModelInfo:
     from huggingface_hub import HfApi
 
     check_repository_name(entry.repository)
-    with _translate_errors(entry, _download_folder(entry, weights_dir), weights_dir), _hub_timeout():
+    with _translate_errors(entry, _download_folder(entry, weights_dir), weights_dir), _hub_timeout(entry):
         try:
             return HfApi().model_info(entry.repository, revision=entry.revision, files_metadata=True)
         except (KeyError, TypeError) as error:  # valid JSON that does not describe a repository
@@ -132,7 +136,7 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
         )
     needed_bytes = sum((sizes[name] or 0) - count_downloaded_bytes(folder / name) for name in missing())
     _check_disk_space(needed_bytes, destination, entry)
-    with _translate_errors(entry, destination, weights_dir), _hub_timeout():
+    with _translate_errors(entry, destination, weights_dir), _hub_timeout(entry):
         to_download = missing()
         if to_download:
             marker.parent.mkdir(parents=True, exist_ok=True)
@@ -281,8 +285,23 @@ def _is_linked_by_user(file: Path, weights_dir: str) -> bool:
     return not is_plain_file and not any(target.is_relative_to(folder) for folder in blob_folders)
 
 
+def _find_rejected_proxies() -> list[str]:
+    """Return the environment variables with a proxy address that the Hub's HTTP library rejects."""
+    from huggingface_hub.errors import HTTPError
+
+    library = importlib.import_module(HTTPError.__module__.partition(".")[0])  # httpx or httpx2
+    rejected = []
+    for name, address in sorted(os.environ.items()):
+        if name.upper() in PROXY_VARIABLES and address:
+            try:
+                library.HTTPTransport(proxy=address if "://" in address else f"http://{address}").close()
+            except (ValueError, ImportError, library.InvalidURL):
+                rejected.append(name)
+    return rejected
+
+
 @contextmanager
-def _hub_timeout() -> Iterator[None]:
+def _hub_timeout(entry: Weights) -> Iterator[None]:
     """Apply `TIMEOUT_SECONDS` to hub requests without a timeout; `snapshot_download` has no argument for this."""
     from huggingface_hub import get_session
 
@@ -290,7 +309,17 @@ def _hub_timeout() -> Iterator[None]:
         limits = request.extensions.get("timeout", {})
         request.extensions["timeout"] = {phase: limit or TIMEOUT_SECONDS for phase, limit in limits.items()}
 
-    hooks = get_session().event_hooks["request"]
+    try:
+        hooks = get_session().event_hooks["request"]
+    except Exception:
+        if variables := " and ".join(_find_rejected_proxies()):
+            raise MissingWeightsError(
+                f"could not fetch {entry.repository}: the Hub's client rejects the proxy address in {variables}. "
+                f"Unset {variables}, or write http://HOST:PORT. For a SOCKS proxy, write socks5://HOST:PORT, and run "
+                "`pip install socksio`",
+                entry,
+            ) from None  # The client's error may quote the proxy's password.
+        raise
     hooks.append(add_timeout)
     try:
         yield
