@@ -29,18 +29,21 @@ T = TypeVar("T")
 Names = str | Sequence[str]
 """A list of names, or one string with comma-separated names."""
 
+Files = str | Path | Sequence[str | Path]
+"""One path, or a list of paths."""
+
 
 @contextmanager
 def _api_call(*, reads_only: bool = False) -> Iterator[None]:
-    """Prepare an API call: handle user files that shadow our packages, and disable downloads.
+    """Prepare an API call: handle user files that shadow our packages, disable downloads, and draw into files.
 
     A call that only reads results works next to such files. Other calls run the user's code, which may import them.
     """
-    from bench.config.environment import offline, reject_shadowed_packages, use_our_packages
+    from bench.config.environment import file_backend, offline, reject_shadowed_packages, use_our_packages
 
     if not reads_only:
         reject_shadowed_packages()
-    with use_our_packages(), offline():
+    with use_our_packages(), offline(), file_backend():
         yield
 
 
@@ -69,7 +72,7 @@ def run(
     metrics: Names = (),
     out: str | Path = "",
     executor: Literal["", "serial", "processes", "ray"] = "",
-    plugins: Sequence[str | Path] = (),
+    plugins: Files = (),
     set: Mapping[str, object] | None = None,
     redo: Literal["", "failed", "all", "mixed"] = "",
     shard: str = "",
@@ -139,7 +142,7 @@ def run(
 @_api_call()
 @_reject_misplaced_urls
 def score(
-    paths: str | Path | Sequence[str | Path] = (),
+    paths: Files = (),
     prompts: str | Path | Sequence[str] = "",
     *,
     manifest: str | Path = "",
@@ -157,11 +160,11 @@ def score(
     flow_weights: str | Path = "",
     cache: bool = True,
     executor: Literal["", "serial", "processes", "ray"] = "",
-    plugins: Sequence[str | Path] = (),
+    plugins: Files = (),
     set: Mapping[str, object] | None = None,
     redo: Literal["", "failed", "all"] = "",
     shard: str = "",
-    imports: Sequence[str | Path] = (),
+    imports: Files = (),
     fps: float | None = None,
     switch_every: str = "",
     score_prompt: str | Path | Sequence[str] = "",
@@ -263,7 +266,7 @@ def score_frames(
     frames: Any,
     fps: float | Fraction,
     prompt: str = "",
-    metrics: str | Sequence[str | Metric] | None = None,
+    metrics: str | Metric | Sequence[str | Metric] | None = None,
     *,
     seams: Sequence[int] = (),
     profile: str = "",
@@ -292,11 +295,11 @@ def report(
     scale: Literal["", "vbench"] = "",
     sort: str = "",
     bundle: str | Path | None = None,
-    imports: Sequence[str | Path] = (),
+    imports: Files = (),
     export: Literal["", "vbench"] = "",
     xlsx: bool = False,
     all_videos: bool = False,
-    plugins: Sequence[str | Path] = (),
+    plugins: Files = (),
     frames: int | None = None,
     seconds: float | None = None,
     title: str = "",
@@ -557,19 +560,33 @@ def _path_to_str(prompts: str | Path | Sequence[str]) -> str | Sequence[str]:
     return str(prompts) if isinstance(prompts, Path) else prompts
 
 
-def _to_strings(paths: Sequence[str | Path]) -> list[str]:
-    return [str(path) for path in paths]
+def _to_strings(values: Files) -> list[str]:
+    """Return one or several paths or names as a list. Reject a method or metric itself, which no worker could load."""
+    from bench.errors import ConfigError
+
+    if isinstance(values, str):
+        return [values] if values else []
+    items = list(values) if isinstance(values, Iterable) and not isinstance(values, os.PathLike) else [values]
+    for item in items:
+        if isinstance(item, type) or hasattr(item, "generate") or hasattr(item, "begin"):
+            name = item.__name__ if isinstance(item, type) else type(item).__name__
+            raise ConfigError(
+                f"expected a name or a path, but got the class {name}, which other processes cannot load. Save your "
+                "class in a file, in a notebook with `%%writefile mine.py`. Then pass the name in its decorator, and "
+                'plugins="mine.py"'
+            )
+    return [str(item) for item in items]
 
 
 def _split_names(names: Names) -> list[str]:
     from bench._system.console import split_commas
 
-    return split_commas(names) if isinstance(names, str) else [*names]
+    return split_commas(names) if isinstance(names, str) else _to_strings(names)
 
 
 def _join_selection(names: Names) -> str:
     """Return names or titles as `report --methods` takes them. A quoted title keeps the spaces after its commas."""
-    return names if isinstance(names, str) else ",".join(names)
+    return names if isinstance(names, str) else ",".join(_to_strings(names))
 
 
 def _build_overrides(settings: Mapping[str, object] | None, executor: str) -> dict[str, object]:

@@ -56,7 +56,7 @@ from metrics.video_scores import VideoScores
 def score(
     video: str | Path,
     prompt: str = "",
-    metrics: str | Sequence[str | Metric] | None = None,
+    metrics: str | Metric | Sequence[str | Metric] | None = None,
     *,
     seams: Sequence[int] = (),
     num_frames: int | None = None,
@@ -69,7 +69,7 @@ def score(
     Args:
         video: A video file, or a folder of images ordered by the numbers in their names.
         prompt: The video's prompt. Required by the CLIP score.
-        metrics: A list of metric names or metric objects, or one string with comma-separated names. See `BUILT_IN` and
+        metrics: One or several metric names or objects, or a string with comma-separated names. See `BUILT_IN` and
             `GROUPS`; installed packages can add more. Built-in metrics default to their published settings. None
             selects the metrics of `profile`, or MAWE and SCuts. "time_to_failure" selects the four metrics from which
             it is derived, as `python -m bench score` configures them. The result has it whenever it has all four.
@@ -122,7 +122,7 @@ def score_frames(
     frames: Any,
     fps: float | Fraction,
     prompt: str = "",
-    metrics: str | Sequence[str | Metric] | None = None,
+    metrics: str | Metric | Sequence[str | Metric] | None = None,
     *,
     seams: Sequence[int] = (),
     profile: str = "",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from importlib import import_module
 from importlib.metadata import EntryPoint, EntryPoints, distributions, entry_points
@@ -130,7 +130,7 @@ def metric_entry_points() -> dict[str, EntryPoint]:
 
 
 def resolve_metrics(
-    metrics: str | Sequence[str | Metric] | None, profile: str = ""
+    metrics: str | Metric | Sequence[str | Metric] | None, profile: str = ""
 ) -> dict[str, Metric | WeightsError]:
     """Return metric objects by name. A `WeightsError` replaces each metric whose weights are known to be missing.
 
@@ -143,6 +143,8 @@ def resolve_metrics(
         metrics = [name.strip() for name in metrics.split(",") if name.strip()] or None
     if metrics is None:
         return _load_profile_metrics(profile, ()) if profile else resolve_metrics(DEFAULT_METRICS)
+    if not isinstance(metrics, Iterable):
+        metrics = [metrics]
     requested = _expand_groups(metrics)
     names = [metric for metric in requested if isinstance(metric, str)]
     given = {metric.info.name: metric for metric in requested if not isinstance(metric, str)}

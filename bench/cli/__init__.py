@@ -19,7 +19,13 @@ from bench.cli import list as list_
 from bench.cli.advice import LateInterrupt
 from bench.cli.help import CommandGroup
 from bench.cli.options import COMMAND_LINE
-from bench.config.environment import plain_arguments, prefer_our_packages, stay_offline, stop_busy_waiting
+from bench.config.environment import (
+    plain_arguments,
+    prefer_our_packages,
+    stay_offline,
+    stop_busy_waiting,
+    use_file_backend,
+)
 from bench.errors import BenchError, ConfigError, TerminationHandler, require_supported_platform, storage_errors
 
 COMMANDS_BY_PURPOSE = {
@@ -73,6 +79,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     configure_output_streams()
     prefer_our_packages()
     stop_busy_waiting()
+    use_file_backend()
     collect_less_often()
     keep_freed_memory()
     words = _strip_comment(sys.argv[1:] if arguments is None else arguments)

@@ -16,7 +16,7 @@ from bench._system.console import log_message
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos
 from bench.analysis.dataframes.summary import summarize_records
 from bench.analysis.records.time_to_failure import add_time_to_failure
-from bench.config.environment import stay_offline
+from bench.config.environment import stay_offline, use_file_backend
 from bench.config.training_steps import format_step_name
 from bench.errors import BenchError
 from bench.execution.run import execute
@@ -39,6 +39,7 @@ from metrics.runtime.standard_input import withhold_stdin
 def serve(reply_path: str) -> None:
     """Read one request from standard input, process it, and write the reply."""
     stay_offline()
+    use_file_backend()
     stream = sys.stdin.buffer
     request = msgspec.convert(json.loads(stream.readline()), Request)
     try:

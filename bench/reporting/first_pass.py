@@ -9,7 +9,6 @@ from bench._system.console import escape_text, log_message
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.config.profile import Settings
 from bench.config.settings import OFFLOAD
-from bench.errors import StoreError
 from bench.planning.grid import Grid
 from bench.planning.readiness import estimate_ram_gb, networks_gb, simulated_gpu_memory
 from bench.reporting.figures.contact_sheets import compose_sheet
@@ -50,10 +49,10 @@ def log_first_pass(records: Sequence[Record], grid: Grid, store: Store, screen: 
         if record.status == "ok":
             try:
                 inspection = _inspect_video(record, store)
-            except StoreError as error:
-                problems.append(str(error))
+            except Exception as error:  # noqa: BLE001 - A picture must not end the run.
+                problems.append(str(error) or repr(error))
             else:
-                strips.append((record.title if can_draw(record.title) else record.method, inspection.strip))
+                strips.append((record, inspection.strip))
                 problems += _list_content_problems(record, inspection.findings)
         for problem in problems:
             log_message(f"warning: {record.method}: {escape_text(problem)}")
@@ -144,12 +143,13 @@ def _list_content_problems(record: Record, generated: ContentFindings) -> list[s
     return problems
 
 
-def _write_sheet(strips: Sequence[tuple[str, Image.Image]], store: Store) -> None:
-    with report_style():
-        sheet = compose_sheet(strips)
+def _write_sheet(strips: Sequence[tuple[Record, Image.Image]], store: Store) -> None:
     try:
+        rows = [(record.title if can_draw(record.title) else record.method, strip) for record, strip in strips]
+        with report_style():
+            sheet = compose_sheet(rows)
         with atomic_write(store.path / SHEET_FILE) as temporary:
             sheet.save(temporary, format="PNG")
         log_message(f"Contact sheet: {store.upload(SHEET_FILE)}")
-    except StoreError as error:  # The run itself ends if its videos cannot be stored either.
-        log_message(f"warning: {error}")
+    except Exception as error:  # noqa: BLE001 - A picture must not end the run.
+        log_message(f"warning: the run continues without {SHEET_FILE}: {escape_text(str(error) or repr(error))}")

@@ -163,8 +163,9 @@ class RayWorker:
 
 def _unpickle(data: bytes) -> Any:
     """Prepare the imports as the command line does, and load an object from the driver."""
-    from bench.config.environment import prefer_our_packages, stop_busy_waiting
+    from bench.config.environment import prefer_our_packages, stop_busy_waiting, use_file_backend
 
     prefer_our_packages()
     stop_busy_waiting()
+    use_file_backend()
     return pickle.loads(data)  # noqa: S301 - Ray unpickles all other arguments too
