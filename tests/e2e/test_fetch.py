@@ -491,3 +491,18 @@ def test_metrics_load_pretrained_weights_from_the_weights_dir(tmp_path: Path, mo
     assert with_local_weights("seams", seams, folder)["clip_pretrained"] == file
     assert with_local_weights("seams", {**seams, "clip_model": ""}, folder)["clip_pretrained"] == "openai"
     assert with_local_weights("mawe", {**flow, "flow": "dis"}, folder)["flow_weights"] == ""
+
+
+@pytest.mark.parametrize(
+    ("variable", "address"), [("ALL_PROXY", "socks://me:secret@127.0.0.1:1"), ("https_proxy", "127.0.0.1:secret")]
+)
+def test_rejected_proxy_is_named_without_its_address(tmp_path, monkeypatch, variable, address):
+    with use_hub(Hub({}), tmp_path), monkeypatch.context() as patch:
+        for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+            patch.delenv(name)
+        patch.setenv("HTTP_PROXY", constants.ENDPOINT)
+        patch.setenv(variable, address)
+        huggingface_hub.close_session()
+        with pytest.raises(MissingWeightsError, match=rf"proxy address in {variable}\.") as error:
+            fetch_weights(SVD)
+    assert "secret" not in str(error.value)

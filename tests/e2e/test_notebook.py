@@ -2,7 +2,11 @@
 
 import gc
 import pickle
+import subprocess
+import sys
 import weakref
+from importlib.util import find_spec
+from tests.support import tiny_grid
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -123,3 +127,43 @@ def test_monitor_counts_a_broken_video_as_failed(tmp_path, capsys):
     monitor = bench.Monitor(tmp_path, metrics="stable_time", fps=FPS)
     assert monitor.log(1, [PAN[:32], np.zeros_like(PAN[:32])], ["a", "b"]) == {"stable_time": 2.0, "broken": 0.5}
     assert "1 of 2 videos is broken" in capsys.readouterr().err
+
+
+KERNEL_BACKEND = "module://matplotlib_inline.backend_inline"
+MISSING_BACKEND = "missing_inline" if find_spec("matplotlib_inline") else KERNEL_BACKEND
+
+API_CALL = """
+import os, bench
+bench.run("walk", "p.txt", "tiny.toml", plugins="plugin.py", out="out")
+import matplotlib
+print(os.environ["MPLBACKEND"], matplotlib.get_backend())
+"""
+
+
+@pytest.fixture
+def large_model(workdir):
+    """Write a profile with a first pass, and a method that imports Matplotlib, as research code often does."""
+    profile = tiny_grid.PROFILE.replace("together = true", "together = false")
+    tiny_grid.write_inputs(workdir, "import matplotlib" + tiny_grid.WALK + tiny_grid.BRIGHTNESS, profile)
+    tiny_grid.write_first_chunks(workdir)
+
+
+def run_python(backend, *arguments):
+    variables = tiny_grid.environment() | {"MPLBACKEND": backend}
+    return subprocess.check_output([sys.executable, *arguments], env=variables, text=True)
+
+
+def test_commands_ignore_the_backend_of_a_notebook(large_model, workdir):
+    run_python(MISSING_BACKEND, "-m", "bench", *tiny_grid.arguments())
+    assert len(tiny_grid.videos("out")) == 2
+    assert (workdir / "out/first-pass.png").is_file()
+    run_python(MISSING_BACKEND, "-m", "bench", "report", "out")
+    assert (workdir / "out/report/index.html").is_file()
+    assert list(workdir.glob("out/report/*.pdf"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("backend", "used"), [("svg", "svg"), (MISSING_BACKEND, "agg")])
+def test_functions_keep_the_backend_of_their_caller(large_model, workdir, backend, used):
+    assert run_python(backend, "-c", API_CALL).split() == [backend, used]
+    assert (workdir / "out/first-pass.png").is_file()

@@ -16,6 +16,7 @@ from PIL import Image
 import bench
 from bench import load, report, run, score
 from bench.errors import BenchError, ConfigError
+from metrics.registry import resolve_metrics
 from tests.support.commands import call
 from tests.support.synthetic_scenes import make_pan
 from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, environment, videos, write_first_chunks, write_inputs
@@ -181,3 +182,24 @@ def test_no_module_shadows_an_api_function() -> None:
     folder = Path(bench.__file__).parent
     taken = {path.stem for path in folder.iterdir()} & {*bench.__all__, "compare"}
     assert taken == set()
+
+
+@pytest.mark.parametrize("plugin", ["plugin.py", Path("plugin.py")])
+def test_one_plugin_needs_no_list(workdir: Path, plugin: str | Path) -> None:
+    scores = score(pictures(Path("gray")), metrics="brightness", plugins=plugin, out="scores", executor="serial")
+    assert scores.value.tolist() == [60]
+
+
+def test_one_metric_object_needs_no_list() -> None:
+    (flickering,) = resolve_metrics("flickering").values()
+    assert bench.score_frames(make_pan(0, 1), 8, metrics=flickering).keys() == {"flickering"}
+
+
+@pytest.mark.parametrize("argument", ["methods", "metrics", "plugins"])
+def test_class_from_a_cell_must_be_saved_in_a_file(workdir: Path, argument: str) -> None:
+    class Mine:
+        def generate(self, request, start): ...
+
+    for value in (Mine, Mine(), ["still", Mine]):
+        with pytest.raises(ConfigError, match=r"class Mine.*Save your class in a file"):
+            run(**{argument: value})

@@ -114,3 +114,14 @@ def test_a_first_chunk_that_keeps_failing_is_named_and_set_aside(here, capsys, m
     records = Store("out").records()
     assert [record.status for record in records] == 6 * ["failed"]
     assert sum("KeyError" in record.traceback for record in records) == 3
+
+
+@pytest.mark.parametrize("step", ["make_thumbnail", "can_draw", "compose_sheet"])
+def test_a_picture_that_cannot_be_drawn_does_not_end_the_run(inputs, capsys, monkeypatch, step):
+    def fail(*_):
+        raise RuntimeError("no font")
+
+    monkeypatch.setattr(f"bench.reporting.first_pass.{step}", fail)
+    assert call(*arguments(methods="still")) == 0
+    assert re.search("warning: .*no font", capsys.readouterr().err)
+    assert [record.status for record in Store("out").records()] == ["ok", "ok"]

@@ -15,6 +15,7 @@ from bench.cli import main
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import Record
 from bench.store.store import Store
+from tests.support.commands import call
 
 PLUGIN = """
 import time
@@ -165,3 +166,15 @@ def test_report_shows_the_generation_and_scoring_prompts(workdir: Path) -> None:
     page = Path("results/scores/report/index.html").read_text()
     assert page.count('a cat at great length</span><span class="more" dir="auto">scoring prompt: a cat</span>') >= 2
     assert set(load("results/scores").score_prompt) == {"a cat"}
+
+
+def test_video_whose_caption_is_now_cleaned_counts_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    for seed, name in enumerate("ab"):
+        Path(f"{name}.txt").write_text(f"a red fox\nNegative prompt: blurry\nSteps: 20, Seed: {seed}\n")
+    command = ["score", "a.mkv", "b.mkv", "--plugin", "plugin.py", "--metrics", "words", "--out", "out"]
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr("bench.inputs.prompt_lists.parse_caption", lambda text: (text, []))
+        assert call(*command) == 0
+    assert load("out").prompt.nunique() == 2
+    assert call(*command) == 0
+    assert load("out").prompt.tolist() == ["a red fox", "a red fox"]

@@ -498,3 +498,52 @@ def test_unsupported_yaml_is_rejected(tmp_path: Path, text: str, words: str) -> 
 def test_original_user_prompt_column_is_preferred(tmp_path: Path, head: str) -> None:
     (tmp_path / "p.csv").write_text(f"{head}\na cat,a cat on a sofa\na dog,a dog on a lawn\n")
     assert [entry.text for entry in read_prompts(str(tmp_path / "p.csv"))] == ["a cat", "a dog"]
+
+
+GENERATOR_TEXTS = {
+    "Cosmos": "[Prompt]\na red\nfox\n[Negative Prompt]\nblurry\nstatic\n[Refined Prompt]\nA fox in the snow.\n",
+    "Cosmos in chunks": "[Prompt]\r\na red fox\r\n[Refined Prompt for chunk 0]\r\nA fox in the snow.\r\n",
+    "Cosmos without other sections": "[Prompt]\na red fox\n",
+    "web UI": "a red fox\nNegative prompt: blurry,\nstatic\nSteps: 20, Seed: 4\n",
+    "negative first": "Negative prompt: blurry\nPrompt: a red fox\n",
+    "markup": '# take 2\nPositive prompt: "a red fox" --seed 4\n',
+    "JSON": '{"prompt": "a red fox", "negative_prompt": "blurry"}\n',
+}
+
+
+def read_as_caption(text: str) -> str:
+    Path("a.mp4").touch()
+    Path("a.txt").write_bytes(text.encode())
+    return collect(["a.mp4"], "", "")[0].prompt
+
+
+@pytest.mark.parametrize("text", GENERATOR_TEXTS.values(), ids=GENERATOR_TEXTS)
+def test_caption_files_and_lists_are_cleaned_alike(workdir: Path, text: str) -> None:
+    assert read_as_caption(text) == "a red fox"
+    Path("list.txt").write_bytes((text + text.replace("red", "gray")).encode())
+    assert [entry.text for entry in read_prompts("list.txt")] == ["a red fox", "a gray fox"]
+
+
+def test_caption_ends_at_its_negative_prompt_with_a_note(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert read_as_caption("Prompt:\na red\nfox\n\nNegative prompt:\nblurry\nSeed: 4\n") == "a red fox"
+    assert "a.txt: read without negative prompts" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "A fox runs.\n\nIt stops --then it jumps.\nNegative space surrounds it.",
+        "1. A fox runs.\n2. It stops.\n---\n- Snow falls.",
+        "A fox runs.\n[Pan left]\nA sign shows two texts:\nstop | go",
+        "#sunset at sea",
+        '{"subject": "a fox", "camera": "static"}',
+    ],
+)
+def test_plain_caption_stays_whole(workdir: Path, capsys: pytest.CaptureFixture[str], text: str) -> None:
+    assert read_as_caption(text) == " ".join(text.split())
+    assert "read without" not in capsys.readouterr().err
+
+
+def test_lone_prompt_heading_is_the_title_of_a_list(workdir: Path) -> None:
+    Path("list.txt").write_text("[Prompt]\na red fox\nNegative prompt: blurry\na gray fox\n")
+    assert [entry.text for entry in read_prompts("list.txt")] == ["a red fox", "a gray fox"]
