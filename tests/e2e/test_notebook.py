@@ -5,10 +5,9 @@ import pickle
 import subprocess
 import sys
 import weakref
-from importlib.util import find_spec
-from tests.support import tiny_grid
 from dataclasses import dataclass
 from functools import cached_property
+from importlib.util import find_spec
 
 import numpy as np
 import pytest
@@ -20,6 +19,7 @@ import metrics
 from bench.cli import cli
 from bench.errors import ConfigError
 from bench.store.ffv1 import VideoWriter
+from tests.support import tiny_grid
 from tests.support.synthetic_scenes import FPS, degrade, make_pan
 
 METRICS = ["degradation", "stable_time", "flickering", "scuts", "color_drift"]
