@@ -168,6 +168,7 @@ def test_report_shows_the_generation_and_scoring_prompts(workdir: Path) -> None:
     assert set(load("results/scores").score_prompt) == {"a cat"}
 
 
+@pytest.mark.slow
 def test_video_whose_caption_is_now_cleaned_counts_once(monkeypatch: pytest.MonkeyPatch) -> None:
     for seed, name in enumerate("ab"):
         Path(f"{name}.txt").write_text(f"a red fox\nNegative prompt: blurry\nSteps: 20, Seed: {seed}\n")

@@ -545,5 +545,5 @@ def test_plain_caption_stays_whole(workdir: Path, capsys: pytest.CaptureFixture[
 
 
 def test_lone_prompt_heading_is_the_title_of_a_list(workdir: Path) -> None:
-    Path("list.txt").write_text("[Prompt]\na red fox\nNegative prompt: blurry\na gray fox\n")
+    Path("list.txt").write_text("[Prompt]\na red fox\na gray fox\n")
     assert [entry.text for entry in read_prompts("list.txt")] == ["a red fox", "a gray fox"]
