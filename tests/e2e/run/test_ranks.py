@@ -1,17 +1,19 @@
 """Under torchrun or accelerate, each rank has its own GPUs, and models have a process group of their own."""
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import bench
 from baselines.adapters.program.process_group import build_environment
 from bench.cli import cli
 from tests.support.commands import call
-from tests.support.tiny_grid import PROFILE, PROMPTS, arguments, videos
+from tests.support.tiny_grid import PROFILE, PROMPTS, arguments, videos, write_first_chunks, write_inputs
 
 pytestmark = pytest.mark.usefixtures("workdir")
 
@@ -36,6 +38,34 @@ class Joins:
             print(request.prompt, file=calls)
         rng = np.random.default_rng([len(request.prompt), int(os.environ.get("RANK", 0))])
         yield rng.integers(0, 256, (request.num_frames, request.height, request.width, 3), np.uint8)
+"""
+
+RECORDING_PLUGIN = """
+import os
+from dataclasses import dataclass
+from pathlib import Path
+import numpy as np
+from generators.api import method
+
+@method(name="mine", title="Mine", paper="", licence="none", continues_start=False, reads_start=False)
+@dataclass
+class Mine:
+    def generate(self, request, start):
+        Path("seen.txt").write_text(os.path.expandvars("$RANK $LOCAL_RANK $CUDA_VISIBLE_DEVICES"))
+        yield np.load("video.npy")
+"""
+
+RECORDING_PROGRAM = """
+class = "command"
+cwd = "."
+argv = ["sh", "-c", "echo $RANK $LOCAL_RANK $CUDA_VISIBLE_DEVICES > seen.txt; cp video.npy $0", "{work}/video.npy"]
+result = "{work}/video.npy"
+conditioning = "nothing"
+"""
+RECORDING_PROGRAMS = f"""
+[methods.program]{RECORDING_PROGRAM}
+[methods.pinned]{RECORDING_PROGRAM}
+env.CUDA_VISIBLE_DEVICES = "2"
 """
 
 
@@ -83,6 +113,50 @@ def test_a_program_that_the_python_api_starts_leaves_the_group_but_its_caller_st
     assert [variables[name] for name in ("RANK", "WORLD_SIZE", "LOCAL_RANK", "MASTER_PORT")] == ["0", "1", "1", "1234"]
     assert "TORCHELASTIC_USE_AGENT_STORE" not in variables
     assert dict(os.environ) == before
+
+
+@pytest.mark.usefixtures("second_rank")
+@pytest.mark.parametrize(
+    ("rank", "size", "visible"), [(0, "6", "6,7"), (1, "6", "7,6"), (4, "6", "6,7"), (3, "", "7,6")]
+)
+def test_a_list_with_fewer_gpus_than_ranks_stays_whole(rank, size, visible, monkeypatch):
+    for name, value in {"LOCAL_RANK": str(rank), "LOCAL_WORLD_SIZE": size, "CUDA_VISIBLE_DEVICES": "6,7"}.items():
+        monkeypatch.setenv(name, value)
+    seen = {}
+    monkeypatch.setattr(cli.commands["run"], "callback", lambda **_: seen.update(os.environ))
+    assert call("run") == 0
+    assert (seen["CUDA_VISIBLE_DEVICES"], seen["LOCAL_RANK"]) == (visible, "0")
+
+
+@pytest.mark.usefixtures("second_rank")
+@pytest.mark.parametrize(
+    ("caller", "method", "rank", "expected"),
+    [
+        pytest.param("command", "mine", "1", "RANK=0, LOCAL_RANK=0 and GPU 5", marks=pytest.mark.slow),
+        ("command", "program", "1", "RANK=0, LOCAL_RANK=0 and GPU 5"),
+        ("command", "pinned", "1", "RANK=0, LOCAL_RANK=0 and GPU 2"),
+        ("script", "program", "1", "RANK=0, LOCAL_RANK=1 and GPUs 4,5"),
+        ("script", "mine", "1", "RANK=1, LOCAL_RANK=1 and GPUs 4,5"),
+        ("command", "program", "0", ""),
+        ("command", "still", "1", ""),
+    ],
+)
+def test_one_note_has_the_values_that_a_user_s_model_sees(caller, method, rank, expected, monkeypatch, capsys):
+    monkeypatch.setenv("RANK", rank)
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "4,5")
+    write_inputs(Path(), RECORDING_PLUGIN if method == "mine" else "", PROFILE + RECORDING_PROGRAMS)
+    write_first_chunks(Path())
+    np.save("video.npy", np.zeros((21, 16, 24, 3), np.uint8))
+    plugins = ["plugin.py"] if method == "mine" else []
+    if caller == "script":
+        bench.run(method, "p.txt", "tiny.toml", metrics="exposure", out="out", plugins=plugins)
+    else:
+        command = f"run --methods {method} --prompts p.txt --profile tiny.toml --metrics exposure --out out"
+        assert call(*command.split(), *(f"--plugin={plugin}" for plugin in plugins)) == 0
+    notes = re.findall(r"note: on rank (\d), models start with (.*) \((\w+)\)", capsys.readouterr().err)
+    assert notes == ([(rank, expected, method)] if expected else [])
+    if expected:
+        assert re.findall(r"\d", Path("seen.txt").read_text()) == re.findall(r"\d", expected)
 
 
 @pytest.mark.slow
