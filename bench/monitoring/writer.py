@@ -27,12 +27,14 @@ class Writer:
         rank: its rank in distributed training; 0 for a single process.
         started: Unix time at which the process started.
         world_size: the number of ranks; 0 in the logs of releases that did not store it.
+        is_in_group: whether it has joined a process group, whose ranks all start before any of them can log.
     """
 
     id: str
     rank: int
     started: float
     world_size: int = 0
+    is_in_group: bool = False
 
 
 def find_video_folder(out: str) -> Path:
@@ -59,6 +61,10 @@ def register_writer(out: Path) -> Writer:
             raise StoreError(f"cannot write results to {out} ({error.strerror}): choose another `out`") from error
         with suppress(OSError):  # Without file locks, the start time alone tells earlier processes apart.
             fcntl.lockf(descriptor, fcntl.LOCK_EX)
+    distributed = sys.modules.get("torch.distributed")
+    if distributed is not None and distributed.is_available() and distributed.is_initialized():
+        rank, world_size = int(distributed.get_rank()), int(distributed.get_world_size())
+        return Writer(writer_id, rank, started, world_size, is_in_group=True)
     rank, world_size = _read_rank_and_world_size()
     return Writer(writer_id, rank, started, world_size)
 
@@ -78,10 +84,7 @@ def _lock_path(out: Path, writer_id: str) -> Path:
 
 
 def _read_rank_and_world_size() -> tuple[int, int]:
-    """Ask `torch.distributed` if it is initialized, and otherwise read `RANK` and `WORLD_SIZE`."""
-    distributed = sys.modules.get("torch.distributed")
-    if distributed is not None and distributed.is_available() and distributed.is_initialized():
-        return int(distributed.get_rank()), int(distributed.get_world_size())
+    """Read `RANK` and `WORLD_SIZE`."""
     size = os.environ.get("WORLD_SIZE", "")
     world_size = int(size) if size.isdecimal() else 1
     rank = os.environ.get("RANK") or "0"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import csv
-import io
 import json
 import os
 import random
@@ -19,8 +18,9 @@ from PIL import Image
 from bench import Monitor, load, report
 from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT
 from bench.errors import ConfigError
-from bench.monitoring import client, scoring
+from bench.monitoring import client
 from metrics import MetricError
+from tests.support.monitoring import score_in_process
 
 PROMPTS = ("a red ball rolls", "a boat at sea", "rain")
 
@@ -43,15 +43,7 @@ class ToyModel:
 @pytest.fixture
 def in_process(monkeypatch: pytest.MonkeyPatch) -> None:
     """Score without starting the child process, for tests of how videos are counted."""
-
-    def score(request, videos):
-        stream = io.BytesIO()
-        client._send(stream, request, videos)
-        stream.seek(0)
-        stream.readline()  # the request
-        return scoring._log(request, stream)
-
-    monkeypatch.setattr(client, "score_in_child", score)
+    monkeypatch.setattr(client, "score_in_child", score_in_process)
 
 
 def test_a_training_loop_logs_its_videos_and_reports_them_by_step(tmp_path: Path) -> None:

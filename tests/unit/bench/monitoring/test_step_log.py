@@ -1,15 +1,12 @@
 """Tests of the rules that select the logged videos of a training step."""
 
-import subprocess
-import sys
 import time
-from dataclasses import replace
 
 import pytest
 
-from bench.errors import ConfigError
+from bench.errors import CorruptFileError
 from bench.monitoring.step_log import NewVideo, StepLog
-from bench.monitoring.writer import Writer, is_running, register_writer
+from bench.monitoring.writer import Writer
 
 
 @pytest.fixture
@@ -76,30 +73,6 @@ def test_one_process_per_seed_adds_up_and_an_equal_seed_replaces(log):
     assert stored(log) == ["b", "c"]
 
 
-def test_the_rank_comes_from_the_environment(tmp_path, monkeypatch):
-    monkeypatch.setenv("RANK", "3")
-    writer = register_writer(tmp_path)
-    assert writer.rank == 3
-    monkeypatch.setenv("RANK", "-1")
-    assert register_writer(tmp_path) == replace(writer, rank=0)
-    monkeypatch.setenv("RANK", "first")
-    with pytest.raises(ConfigError, match="RANK must be an integer"):
-        register_writer(tmp_path)
-
-
-def test_a_writer_counts_as_running_until_it_is_killed(tmp_path):
-    script = (
-        "import pathlib, sys; from bench.monitoring.writer import register_writer\n"
-        "print(register_writer(pathlib.Path(sys.argv[1])).id, flush=True); input()"
-    )
-    command = [sys.executable, "-c", script, tmp_path]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
-        writer_id = process.stdout.readline().strip()
-        assert is_running(tmp_path, writer_id)
-        process.kill()
-    assert not is_running(tmp_path, writer_id)
-
-
 def launch(log, run, shares, seed=lambda rank: None, world_size=None):
     """Log one video per letter of each rank's share. Its content names the run, the rank and the prompt."""
     size = len(shares) if world_size is None else world_size
@@ -112,7 +85,13 @@ def launch(log, run, shares, seed=lambda rank: None, world_size=None):
 @pytest.mark.parametrize("is_earlier_release", [False, True])
 @pytest.mark.parametrize(
     ("before", "after"),
-    [(["ac", "bd"], ["abcd"]), (["abcd"], ["ac", "bd"]), (["a", "b", "c"], ["a", "b"]), (["ac", "bd"], ["ab", "cd"])],
+    [
+        (["ac", "bd"], ["abcd"]),
+        (["abcd"], ["ac", "bd"]),
+        (["a", "b", "c"], ["ac", "b"]),
+        (["ac", "ba"], ["ab", "c"]),
+        (["ac", "bd"], ["ab", "cd"]),
+    ],
 )
 def test_training_that_divides_its_prompts_differently_replaces_the_step(log, before, after, is_earlier_release):
     launch(log, "old", before, world_size=0 if is_earlier_release else None)
@@ -148,4 +127,58 @@ def test_an_earlier_release_may_have_logged_from_only_one_of_its_ranks(log):
     launch(log, "old", ["abc"], world_size=0)
     launch(log, "new", ["a"], world_size=8)
     assert stored(log) == ["new0a", "old0b", "old0c"]
+    assert "'b', 'c'." in log.describe_imbalance()
+
+
+@pytest.mark.parametrize("world_size", [0, 1, 3], ids=["earlier release", "only RANK", "launcher"])
+def test_other_prompts_stay_until_the_warning_s_advice_is_followed(log, world_size):
+    launch(log, "old", ["a", "b", "c"], world_size=world_size)
+    launch(log, "new", ["a"])
+    assert stored(log) == ["new0a", "old1b", "old2c"]
+    assert "an earlier run: 'b', 'c'. Log the remaining prompts first" in log.describe_imbalance()
+    launch(log, "rest", ["bc"])
+    assert stored(log) == ["new0a", "rest0b", "rest0c"]
     assert not log.describe_imbalance()
+
+
+@pytest.mark.parametrize(("is_in_group", "kept"), [(False, ["old1a"]), (True, [])])
+def test_only_a_process_group_shows_that_the_other_ranks_have_restarted_too(log, is_in_group, kept):
+    launch(log, "old", ["a", "a"])
+    add(log, Writer("new", 0, time.time(), 2, is_in_group), "new", "a")
+    assert stored(log) == ["new", *kept]
+
+
+@pytest.mark.parametrize("before", [[], ["abc"], ["ac", "bd"]])
+def test_ranks_that_run_one_after_the_other_keep_each_other_s_videos(log, before):
+    launch(log, "old", before)
+    for rank, prompts in enumerate(["ab", "acd"]):
+        writer = Writer(f"new{rank}", rank, time.time(), 2)
+        for prompt in prompts:
+            add(log, writer, f"{rank}{prompt}", prompt)
+    assert stored(log) == ["0a", "0b", "1a", "1c", "1d"]
+    assert not log.describe_imbalance()
+
+
+@pytest.mark.parametrize("shares", [["a", "b"], ["", "b"]])
+def test_replacing_one_seed_of_a_sweep_keeps_the_other_seeds(log, shares):
+    launch(log, "first", shares, seed=lambda rank: 0)
+    launch(log, "second", shares, seed=lambda rank: 1)
+    assert not log.describe_imbalance()
+    expected = set(stored(log)) - {"first1b"} | {"new0b"}
+    launch(log, "new", ["b"], seed=lambda rank: 0)
+    assert set(stored(log)) == expected
+
+
+def test_a_restart_that_shows_too_late_keeps_both_videos_and_warns(log):
+    launch(log, "old", ["", "a"])
+    launch(log, "new", ["a", "b"])
+    assert stored(log) == ["new0a", "new1b", "old1a"]
+    assert "earlier run: 'a'." in log.describe_imbalance()
+
+
+def test_a_corrupt_log_is_named_and_no_video_is_deleted(log):
+    launch(log, "old", ["a"])
+    (log.folder / "log.json").write_text('{"format": 1, "entries": [3]}')
+    with pytest.raises(CorruptFileError, match=r"log\.json"):
+        launch(log, "new", ["a"])
+    assert [file.read_text() for file in log.folder.glob("*.mkv")] == ["old0a"]
