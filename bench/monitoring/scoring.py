@@ -64,7 +64,7 @@ def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
     make_folders(log.folder)
     with TemporaryDirectory(dir=log.folder, prefix=".new-") as folder:
         new_videos = [
-            _receive(stream, Path(folder, f"{number}.mkv"), prompt, request.fps)
+            _receive(stream, Path(folder, f"{number}.tmp"), prompt, request.fps)
             for number, prompt in enumerate(request.prompts)
         ]
         with hold_lock(log.lock_path, wait=True):

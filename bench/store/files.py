@@ -172,6 +172,7 @@ def atomic_write(path: Path) -> Iterator[Path]:
     """Yield a temporary path that replaces `path` if the block succeeds.
 
     The content is synced to disk before the rename, so a power failure leaves either the old file or the new one.
+    The temporary path has another extension, so a library that writes to it must be told the format.
     """
     with _temporary_file(path) as temporary:
         yield temporary
@@ -489,13 +490,13 @@ def may_have_other_writer(path: Path) -> bool:
 
 
 def _temporary_path(folder: Path, name: str) -> Path:
-    """Return a new path for a temporary file.
+    """Return a new path for a temporary file. It has its own extension, because `Path.glob` also finds hidden files.
 
     Earlier releases remove every unlocked ".tmp-MACHINE-*" file at once. With a dot after the machine, they treat the
     file as another machine's and leave it alone for a day.
     """
     ending = name[-MAX_TEMPORARY_ENDING:]
-    return folder / f".tmp-{make_writer_tag()}~{ending}"
+    return folder / f".tmp-{make_writer_tag()}~{ending}.tmp"
 
 
 @cache

@@ -136,7 +136,7 @@ class Folder:
         between its read and its write.
         """
         path = self.path / name
-        with hold_lock(path.with_name(f".lock-{path.name}"), wait=True):
+        with hold_lock(path.with_name(f".lock-{path.name}.lock"), wait=True):  # "*.json" must not match it.
             result = rewrite()
         self.upload(name)
         return result

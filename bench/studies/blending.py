@@ -25,6 +25,7 @@ from bench.config.prompt import Prompt
 from bench.config.settings import cache_key_settings
 from bench.inputs.prompt_lists import load_prompts
 from bench.planning.scoring_settings import build_profile_metrics
+from bench.store.files import atomic_write
 from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.mini_figures import ABLATION_FIGURE_DIR, copy_figures, draw_contact_sheet, save_figure
 from bench.studies.refiner import load_toy_refiner, refine, render_input, upscale_bilinear
@@ -71,10 +72,9 @@ def generate_variants(
     (folder / prompt.id).mkdir(parents=True, exist_ok=True)
     for variant in VARIANTS:
         path = folder / prompt.id / f"{variant}.npy"
-        partial_path = path.with_suffix(".part.npy")
         if not path.exists():  # the seed gives all variants the same latents
-            np.save(partial_path, refine(replace(refiner, blending=variant), low_resolution, prompt.text))
-            partial_path.replace(path)
+            with atomic_write(path) as temporary, temporary.open("wb") as file:
+                np.save(file, refine(replace(refiner, blending=variant), low_resolution, prompt.text))
         videos[variant] = np.load(path)
     return videos
 

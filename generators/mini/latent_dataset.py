@@ -65,8 +65,9 @@ def load_or_compute(
         computed = {part: tensor.contiguous() for part, tensor in make().items()}
         cache.mkdir(parents=True, exist_ok=True)
         with TemporaryDirectory(dir=cache) as folder:  # Other trainings may be filling the same cache.
-            save_file(computed, Path(folder, path.name))
-            Path(folder, path.name).replace(path)
+            temporary = Path(folder, "tensors.tmp")
+            save_file(computed, temporary)
+            temporary.replace(path)
     tensors: dict[str, Tensor] = load_file(path, str(torch.get_default_device()))
     return tensors
 

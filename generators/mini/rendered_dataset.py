@@ -107,7 +107,7 @@ def _load_frames(cache: Path, kind: str, count: int, frames: int) -> Tensor:
     if not path.exists():
         cache.mkdir(parents=True, exist_ok=True)
         with TemporaryDirectory(dir=cache) as folder:  # Other trainings may be filling the same cache.
-            temporary = Path(folder, path.name)
+            temporary = Path(folder, "frames.tmp")
             np.lib.format.open_memmap(temporary, "w+", np.uint8, (count, frames, SIZE, SIZE, 3)).flush()
             parallel_map_ranges(partial(_render_into_file, temporary, kind, frames), count)
             temporary.replace(path)

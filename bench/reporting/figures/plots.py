@@ -66,7 +66,7 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
             text = f"{column.title} on the first n frames, with one line per model"
             figures[stem] = plot.save(stem, text, "curves.csv", folder)
             with folder.replacing(f"{stem}.png") as temporary:
-                plot.figure.savefig(temporary, dpi=300, metadata={"Software": None})
+                plot.figure.savefig(temporary, format="png", dpi=300, metadata={"Software": None})
 
         timelines = _select_timelines(report)
         if timelines:

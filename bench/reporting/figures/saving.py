@@ -77,7 +77,7 @@ def save_figure(figure: Figure, stem: str, text: str, data: str, folder: ReportF
 def save_svg(figure: Figure, stem: str, text: str, data: str, folder: ReportFolder) -> SavedFigure:
     """Save a figure as SVG at its own size. See `save_figure` for the arguments."""
     with folder.replacing(f"{stem}.svg") as temporary:
-        figure.savefig(temporary, metadata=dict.fromkeys(OMITTED_METADATA[".svg"]))
+        figure.savefig(temporary, format="svg", metadata=dict.fromkeys(OMITTED_METADATA[".svg"]))
     width, height = (round(PAGE_PIXELS_PER_INCH * inches) for inches in figure.get_size_inches())
     return SavedFigure(f"{stem}.svg", width, height, text, data)
 
@@ -95,4 +95,5 @@ def save_pdf(
             label.set_path_effects([Normal()])
     # Publishers reject Matplotlib's default, Type 3 fonts.
     with folder.replacing(name) as temporary, mpl.rc_context({"pdf.fonttype": TRUETYPE}):
-        figure.savefig(temporary, metadata={**dict.fromkeys(OMITTED_METADATA[".pdf"]), "Keywords": keywords}, dpi=300)
+        metadata = {**dict.fromkeys(OMITTED_METADATA[".pdf"]), "Keywords": keywords}
+        figure.savefig(temporary, format="pdf", metadata=metadata, dpi=300)
