@@ -7,7 +7,6 @@ the original folder, next to the old ones.
 from __future__ import annotations
 
 import re
-import shutil
 import weakref
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -17,9 +16,8 @@ from typing import Any
 
 from bench._system.console import to_one_line
 from bench.config.prompt import Prompt
-from bench.errors import StoreError
 from bench.store.external_videos import size_on_disk
-from bench.store.files import list_visible, read_json
+from bench.store.files import list_visible, make_folders, read_bytes, read_json, write_bytes
 from bench.store.folder import Folder, create_local_folder
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore, write_record
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info, write_info
@@ -68,12 +66,11 @@ class EarlierScores(Folder):
         """Copy the converted files into the original folder, and use that folder from now on."""
         if self.path == self._folder:
             return
-        try:
-            shutil.copytree(self.path, self._folder, dirs_exist_ok=True)
-        except (OSError, shutil.Error) as cause:
-            raise StoreError(
-                f"{self._folder}: cannot write results there ({cause}); choose a folder with --out"
-            ) from cause
+        # `shutil.copytree` fails on file systems without modes. run.json completes the conversion, and sorts last.
+        for file in sorted(filter(Path.is_file, self.path.rglob("*"))):
+            target = self._folder / file.relative_to(self.path)
+            make_folders(target.parent)
+            write_bytes(target, read_bytes(file))
         self.path = self._folder
 
 

@@ -10,7 +10,8 @@ from pathlib import Path
 
 from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
-from bench.store.files import atomic_write, read_json, write_json
+from bench.store.files import read_json, write_json
+from bench.store.mounts import atomic_seekable_write
 from bench.store.store import Store
 
 FILE_LIST = ".files.json"
@@ -49,7 +50,7 @@ class ReportFolder:
         """Yield a temporary path, and rename it to `name` if the block succeeds."""
         path = self.path / name
         path.parent.mkdir(exist_ok=True)
-        with atomic_write(path) as temporary:
+        with atomic_seekable_write(path) as temporary:
             yield temporary
         self.written.add(name)
 

@@ -6,9 +6,9 @@ rest on two operations of the storage itself:
 | Files | Operation | Folder | Bucket |
 |---|---|---|---|
 | First chunks (`first_chunks.py`) | `Folder.write_if_unchanged`: the first writer wins | Hard link | `If-None-Match` |
-| Records, run.json | `Folder.update`: read, merge and write | Brief lock | `If-Match` |
+| Records, run.json | `Folder.update`: read, merge and write | Brief lock | `If-Match`, on S3 |
 
-In a folder without shared locks, one of two simultaneous updates can be lost. Repeating its command restores it.
+Without shared locks or `If-Match`, one of two simultaneous updates can be lost. Repeating its command restores it.
 """
 
 from __future__ import annotations
@@ -22,8 +22,18 @@ from msgspec import Meta
 
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
-from bench.store.files import hold_lock, parse_as, read_bytes, read_json, remove_leftovers, storage_error, write_json
+from bench.store.files import (
+    hold_lock,
+    parse_as,
+    path_exists,
+    read_bytes,
+    read_json,
+    remove_leftovers,
+    write_json,
+    write_text,
+)
 from bench.store.folder import Folder
+from bench.store.mounts import describe_limited_mount
 
 REDO_PREFIX = "redo-"
 
@@ -71,15 +81,29 @@ class Coordination:
         """Remove the temporary files and locks of killed processes."""
         remove_leftovers(self._files.path)
 
+    def list_storage_warnings(self, *, is_shard: bool) -> list[str]:
+        """Test the storage, and return a warning for each limit that concerns this command."""
+        warnings = [] if self._files.is_remote else [describe_limited_mount(self._files.path)]
+        if is_shard:
+            warnings.append(self.describe_unsafe_storage())
+        return list(filter(None, warnings))
+
     def describe_unsafe_storage(self) -> str:
-        """Return a warning for shards if the storage cannot create a file exclusively, otherwise ""."""
-        if self._files.can_create_exclusively():
-            return ""
-        feature = "conditional writes" if self._files.is_remote else "hard links"
+        """Return a warning for shards if the storage cannot keep simultaneous writers apart, otherwise ""."""
+        endangered = "first chunks or scores"
+        try:
+            if not self._files.can_create_exclusively():
+                feature = "conditional writes" if self._files.is_remote else "hard links"
+                problem = f"this storage has no {feature} for exclusive creation"
+            elif self._files.has_unguarded_updates():
+                problem, endangered = "updates to this storage are unconditional", "scores or run.json"
+            else:
+                return ""
+        except StoreError as error:
+            problem = f"this storage could not be tested ({error})"
         return (
-            f"{self._files.address()}: this storage has no {feature} for exclusive creation, so simultaneous shards "
-            "may overwrite each other's first chunks or scores. When all shards have ended, repeat the command without "
-            "--shard, which finds such videos"
+            f"{self._files.address()}: {problem}, so simultaneous shards may overwrite each other's {endangered}. "
+            "When all shards have ended, repeat the command without --shard, which finds such videos"
         )
 
     # -- marks: see `bench.execution.interruptions` --------------------------------------------------------------------
@@ -158,13 +182,11 @@ class Coordination:
         path = self._files.path / "run.log"
 
         def append() -> None:
-            try:
-                with path.open("a+", encoding="utf-8", errors="replace", newline="\n") as log:
-                    log.seek(0)
-                    logged = log.read()
-                    log.writelines(entry for entry in entries if entry not in logged)
-            except OSError as cause:
-                raise storage_error(f"{path}: cannot be written ({cause.strerror})", cause) from cause
+            # Some mounts cannot append to a file.
+            logged = read_bytes(path).decode(errors="replace") if path_exists(path) else ""
+            new_entries = [entry for entry in entries if entry not in logged]
+            if new_entries:
+                write_text(path, logged + "".join(new_entries))
 
         if entries:
             self._files.update("run.log", append)

@@ -25,7 +25,8 @@ from typing import Any, Self
 import numpy as np
 
 from bench.errors import CorruptFileError, TransientStorageError
-from bench.store.files import atomic_write, read_bytes, read_error
+from bench.store.files import read_bytes, read_error
+from bench.store.mounts import atomic_seekable_write
 from generators.api import Frames
 
 
@@ -42,7 +43,7 @@ class VideoWriter:
 
     def __enter__(self) -> Self:
         """Open the file under a temporary name."""
-        temporary = self._stack.enter_context(atomic_write(self.path))
+        temporary = self._stack.enter_context(atomic_seekable_write(self.path))
         self._container = self._stack.enter_context(_open_container(str(temporary)))
         return self
 

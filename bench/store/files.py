@@ -28,7 +28,7 @@ from pathlib import Path
 from typing import Any, ParamSpec, TypeVar
 
 import msgspec
-from filelock import FileLock, Timeout
+from filelock import BaseFileLock, Timeout
 
 from bench._system.console import log_message
 from bench._system.portability import (
@@ -41,6 +41,7 @@ from bench._system.portability import (
 )
 from bench.config.provenance import current_release
 from bench.errors import TRANSIENT_ERRNOS, ConfigError, CorruptFileError, StoreError, TransientStorageError
+from generators.file_systems import FILE_SYNC_FAULTS, STORAGE_FAULTS, acquire_lock, make_lock, skip_if_unsupported
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -51,20 +52,8 @@ RETRY_DELAYS = (0.1, 0.5, 2.0, 5.0, 20.0, 60.0)
 MIN_ANNOUNCED_DELAY = 5.0
 """The shortest retry delay in seconds that is reported to the user."""
 
-LOCKS_UNSUPPORTED = (errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP)
-"""The error codes of file systems that do not support locks."""
-
-LINKS_UNSUPPORTED = (
-    errno.EPERM,
-    errno.EACCES,
-    errno.EINVAL,
-    errno.ENOSYS,
-    errno.ENOTSUP,
-    errno.EOPNOTSUPP,
-    errno.EXDEV,
-    errno.EMLINK,
-)
-"""The error codes of file systems without hard links, such as exFAT and mounted buckets."""
+PATH_ERRNOS = frozenset({errno.EACCES, errno.EROFS, errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.ENAMETOOLONG})
+"""The error codes of a path that cannot be written on any kind of file system."""
 
 WRITER_LOCK = ".lock"
 """Suffix of the lock file that the writer of a temporary file holds."""
@@ -73,13 +62,17 @@ MAX_TEMPORARY_ENDING = 50
 """The number of characters that a temporary file takes from its final name. The result fits into 255 bytes."""
 
 ABANDONED_AFTER_SECONDS = 86400.0
-"""The time without a change after which another machine's temporary file is removed."""
+"""The time without a change after which a temporary file is removed, if no lock shows whether its writer is alive."""
 
 CREATE_RUN_HINT = "create it with `python -m bench run`, or from your own videos with `python -m bench score`"
 """The advice in errors about a missing run."""
 
 PERMISSION_HINT = "make it writable (to share a folder, its owner can run `chmod -R g+w` and use `umask 002`)"
 
+MOUNT_HINT = (
+    "On a mounted drive or bucket, turn on the mount's write cache (rclone: --vfs-cache-mode writes), "
+    "write to the bucket directly with --out s3://BUCKET/RUN, or choose a local folder with --out"
+)
 
 SYSTEM_FILE_NAMES = frozenset({"__macosx", "icon\r", "thumbs.db", "ehthumbs.db", "desktop.ini", "@eadir", "lost+found"})
 """Lowercase names of files without a leading dot that macOS, Windows, network drives and file systems create."""
@@ -125,7 +118,7 @@ def hold_lock(path: Path, *, wait: bool = False) -> Iterator[bool]:
     The lock is released if its process is killed. On a file system without locks, every process acquires it. A lock
     can therefore only save work; see `bench.store.coordination`.
     """
-    lock = _lock(path)
+    lock = make_lock(path)
     acquired = _acquire(lock, path, wait)
     try:
         yield acquired
@@ -138,30 +131,27 @@ def hold_lock(path: Path, *, wait: bool = False) -> Iterator[bool]:
 
 
 @retry_transient
-def _acquire(lock: FileLock, path: Path, wait: bool) -> bool:
+def _acquire(lock: BaseFileLock, path: Path, wait: bool) -> bool:
     try:
-        lock.acquire(blocking=wait)
+        acquire_lock(lock, wait=wait)
     except Timeout:
         return False
     except OSError as cause:
-        if cause.errno in LOCKS_UNSUPPORTED:
-            return True
-        message = f"{path.parent}: cannot be written ({describe_write_error(cause)}); "
-        message += PERMISSION_HINT if isinstance(cause, PermissionError) else "make it writable"
-        raise storage_error(message, cause) from cause
+        # An error with a file name comes from opening the file, not from locking it.
+        is_unwritable = cause.filename is not None and cause.errno in PATH_ERRNOS | TRANSIENT_ERRNOS
+        if is_unwritable or cause.errno in STORAGE_FAULTS:
+            message = f"{path.parent}: cannot be written ({describe_write_error(cause)}); "
+            message += PERMISSION_HINT if isinstance(cause, PermissionError) else "make it writable"
+            raise storage_error(message, cause) from cause
     return True
 
 
 def remove_unlocked(path: Path) -> bool:
     """Remove a file unless a process holds a lock on it. Return False if it is locked or its state is unknown."""
-    with suppress(OSError), _lock(path).acquire(blocking=False):
+    with suppress(OSError), make_lock(path).acquire(blocking=False):
         delete_locked_file(path)
         return True
     return False
-
-
-def _lock(path: Path) -> FileLock:
-    return FileLock(path, thread_local=False, fallback_to_soft=False)
 
 
 # -- files -------------------------------------------------------------------------------------------------------------
@@ -174,14 +164,15 @@ def atomic_write(path: Path) -> Iterator[Path]:
     The content is synced to disk before the rename, so a power failure leaves either the old file or the new one.
     The temporary path has another extension, so a library that writes to it must be told the format.
     """
-    with _temporary_file(path) as temporary:
+    with temporary_file(path) as temporary:
         yield temporary
-        sync_to_disk(temporary)
+        with skip_if_unsupported(FILE_SYNC_FAULTS):
+            sync_to_disk(temporary)
         retry_while_open(lambda: temporary.replace(path))
 
 
 @contextmanager
-def _temporary_file(path: Path) -> Iterator[Path]:
+def temporary_file(path: Path) -> Iterator[Path]:
     """Yield a new file beside `path`, and remove it afterward. Errors are reported as failures to write `path`."""
     temporary = _temporary_path(path.parent, path.name)
     try:
@@ -194,9 +185,13 @@ def _temporary_file(path: Path) -> Iterator[Path]:
             finally:
                 with suppress(OSError):
                     temporary.unlink(missing_ok=True)
-        sync_to_disk(path.parent)
+        with skip_if_unsupported():
+            sync_to_disk(path.parent)
     except OSError as cause:
-        raise storage_error(f"{path}: cannot be written ({describe_write_error(cause)})", cause) from cause
+        message = f"{path}: cannot be written ({describe_write_error(cause)})"
+        if cause.errno not in STORAGE_FAULTS | PATH_ERRNOS:
+            message += f". {MOUNT_HINT}"
+        raise storage_error(message, cause) from cause
 
 
 @retry_transient
@@ -205,9 +200,10 @@ def create_exclusively(path: Path, content: bytes) -> bool:
 
     Unlike a rename, a hard link never replaces a file, also on NFS. Without hard links, a short race remains.
     """
-    with _temporary_file(path) as temporary:
+    with temporary_file(path) as temporary:
         temporary.write_bytes(content)
-        sync_to_disk(temporary)
+        with skip_if_unsupported(FILE_SYNC_FAULTS):
+            sync_to_disk(temporary)
         try:
             if _try_hard_link(temporary, path):
                 return True
@@ -219,22 +215,18 @@ def create_exclusively(path: Path, content: bytes) -> bool:
         return True
 
 
-@retry_transient
 def supports_hard_links(folder: Path) -> bool:
     """Return whether the file system of a writable folder has hard links."""
-    with _temporary_file(folder / "link") as source, _temporary_file(folder / "link") as target:
+    with temporary_file(folder / "link") as source, temporary_file(folder / "link") as target:
         target.unlink(missing_ok=True)
         return _try_hard_link(source, target)
 
 
 def _try_hard_link(source: Path, target: Path) -> bool:
-    try:
+    with skip_if_unsupported(STORAGE_FAULTS | {errno.EEXIST}):
         os.link(source, target)
-    except OSError as error:
-        if error.errno in LINKS_UNSUPPORTED:
-            return False
-        raise
-    return True
+        return True
+    return False
 
 
 def encode_json(content: Mapping[str, Any]) -> bytes:
@@ -439,10 +431,11 @@ def remove_leftovers(folder: Path) -> None:
     """Remove the temporary files and locks that killed processes left below a folder.
 
     Locks may not be visible across machines, so another machine's files are removed only after a day without a change.
+    So are all temporary files on a file system without locks.
     """
     with suppress(OSError):  # The next command tries again.
         for path in sorted(folder.rglob(".*")):
-            with suppress(FileNotFoundError):  # Its writer has finished in the meantime.
+            with suppress(OSError):  # Its writer has finished in the meantime, or is another user.
                 _remove_if_abandoned(path)
 
 
@@ -454,15 +447,24 @@ def _remove_if_abandoned(path: Path) -> None:
         if may_have_other_writer(path):
             return
         lock = temporary.with_name(temporary.name + WRITER_LOCK)
-        with suppress(OSError), _lock(lock).acquire(blocking=False):
-            temporary.unlink(missing_ok=True)
-            delete_locked_file(lock)
+        try:
+            with make_lock(lock).acquire(blocking=False):
+                temporary.unlink(missing_ok=True)
+                delete_locked_file(lock)
+        except Timeout:
+            return
+        except OSError:
+            _remove_if_old(path, temporary)
     elif path.name.startswith((f".tmp-{_machine_id()}-", ".lock-")):  # Earlier releases lock the temporary file itself.
         remove_unlocked(path)
     elif path.name.startswith(".tmp-"):
-        written = temporary if temporary.exists() else path  # A lock stays as long as its temporary file does.
-        if time.time() - written.lstat().st_mtime > ABANDONED_AFTER_SECONDS:
-            path.unlink()
+        _remove_if_old(path, temporary)
+
+
+def _remove_if_old(path: Path, temporary: Path) -> None:
+    written = temporary if temporary.exists() else path  # A lock stays as long as its temporary file does.
+    if time.time() - written.lstat().st_mtime > ABANDONED_AFTER_SECONDS:
+        path.unlink()
 
 
 def make_writer_tag() -> str:

@@ -42,7 +42,7 @@ from bench.store.files import (
     supports_hard_links,
     write_bytes,
 )
-from bench.store.storage_errors import is_failed_condition, is_permanent, is_unknown_condition
+from bench.store.storage_errors import is_denied, is_failed_condition, is_permanent, is_unknown_condition
 
 LOCAL_FOLDER_PREFIX = "longvideo-bench-run-"
 """The name prefix of temporary folders. Each has a lock file next to it, which the running process holds."""
@@ -153,6 +153,10 @@ class Folder:
     def can_create_exclusively(self) -> bool:
         """Test whether only one of several writers can create a file."""
         return supports_hard_links(self.path)
+
+    def has_unguarded_updates(self) -> bool:
+        """Test whether `update` is known to overwrite other writers. One machine cannot test how far locks reach."""
+        return False
 
     def require_storage(self) -> None:
         """Raise StoreError if the run cannot be created, because its bucket does not exist."""
@@ -344,7 +348,7 @@ class ObjectStorage(Folder):
         try:
             self.remove(name)
         except StoreError as error:
-            if not isinstance(error.__cause__, PermissionError):
+            if not is_denied(error.__cause__):
                 raise
             self._request(f"write {name}", partial(self._put, name, b"", {}))
             self.remove_copy(name)
@@ -365,21 +369,24 @@ class ObjectStorage(Folder):
 
     def write_if_unchanged(self, name: str, content: bytes, state: FileStamp | None) -> bool:
         """Write an object with `If-None-Match` or `If-Match`, as far as the storage supports these conditions."""
-        condition = {}
-        if state is None:
-            condition = {"mode": "create"}
-        elif self._is_s3:
-            condition = {"IfMatch": state.mark}
         self.remove_copy(name)
-        is_written = False
-        if condition:
-            is_written = self._request(f"write {name}", partial(self._put, name, content, condition))
+        if state is None:
+            is_written = self._request(f"write {name}", partial(self._put, name, content, {"mode": "create"}))
+        else:
+            is_written = self._is_s3 and self._put_if_match(name, content, state.mark)
         self.refresh(name)
         is_unsupported = is_written is None or (not is_written and state is not None)
         if is_unsupported and self.stat(name) == state:  # Some servers refuse even an ETag that matches.
             is_written = self._request(f"write {name}", partial(self._put, name, content, {}))
             self.refresh(name)
         return bool(is_written)
+
+    def _put_if_match(self, name: str, content: bytes, etag: str) -> bool:
+        """Replace an S3 object if it has this ETag. Ceph and DigitalOcean Spaces accept it only without its quotes."""
+        for spelling in dict.fromkeys((etag, etag.strip('"'))):
+            if self._request(f"write {name}", partial(self._put, name, content, {"IfMatch": spelling})):
+                return True
+        return False
 
     def _put(self, name: str, content: bytes, condition: Mapping[str, str]) -> bool | None:
         """Write an object. Return False if the condition does not hold, and None if the storage does not know it."""
@@ -403,6 +410,17 @@ class ObjectStorage(Folder):
         is_refused = create() is False
         self.discard(name)
         return is_refused
+
+    def has_unguarded_updates(self) -> bool:
+        """Update an object twice with the same ETag. Only the first update may succeed."""
+        if not self._is_s3:
+            return True
+        name = f".tmp-{secrets.token_hex(8)}"
+        self.write_if_unchanged(name, b"", None)
+        state = self.stat(name)
+        updates = [self._put_if_match(name, content, state.mark) for content in (b"1", b"2")] if state else []
+        self.discard(name)
+        return updates != [True, False]
 
     @retry_transient
     def _download(self, names: Sequence[str]) -> None:

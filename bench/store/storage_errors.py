@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from http import HTTPStatus
+
 PERMANENT_CODES = frozenset(
     {
         *("AuthorizationHeaderMalformed", "EntityTooLarge", "InvalidArgument", "InvalidBucketName", "InvalidRequest"),
@@ -12,22 +14,32 @@ PERMANENT_CODES = frozenset(
 FAILED_CONDITION_CODES = frozenset({"PreconditionFailed", "412", "NoSuchKey"})
 UNKNOWN_CONDITION_CODES = frozenset({"NotImplemented", "501", "InvalidArgument", "InvalidRequest"})
 
-PERMANENT_ERRORS = (PermissionError, FileNotFoundError, ValueError, TypeError, NotImplementedError)
+PERMANENT_ERRORS = (FileNotFoundError, ValueError, TypeError, NotImplementedError)
 """Errors that a retry cannot fix."""
 
 CREDENTIALS_ERROR_SUFFIX = "CredentialsError"
 """The suffix of the error classes that the S3 and Google clients raise if they have no credentials."""
 
-EXPIRED_CREDENTIALS_TEXT = "xpired"
-"""A substring of errors about expired credentials. They are retried, because the provider usually renews them."""
+EXPIRED_CREDENTIALS_TEXTS = ("xpired", "Invalid Credentials")
+"""Substrings of errors about expired credentials. They are retried, because the provider usually renews them."""
 
 
 def is_permanent(error: BaseException) -> bool:
     """Return whether a retry cannot fix an error."""
-    if EXPIRED_CREDENTIALS_TEXT in str(error):
+    if any(text in str(error) for text in EXPIRED_CREDENTIALS_TEXTS):
         return False
     lacks_credentials = type(error).__name__.endswith(CREDENTIALS_ERROR_SUFFIX)
-    return lacks_credentials or isinstance(error, PERMANENT_ERRORS) or get_s3_code(error) in PERMANENT_CODES
+    if lacks_credentials or is_denied(error):
+        return True
+    return isinstance(error, PERMANENT_ERRORS) or get_s3_code(error) in PERMANENT_CODES
+
+
+def is_denied(error: BaseException | None) -> bool:
+    """Return whether the server has denied access. Only s3fs raises PermissionError for that."""
+    if isinstance(error, OSError):  # gcsfs keeps nothing of the status 403 but this word.
+        return isinstance(error, PermissionError) or str(error).startswith("Forbidden")
+    status = getattr(error, "status_code", None) or getattr(error, "code", None)  # Azure's name, and Google's
+    return status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
 
 
 def is_failed_condition(error: BaseException) -> bool:

@@ -2,7 +2,7 @@
 
 Several models were published as single pickle files with their own parameter names. The first process that needs such a
 model converts it, and later processes read the converted copy. The copy is stored in
-`weights_dir`/longvideo-bench if that folder is set and writable, and in HF_HOME/longvideo-bench otherwise.
+`weights_dir`/longvideo-bench if that folder is set and can take the copy, and in HF_HOME/longvideo-bench otherwise.
 
 A published copy is never changed, because other jobs may be reading it. An unusable one gets a numbered successor.
 
@@ -21,15 +21,16 @@ import glob
 import hashlib
 import itertools
 import os
+import traceback
 import warnings
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from pathlib import Path
 
-from filelock import FileLock
 from huggingface_hub import constants
 from safetensors import SafetensorError
 
+from generators.file_systems import acquire_lock, make_lock
 from generators.weights.integrity import find_damaged_files
 from generators.weights.locations import MissingWeightsError
 from generators.weights.publishing import FILE_LIST, publish_folder, remove_abandoned_drafts
@@ -47,7 +48,7 @@ def convert_once(
         parts: the components that `write` saves. An earlier release's copy is reused only if it has all of them.
 
     Raises:
-        MissingWeightsError: the output folder is not writable, or the disk is full.
+        MissingWeightsError: neither folder can take the copy.
     """
     file_stat = checkpoint.resolve().stat()
     identity = f"{checkpoint.resolve()}\n{file_stat.st_size}\n{file_stat.st_mtime_ns}"
@@ -59,19 +60,31 @@ def convert_once(
         for copy in sorted(cache_dir.glob(f"{glob.escape(name)}*")):
             if copy.suffix != ".unfinished" and _is_usable(copy, parts):
                 return copy
-    cache_dir = next((cache_dir for cache_dir in cache_dirs if _is_writable(cache_dir)), cache_dirs[-1])
+    failures: dict[Path, Exception] = {}
+    for cache_dir in cache_dirs:
+        try:
+            return _convert_into(cache_dir, name, parts, lambda draft: write(checkpoint, draft))
+        except (OSError, SafetensorError) as error:
+            traceback.clear_frames(error.__traceback__)  # Free the checkpoint before the next attempt loads it.
+            failures[cache_dir] = error
+    attempts = " or ".join(f"{cache_dir} ({error})" for cache_dir, error in failures.items())
+    raise MissingWeightsError(
+        f"{checkpoint} cannot be converted into {attempts}: make that folder writable and leave about "
+        f"{file_stat.st_size / 1e9:.1f} GB free there, or choose a --weights-dir or HF_HOME on a local disk"
+    ) from failures[cache_dirs[-1]]
+
+
+def _convert_into(cache_dir: Path, name: str, parts: Sequence[str], write: Callable[[Path], object]) -> Path:
+    cache_dir.mkdir(parents=True, exist_ok=True)
+    lock = make_lock(cache_dir / ".locks" / name)
+    with suppress(OSError):  # The lock only saves work.
+        acquire_lock(lock, wait=True)
     try:
-        cache_dir.mkdir(parents=True, exist_ok=True)
-        with ExitStack() as stack:
-            with suppress(OSError):  # The lock only saves work. A soft lock would outlive a killed process.
-                stack.enter_context(FileLock(cache_dir / ".locks" / name, fallback_to_soft=False))
-            target = _choose_target(cache_dir, name, parts)
-            publish_folder(target, lambda draft: write(checkpoint, draft))
-    except (OSError, SafetensorError) as cause:
-        raise MissingWeightsError(
-            f"{checkpoint} cannot be converted into {cache_dir} ({cause}): make that folder writable and "
-            f"leave about {file_stat.st_size / 1e9:.1f} GB free there, or choose another --weights-dir or HF_HOME"
-        ) from cause
+        target = _choose_target(cache_dir, name, parts)
+        publish_folder(target, write)
+    finally:
+        with suppress(OSError):
+            lock.release()
     remove_abandoned_drafts(cache_dir)
     return target
 
@@ -100,12 +113,6 @@ def find_or_convert(
             f"{location} contains neither {part}/config.json nor {' or '.join(files)}. Download the weights again"
         )
     return convert_once(checkpoints[0], weights_dir, write, (part, *other_parts))
-
-
-def _is_writable(path: Path) -> bool:
-    """Return True if a folder is writable or can be created."""
-    nearest_existing = next(folder for folder in (path, *path.parents) if folder.exists())
-    return os.access(nearest_existing, os.W_OK | os.X_OK)
 
 
 def _choose_target(cache_dir: Path, name: str, parts: Sequence[str]) -> Path:

@@ -5,6 +5,7 @@ Each writer fills its own draft and renames it. Renaming fails if the target has
 
 from __future__ import annotations
 
+import errno
 import os
 import platform
 import secrets
@@ -15,6 +16,8 @@ from contextlib import suppress
 from pathlib import Path
 
 import psutil
+
+from generators.file_systems import FILE_SYNC_FAULTS, skip_if_unsupported
 
 FILE_LIST = ".files"
 """The file in a published folder that names all other files, one per line."""
@@ -35,6 +38,7 @@ def publish_folder(target: Path, write: Callable[[Path], object]) -> None:
         try:
             # `write` may recreate a draft that was removed halfway. The absence of this file then reveals the loss.
             (draft / FILE_LIST).touch()
+            draft = draft.rename(_name_draft(target))  # A mount that cannot rename folders fails before the work.
             write(draft)
             _seal_draft(draft)
             draft.rename(target)
@@ -81,5 +85,5 @@ def _seal_draft(draft: Path) -> None:
             continue
         with suppress(OSError):  # Some file systems have no modes.
             shutil.copymode(file_list, file)
-        with file.open("r+b") as stream:
+        with skip_if_unsupported(FILE_SYNC_FAULTS | {errno.ENOENT}), file.open("r+b") as stream:
             os.fsync(stream.fileno())

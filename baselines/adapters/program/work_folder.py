@@ -12,7 +12,7 @@ import zlib
 from contextlib import suppress
 from pathlib import Path
 
-from filelock import FileLock
+from generators.file_systems import acquire_lock, make_lock
 
 PREFIX = "bench_command_"
 
@@ -33,12 +33,12 @@ class WorkFolder:
             with suppress(OSError):  # The folder is in use, is another user's, or is about to be created.
                 age = time.time() - lock_path.with_suffix("").stat().st_mtime
                 if lock_path.name.startswith(own_prefix) or age > ABANDONED_AFTER_SECONDS:
-                    with _lock(lock_path).acquire(blocking=False):
+                    with make_lock(lock_path).acquire(blocking=False):
                         _remove(lock_path)
         self.path = parent / f"{own_prefix}{secrets.token_hex(4)}"
-        self._lock = _lock(self.path.with_suffix(".lock"))
+        self._lock = make_lock(self.path.with_suffix(".lock"))
         with suppress(OSError):  # On a file system without locks, no folder counts as abandoned.
-            self._lock.acquire()
+            acquire_lock(self._lock, wait=True)
         self.path.mkdir(mode=0o700)
 
     def __enter__(self) -> Path:
@@ -63,10 +63,6 @@ def is_disk_full(folder: Path) -> bool:
     except OSError as error:
         return error.errno in (errno.ENOSPC, errno.EDQUOT)
     return False
-
-
-def _lock(path: Path) -> FileLock:
-    return FileLock(path, thread_local=False, fallback_to_soft=False)
 
 
 def _remove(lock_path: Path) -> None:

@@ -26,7 +26,8 @@ from bench.reporting.export.redact_paths import PathRedactor, create_redactor
 from bench.reporting.figures.contact_sheets import is_contact_sheet
 from bench.reporting.folder import ReportFolder
 from bench.store.bundles import BUNDLE_FORMAT
-from bench.store.files import atomic_write, nan_to_none
+from bench.store.files import nan_to_none
+from bench.store.mounts import atomic_seekable_write
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 
@@ -122,7 +123,7 @@ def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: i
     digests = {name: hashlib.sha256(content).hexdigest() for name, content in files.items()}
     listing = json.dumps({"format": BUNDLE_FORMAT, "run": run, "files": digests}, indent=1, ensure_ascii=False)
     entries = {"bundle.json": listing.encode(), **files}
-    with atomic_write(target) as temporary, zipfile.ZipFile(temporary, "w") as bundle:
+    with atomic_seekable_write(target) as temporary, zipfile.ZipFile(temporary, "w") as bundle:
         for name, content in entries.items():
             entry = zipfile.ZipInfo(name, FIXED_TIMESTAMP)
             entry.external_attr = 0o644 << 16  # The upper bits hold the Unix permissions.

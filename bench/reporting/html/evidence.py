@@ -24,6 +24,7 @@ from bench.reporting.html.previews import (
     compute_preview_size,
     decode_scored_frames,
     draw_strip,
+    warn_of_missing,
     write_in_parallel,
 )
 from bench.reporting.html.transcode import decode_plain_video, encode_preview
@@ -68,6 +69,7 @@ def write_evidence(
         if not (folder.keep_existing(files.clip) and folder.keep_existing(files.image)):
             jobs[files.clip] = partial(_write_files, sources, video, folder)
     errors = write_in_parallel("frames of failures", jobs, progress)
+    warn_of_missing("clips of failures", errors)
     written = {key: files for key, files in evidence.items() if files.clip not in errors}
     return written, list(errors.values())
 

@@ -1,7 +1,7 @@
 """Write a small MP4 preview and a filmstrip image for each video on the page.
 
 Each video is decoded once for both files. The files are named after the video's content hash, so later reports reuse
-them. A video that cannot be previewed gets a note on the page and does not fail the report.
+them. A video that cannot be previewed gets a note on the page and a warning, and does not fail the report.
 
 Example:
     >>> compute_preview_size(64, 64), compute_preview_size(720, 720), compute_preview_size(480, 853)
@@ -23,7 +23,7 @@ import numpy as np
 from av import VideoFrame
 from PIL import Image
 
-from bench._system.console import escape_text
+from bench._system.console import escape_text, log_message
 from bench._system.portability import parse_stored_path
 from bench._system.resources import count_usable_cores
 from bench.analysis.records.sources import Sources, preview_file
@@ -156,6 +156,7 @@ def write_previews(
         previews[record.key] = preview
     notes = list(sources.changed(reused))
     errors = write_in_parallel("video previews", jobs, progress)
+    warn_of_missing("video previews", errors)
     written = {key: preview for key, preview in previews.items() if preview.file not in errors}
     return Previews(written, (*notes, *errors.values()), num_unbundled=len(records) - len(previews))
 
@@ -175,6 +176,12 @@ def write_in_parallel(step: str, jobs: Mapping[str, Callable[[], None]], progres
     finally:
         pool.shutdown(cancel_futures=True)  # After Ctrl-C, only the files that are being written are finished.
     return errors
+
+
+def warn_of_missing(kind: str, errors: Mapping[str, str]) -> None:
+    """Print the number of files that `write_in_parallel` could not write, and the first error."""
+    if errors:
+        log_message(f"warning: the page lacks {len(errors)} of its {kind}. {next(iter(errors.values()))}")
 
 
 def _is_from_bundle(record: Record) -> bool:
