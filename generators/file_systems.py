@@ -50,10 +50,13 @@ def acquire_lock(lock: BaseFileLock, *, wait: bool) -> None:
         Timeout: Another process holds the lock, and `wait` is not set.
         OSError: The lock's file cannot be opened or locked.
     """
+    path = Path(lock.lock_file)
+    with suppress(OSError):  # rclone stores a new file when it is closed, even if it has been deleted by then.
+        path.touch(exist_ok=False)
     with suppress(Timeout):
         lock.acquire(blocking=False)
         return
-    probe = Path(lock.lock_file).with_name(f".lock-{secrets.token_hex(8)}")
+    probe = path.with_name(f".lock-{secrets.token_hex(8)}")
     try:
         with make_lock(probe).acquire(blocking=False):
             pass

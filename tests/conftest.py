@@ -201,7 +201,7 @@ def blank_figures(monkeypatch: pytest.MonkeyPatch, laid_out_figures: set[str]) -
     """
 
     def save_blank(figure, path, **options):
-        if path.suffix == ".pdf" and (fingerprint := _fingerprint_figure(figure)) not in laid_out_figures:
+        if options.get("format") == "pdf" and (fingerprint := _fingerprint_figure(figure)) not in laid_out_figures:
             figure.draw_without_rendering()
             laid_out_figures.add(fingerprint)
         path.write_text("<svg/>")

@@ -444,7 +444,7 @@ def _remove_if_abandoned(path: Path) -> None:
         return
     temporary = path.with_name(path.name.removesuffix(WRITER_LOCK)) if path.name.startswith(".tmp-") else path
     if path.name.startswith(f".tmp-{_machine_id()}."):
-        if may_have_other_writer(path):
+        if not path.exists() or may_have_other_writer(path):  # A lock is removed with its temporary file.
             return
         lock = temporary.with_name(temporary.name + WRITER_LOCK)
         try:

@@ -38,7 +38,7 @@ def describe_limited_mount(folder: Path) -> str:
     if _writes_only_in_order(folder.absolute()):
         return (
             f"{folder}: this storage writes files only in order, so new videos need space in the temporary folder, "
-            f"and logs may be incomplete. {MOUNT_HINT}"
+            f"and locks and logs are unreliable. {MOUNT_HINT}"
         )
     return ""
 

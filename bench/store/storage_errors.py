@@ -14,19 +14,19 @@ PERMANENT_CODES = frozenset(
 FAILED_CONDITION_CODES = frozenset({"PreconditionFailed", "412", "NoSuchKey"})
 UNKNOWN_CONDITION_CODES = frozenset({"NotImplemented", "501", "InvalidArgument", "InvalidRequest"})
 
-PERMANENT_ERRORS = (FileNotFoundError, ValueError, TypeError, NotImplementedError)
+PERMANENT_ERRORS = (PermissionError, FileNotFoundError, ValueError, TypeError, NotImplementedError)
 """Errors that a retry cannot fix."""
 
 CREDENTIALS_ERROR_SUFFIX = "CredentialsError"
 """The suffix of the error classes that the S3 and Google clients raise if they have no credentials."""
 
-EXPIRED_CREDENTIALS_TEXTS = ("xpired", "Invalid Credentials")
-"""Substrings of errors about expired credentials. They are retried, because the provider usually renews them."""
+EXPIRED_CREDENTIALS_TEXT = "xpired"
+"""A substring of errors about expired credentials. They are retried, because the provider usually renews them."""
 
 
 def is_permanent(error: BaseException) -> bool:
     """Return whether a retry cannot fix an error."""
-    if any(text in str(error) for text in EXPIRED_CREDENTIALS_TEXTS):
+    if EXPIRED_CREDENTIALS_TEXT in str(error):
         return False
     lacks_credentials = type(error).__name__.endswith(CREDENTIALS_ERROR_SUFFIX)
     if lacks_credentials or is_denied(error):
