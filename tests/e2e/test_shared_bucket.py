@@ -125,7 +125,26 @@ def test_shards_work_with_any_server_and_warn_without_exclusive_creation(server,
     server.before = before
     output = bench(f"{format_run(server)} --shard 1/2")
     assert ("no conditional writes" in output) == (conditions in ("ignored", "refused"))
+    assert ("unconditional" in output) == (conditions == "never matching")
     assert "warning" not in bench(format_run(server))
+
+
+def test_updates_stay_conditional_if_the_server_rejects_a_quoted_etag(server):
+    store = open_store(server.url)
+    record, *_ = save_records(store)
+    etags = []
+
+    def before(method, path, environ):
+        if method != "PUT":
+            return None
+        etags.append(environ.get("HTTP_IF_MATCH", ""))
+        return "PreconditionFailed" if '"' in etags[-1] else None
+
+    server.before = before
+    store.save(replace(record, title="Changed"))
+    assert open_store(server.url).find(record).title == "Changed"
+    assert all(etags)
+    assert store.coordination.describe_unsafe_storage() == ""
 
 
 def test_credentials_may_be_limited_to_reading_and_writing_the_run(server, bench):

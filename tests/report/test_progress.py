@@ -56,3 +56,10 @@ def test_a_bundle_without_frames_reports_no_missing_files(tmp_path):
     info, (record,) = stability_run({"a": [stability_scores()]})
     sources = make_sources(info, [replace(record, source="0.mp4")], tmp_path)
     assert write_previews(sources, [record.key], ReportFolder(tmp_path)) == Previews({}, (), num_unbundled=1)
+
+
+def test_a_missing_preview_is_reported_on_the_screen(tmp_path, capsys):
+    info, (record,) = stability_run({"a": [stability_scores()]})
+    sources = make_sources(info, [replace(record, source=str(tmp_path / "gone.mp4"))], tmp_path)
+    (note,) = write_previews(sources, [record.key], ReportFolder(tmp_path)).notes
+    assert capsys.readouterr().err == f"warning: the page lacks 1 of its video previews. {note}\n"

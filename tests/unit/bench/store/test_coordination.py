@@ -15,7 +15,7 @@ from bench.store.files import file_digest, remove_leftovers
 from bench.store.first_chunks import FirstChunks
 from bench.store.folder import LOCAL_FOLDER_PREFIX, create_local_folder
 from bench.store.records import StoredScore
-from bench.store.store import Store
+from bench.store.store import Store, open_store
 from generators.api import InitialChunk
 from tests.support import stores
 from tests.support.tiny_grid import environment
@@ -57,6 +57,14 @@ def test_a_folder_without_hard_links_works_with_a_warning(tmp_path, monkeypatch)
     assert "no hard links" in Store(tmp_path).coordination.describe_unsafe_storage()
     assert publish(tmp_path, 1) == publish(tmp_path, 2) == (1, 1)
     assert list(tmp_path.rglob(".*")) == []
+
+
+def test_shards_are_warned_if_a_bucket_creates_exclusively_but_updates_unconditionally(monkeypatch):
+    monkeypatch.setattr("bench.store.folder.ObjectStorage.can_create_exclusively", lambda _: True)  # As gs:// and az://
+    coordination = open_store("memory://bucket/unconditional").coordination
+    assert coordination.list_storage_warnings(is_shard=False) == []
+    (warning,) = coordination.list_storage_warnings(is_shard=True)
+    assert "unconditional" in warning.partition(": ")[2]
 
 
 def test_a_first_chunk_has_the_bytes_of_a_written_video(tmp_path):
@@ -101,7 +109,7 @@ def test_a_starting_command_spares_the_file_of_a_writer_whose_lock_it_cannot_see
     with subprocess.Popen([sys.executable, "-c", script], cwd=tmp_path, env=environment(), **pipes) as writer:
         writer.stdout.readline()
         remove_leftovers(tmp_path)
-        assert len(list(tmp_path.glob(".tmp-*~a"))) == 1
+        assert len(list(tmp_path.glob(".tmp-*~a.tmp"))) == 1
         writer.kill()
     remove_leftovers(tmp_path)
     assert list(tmp_path.iterdir()) == []

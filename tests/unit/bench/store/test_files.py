@@ -11,6 +11,7 @@ import time
 from multiprocessing.connection import Connection
 from multiprocessing.synchronize import Barrier
 from pathlib import Path
+from unittest.mock import Mock
 
 import psutil
 import pytest
@@ -18,6 +19,7 @@ import pytest
 from bench.errors import StoreError
 from bench.store import files
 from bench.store.files import ABANDONED_AFTER_SECONDS, atomic_write, hold_lock, remove_leftovers
+from bench.store.folder import Folder
 
 pytestmark = pytest.mark.usefixtures("no_retry_delays")
 
@@ -186,3 +188,38 @@ def test_the_temporary_file_of_an_earlier_release_stays_while_it_is_locked(tmp_p
         assert temporary.exists()
     remove_leftovers(tmp_path)
     assert not temporary.exists()
+
+
+@pytest.mark.parametrize("extension", [".json", ".mkv", ".log"])
+def test_a_pattern_for_results_matches_no_lock_or_temporary_file(tmp_path, extension):
+    def rewrite():
+        with atomic_write(tmp_path / f"a{extension}"):
+            return len(list(tmp_path.iterdir())), list(tmp_path.glob(f"*{extension}"))
+
+    assert Folder(tmp_path).update(f"a{extension}", rewrite) == (3, [])
+
+
+def test_leftovers_with_earlier_and_current_names_are_removed(tmp_path):
+    for name in (".lock-a.json", f".tmp-{files.make_writer_tag()}~a.mkv", f".tmp-{files.make_writer_tag()}~a.mkv.tmp"):
+        (tmp_path / name).touch()
+        (tmp_path / f"{name}.lock").touch()
+    remove_leftovers(tmp_path)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_without_locks_temporary_files_are_removed_after_a_day(tmp_path, monkeypatch):
+    monkeypatch.setattr(fcntl, "flock", Mock(side_effect=OSError(524, "Unknown error 524")))
+    young, old = (tmp_path / f".tmp-{files.make_writer_tag()}~a.mkv.tmp" for _ in range(2))
+    young.touch()
+    old.touch()
+    os.utime(old, (0, 0))
+    remove_leftovers(tmp_path)
+    assert list(tmp_path.glob("*.tmp")) == [young]
+
+
+def test_the_deprecated_writer_keeps_the_file_extension(tmp_path):
+    with pytest.warns(Warning, match="atomic_write"):
+        from bench.store import replacing
+    with replacing(tmp_path / "a.png") as temporary:
+        temporary.write_text(temporary.suffix)
+    assert {file.name: file.read_text() for file in tmp_path.iterdir()} == {"a.png": ".png"}

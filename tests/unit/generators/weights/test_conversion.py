@@ -94,6 +94,7 @@ def test_failed_refiner_conversion_leaves_nothing_and_can_be_retried(
     torch.save({"state_dict": {lvdm_name(key): value for key, value in original.items()}}, tmp_path / "refiner.pth")
     monkeypatch.setattr(checkpoint, "refiner_module", tiny_unet)
     monkeypatch.setattr(UNet3DConditionModel, "save_pretrained", fail_halfway)
+    monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "home"))
     with pytest.raises(MissingWeightsError, match="No space left"):
         refiner_folder(str(tmp_path), str(tmp_path / "weights"))
     assert list((tmp_path / "weights" / "longvideo-bench").glob("[!.]*")) == []
@@ -223,3 +224,28 @@ def test_an_earlier_release_s_copy_is_converted_again_only_if_it_is_incomplete(o
     assert convert_as("needless", official_checkpoint) == repaired
     shutil.rmtree(earlier)
     assert convert_as("needless", official_checkpoint) == repaired
+
+
+@pytest.mark.parametrize(("limit", "num_attempts"), [("no renaming", 1), ("full", 2)])
+def test_hf_home_takes_a_conversion_that_the_weights_dir_cannot(
+    official_checkpoint, tmp_path, monkeypatch, limit, num_attempts
+):
+    mount = tmp_path / "mount"
+    real_rename = Path.rename
+    attempts = []
+
+    def rename(source, target):
+        if limit == "no renaming" and source.is_relative_to(mount):
+            raise OSError(errno.EMFILE, "Too many open files")
+        return real_rename(source, target)
+
+    def write(_, folder):
+        attempts.append(folder)
+        if limit == "full" and folder.is_relative_to(mount):
+            raise SafetensorError("I/O error: No space left on device (os error 28)")
+
+    monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "home"))
+    monkeypatch.setattr(Path, "rename", rename)
+    assert convert_once(official_checkpoint, str(mount), write).is_relative_to(tmp_path / "home")
+    assert len(attempts) == num_attempts
+    assert list(mount.glob("*/[!.]*")) == []
