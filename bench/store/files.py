@@ -223,10 +223,13 @@ def supports_hard_links(folder: Path) -> bool:
 
 
 def _try_hard_link(source: Path, target: Path) -> bool:
-    with skip_if_unsupported(STORAGE_FAULTS | {errno.EEXIST}):
+    try:
         os.link(source, target)
-        return True
-    return False
+    except OSError as error:
+        if error.errno in STORAGE_FAULTS | {errno.EEXIST}:
+            raise
+        return False
+    return True
 
 
 def encode_json(content: Mapping[str, Any]) -> bytes:

@@ -15,7 +15,7 @@ from bench._system.portability import retry_while_open
 from bench.errors import TRANSIENT_ERRNOS, StoreError
 from bench.store.files import MOUNT_HINT, atomic_write, temporary_file
 from bench.store.folder import create_local_folder
-from generators.file_systems import STORAGE_FAULTS, skip_if_unsupported
+from generators.file_systems import STORAGE_FAULTS
 
 
 @contextmanager
@@ -59,8 +59,8 @@ def _writes_only_in_order(folder: Path) -> bool:
 
 def _refuses_replacing(folder: Path) -> bool:
     with suppress(StoreError), temporary_file(folder / "probe") as source, temporary_file(folder / "probe") as target:
-        with skip_if_unsupported(STORAGE_FAULTS | TRANSIENT_ERRNOS):
+        try:
             retry_while_open(lambda: source.replace(target))
-            return False
-        return True
+        except OSError as error:
+            return error.errno not in STORAGE_FAULTS | TRANSIENT_ERRNOS
     return False
