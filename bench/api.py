@@ -469,6 +469,7 @@ def score_videos(
     from bench.planning.prepare import check_scoring_device, prepare_scoring
     from bench.planning.reuse.stored_grid import selects_stored_videos
     from bench.planning.scoring_settings import read_prompt_requirements
+    from bench.reporting.planned_warnings import log_too_few_prompts
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
     from bench.store.store import open_store
 
@@ -492,6 +493,8 @@ def score_videos(
     compact = progress is not None and stderr_is_terminal() and len(videos) > SCREEN_VIDEOS
     if videos:
         log_message(format_plan(work.grid, videos, compact))
+    if not options.reference:  # A distance from a reference needs no ranking.
+        log_too_few_prompts(work)
     for line in summarize_reference_pairs(work.grid, work.pairs):
         log_message(line)
     if progress is None:

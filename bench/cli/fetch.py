@@ -88,12 +88,12 @@ def _describe_failure(repository: str, error: Exception) -> str:
 
 def _expand_table_1(names: tuple[str, ...]) -> tuple[str, ...]:
     """Replace `table1` with its members, and announce their size, because `--metrics table1` means only the metrics."""
-    from bench.config.catalog import TABLE_1_GROUP, TABLE_1_METHODS
+    from bench.config.catalog import PAPER_MODELS, TABLE_1_GROUP
     from generators.weights import required_weights
 
     if TABLE_1_GROUP not in names:
         return names
-    members = ("mawe", "clip", "first_chunk", *TABLE_1_METHODS)
+    members = ("mawe", "clip", "first_chunk", *PAPER_MODELS)
     sizes = {weights.repository: weights.size_gb for name in members for weights in required_weights(name)}
     log_message(
         f"Table 1's models and metrics take about {sum(sizes.values()):.0f} GB. "

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 import msgspec
 
-from bench._system.console import print_output
+from bench._system.console import log_message, print_output
 from bench.cli.help import Command
 from bench.cli.options import (
     plugin_option,
@@ -34,20 +34,25 @@ def list_(kind: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
     from bench.config.profile import load_profile
     from bench.reporting.terminal.screen import detect_screen
 
-    def list_all_methods() -> listing.Rows:
+    def print_methods() -> None:
         selected = load_profile(profile or "mini")
         pretrained = load_profile(PRETRAINED_PROFILE).methods
         presets = {name: section for name, section in pretrained.items() if name in load_presets()}
         selected = msgspec.structs.replace(selected, methods=presets | dict(selected.methods))
-        return listing.list_methods(find_plugins(plugins).with_sections(selected.methods), selected)
+        catalog = find_plugins(plugins).with_sections(selected.methods)
+        print_output(detect_screen().fit_table(listing.list_methods(catalog, selected)))
+        if note := listing.describe_toy_methods(catalog, selected):
+            log_message(f"note: {note}")
 
     if name:
         if kind != "metrics":
             raise click.UsageError(f"`list {kind}` takes no name. Remove {name!r}.")
         print_output(listing.describe_selection(find_plugins(plugins), name))
         return
+    if kind == "methods":
+        print_methods()
+        return
     rows = {
-        "methods": list_all_methods,
         "metrics": lambda: listing.list_metrics(find_plugins(plugins)),
         "prompts": listing.list_prompt_sets,
         "profiles": listing.list_profiles,

@@ -14,6 +14,7 @@ from bench.config.settings import resolve_settings, shared_settings
 from bench.errors import BenchError
 from bench.inputs.prompt_lists import list_packaged_sets, load_prompts
 from bench.planning.readiness import describe_weight_problems
+from bench.planning.requests import has_toy_weights
 from bench.reporting.terminal.screen import detect_screen
 from generators.api import MethodInfo
 from generators.weights import Weights, required_weights
@@ -36,6 +37,17 @@ def list_methods(catalog: Catalog, profile: Profile) -> Rows:
         state = _describe_state(plugin, find_section(plugin, profile), profile.run)
         rows.append((name, info.title, state, info.group, info.paper or "-", info.licence))
     return rows + [(name, "-", f"broken: {reason}", "-", "-", "-") for name, reason in _list_broken(catalog, "method")]
+
+
+def describe_toy_methods(catalog: Catalog, profile: Profile) -> str:
+    """Name the methods that have toy weights in a profile. Empty if there are none."""
+    toys = [name for name, plugin in catalog.methods.items() if has_toy_weights(find_section(plugin, profile))]
+    if not toys:
+        return ""
+    return (
+        f"these methods are listed with toy weights, which know only drawn shapes: {', '.join(toys)}. "
+        "For the pretrained models, run `python -m bench list methods --profile table1`."
+    )
 
 
 def list_metrics(catalog: Catalog) -> Rows:

@@ -74,11 +74,11 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
     """
     from bench.cli.dry_run import describe_dry_run
     from bench.cli.progress import ProgressDisplay, format_last_line
+    from bench.config.catalog import PAPER_MODELS
     from bench.execution.run import execute
     from bench.planning.changed_files import describe_changed_files
     from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
-    from bench.planning.schedule import PAPER_MODELS
     from bench.reporting.planned_warnings import log_planned_warnings
     from bench.reporting.terminal.screen import detect_screen
 

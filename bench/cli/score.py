@@ -274,8 +274,11 @@ def _finish(
     grid, store = work.part, work.store
     metrics = [work.catalog.metrics[name].info for name in grid.metrics]
     records = [record for cell in grid.cells if (record := store.find_without_series(cell)) is not None]
-    for hint in scores_table.suggest_weightless_options(records):
-        log_message(hint)
+    if screen.details or requested:
+        for hint in scores_table.suggest_weightless_options(records):
+            log_message(hint)
+    else:
+        summary = replace(summary, not_computed=())  # The remarks have named these metrics.
     for warning in scores_table.describe_corrupt_videos(records):
         log_message(f"warning: {warning}")
     if not summary.unsaved_failures:

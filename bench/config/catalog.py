@@ -45,9 +45,12 @@ from metrics.runtime.standard_input import withhold_stdin
 DEFAULT_GROUPS = ("table", "floor")
 """The method groups that `all` selects in every profile: the compared models and the trivial baselines."""
 
+REFERENCE_GROUPS = ("floor", "ceiling")
+"""The groups of the trivial baselines and the ground truth, which are neither ranked nor reviewed."""
+
 TABLE_1_GROUP = "table1"
 
-TABLE_1_METHODS = (
+PAPER_MODELS = (
     *("sparsectrl", "i2vgen_xl", "dynamicrafter_xl", "seine", "svd"),
     *("freenoise", "opensora", "opensora_plan", "streaming_t2v"),
 )
@@ -301,7 +304,7 @@ class Catalog:
             if group in DEFAULT_GROUPS or name in also:
                 groups["all"].append(name)
         if TABLE_1_GROUP not in self.unusable_methods:  # A user's method keeps its name even if its import fails.
-            groups.setdefault(TABLE_1_GROUP, list(TABLE_1_METHODS))
+            groups.setdefault(TABLE_1_GROUP, list(PAPER_MODELS))
         return groups
 
     def note_unusable_methods(self) -> list[str]:

@@ -9,6 +9,7 @@ from bench.config.profile import Settings
 from bench.config.settings import construct, with_local_weights
 from bench.planning.readiness import (
     NO_TORCH,
+    describe_diagnostic_part,
     describe_skipped_metrics,
     find_optional_part,
     list_torch_networks,
@@ -53,6 +54,8 @@ def explain_missing_models(
         A note for the user, which is empty if there is nothing to download, and the skipped metrics that it covers.
         Metrics that were skipped for another reason, such as a wrong path, need their own message.
     """
+    if skipped:  # Beside a missing score, a missing diagnostic is not worth a mention.
+        omitted = {name: part for name, part in omitted.items() if not describe_diagnostic_part(name)}
     incomplete = [name for name in metrics if name in skipped or name in omitted]
     needs_torch = skipped_videos > 0 or any(list_torch_networks(name, metrics[name]) for name in incomplete)
     lacks_torch = needs_torch and not is_torch_installed()
@@ -62,7 +65,9 @@ def explain_missing_models(
         return "", []
 
     skipped_covered = [name for name in covered if name in skipped]
-    parts = [f"the {omitted[name]} of {name}" for name in covered if name not in skipped]
+    parts = [
+        f"the {omitted[name]} of {name}{describe_diagnostic_part(name)}" for name in covered if name not in skipped
+    ]
     videos = [count_noun(skipped_videos, "video")] if skipped_videos else []
     commands = [FULL_INSTALL_COMMAND] if lacks_torch else []
     if to_fetch := _choose_fetch_arguments(downloads):

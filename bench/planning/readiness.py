@@ -250,11 +250,18 @@ def describe_skipped_metrics(metrics: Mapping[str, Settings], weights_dir: str) 
         if first_error.entry is None:  # `fetch` does not know these weights.
             yield f"skipping {name}: {first_error}"
         elif part is not None and list(missing) == [f"{name}.{part.setting}"]:
-            yield f"{name} is scored without its {part.name}, which needs `{fetch_command([name], weights_dir)}`"
+            command = fetch_command([name], weights_dir)
+            yield f"{name} is scored without its {part.name}{describe_diagnostic_part(name)}, which needs `{command}`"
         else:
             skipped.append(name)
     if skipped:
         yield f"skipping {join_words(skipped)}: weights are missing. Run `{fetch_command(skipped, weights_dir)}`"
+
+
+def describe_diagnostic_part(metric: str) -> str:
+    """Return the words that follow the name of a metric's optional part, or "" if the score may depend on the part."""
+    part = find_optional_part(metric)
+    return "" if part is None or part.changes_value else " (a diagnostic that changes no score)"
 
 
 def find_optional_part(metric: str) -> OptionalPart | None:

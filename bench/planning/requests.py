@@ -56,9 +56,9 @@ def describe_unknown_words(grid: Grid, catalog: Catalog) -> list[str]:
     sections = list(grid.methods.values())
     if any(cell.start_key for cell in grid.cells):
         sections.append(grid.first_chunk)
-    readers = ["the toy models"] if any(map(_has_toy_weights, sections)) else []
+    readers = ["the toy models"] if any(map(has_toy_weights, sections)) else []
     for name, settings in grid.metrics.items():
-        if "prompt" in catalog.metrics[name].info.inputs and _has_toy_weights(settings):
+        if "prompt" in catalog.metrics[name].info.inputs and has_toy_weights(settings):
             readers.append(f"the toy network of {name}")
 
     words_by_prompt = [_find_unknown_words(" ".join(prompt.texts)) for prompt in grid.prompts]
@@ -74,7 +74,8 @@ def describe_unknown_words(grid: Grid, catalog: Catalog) -> list[str]:
     ]
 
 
-def _has_toy_weights(settings: Settings) -> bool:
+def has_toy_weights(settings: Settings) -> bool:
+    """Return whether any of a method's settings names toy weights."""
     return any(location.startswith("mini:") for location in list_weight_locations({"": settings}).values())
 
 

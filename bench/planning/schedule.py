@@ -8,16 +8,11 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from bench.config.catalog import PAPER_MODELS
 from bench.planning.grid import Grid
 from bench.planning.readiness import simulated_gpu_memory
 from bench.planning.task import Task
 from bench.store.records import Record
-
-PAPER_MODELS = (
-    *("sparsectrl", "i2vgen_xl", "dynamicrafter_xl", "seine", "svd"),
-    *("freenoise", "opensora", "opensora_plan", "streaming_t2v"),
-)
-"""The methods of StreamingT2V's Table 1, in its order."""
 
 GPU_MINUTES = {
     "dynamicrafter_xl": 19,  # 80 PFLOP. Its README: 75 s for each of the 15 clips, which is 70 TFLOP/s.

@@ -181,7 +181,8 @@ def without_absent_metrics(profile: Profile, catalog: Catalog) -> tuple[Profile,
     kept = tuple(name for name in profile.run.metrics if name not in absent)
     if not kept:
         kept = load_profile(DEFAULT_PROFILE).run.metrics
-    notes = [f"metric {name} of this results folder is not scored. Pass its file with --plugin" for name in absent]
+    advice = "Pass its file with --plugin, or install its package"
+    notes = [f"metric {name} of this results folder is not scored. {advice}" for name in absent]
     return profile.with_metrics(kept), notes
 
 

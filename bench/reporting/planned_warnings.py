@@ -1,9 +1,34 @@
-"""Log the report's warnings and its deviations from the protocol, before any video is generated."""
+"""Log the report's warnings and its deviations from the protocol, before any video is generated or scored."""
 
-from bench._system.console import escape_text, log_message
+from collections import defaultdict
+
+from bench._system.console import count_noun, escape_text, log_message
+from bench.analysis.stats.significance import MIN_MEAN_RANK_PROMPTS, fewest_prompts
+from bench.config.catalog import REFERENCE_GROUPS
 from bench.config.protocol import get_protocol
+from bench.planning.grid import empty_record
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import warn_of_unfused_attention
+
+
+def log_too_few_prompts(work: PreparedWork) -> None:
+    """Log a note if the results folder is going to have several models, but too few prompts to rank any two."""
+    grid = work.grid
+    required = fewest_prompts(tests=1)
+    references = {name for name, plugin in work.catalog.methods.items() if plugin.info.group in REFERENCE_GROUPS}
+    planned = [empty_record(grid, cell, "ok", "") for cell in grid.cells]
+    prompts = defaultdict(set)
+    for record in (*planned, *work.store.records_without_series()):
+        if record.source or record.method not in references:
+            prompts[record.method].add(record.prompt_key)
+    if len(prompts) < 2:
+        return
+    _, most_shared, *_ = sorted(map(len, prompts.values()), reverse=True)
+    if most_shared < required:
+        log_message(
+            f"note: {count_noun(most_shared, 'prompt is', 'prompts are')} too few to rank models. "
+            f"Use at least {required} ({MIN_MEAN_RANK_PROMPTS} for Table 1)."
+        )
 
 
 def log_planned_warnings(work: PreparedWork) -> None:
@@ -16,6 +41,7 @@ def log_planned_warnings(work: PreparedWork) -> None:
             log_message(f"warning: {warning}")
         for warning in predict_warnings(work):
             log_message(f"note: {escape_text(warning)}")
+        log_too_few_prompts(work)
     protocol = get_protocol(work.grid.profile)
     if protocol is None:
         return

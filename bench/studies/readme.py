@@ -6,8 +6,7 @@ Usage:
     python -m bench.studies.readme --scorecard results/published/five-models.zip
     python -m bench run --methods all --prompts 1 --out results/one-prompt
     python -m bench.studies.readme --frames results/one-prompt
-    python -m bench run --methods all
-    python -m bench.studies.readme --terminal results/mini-df68c600
+    python -m bench.studies.readme --terminal results/published/mini-50.zip
 
 After a new run of the toy benchmark, update its bundle, the source of the README's table and curves, and then the rest:
     python -m bench.studies.publish results/mini-50 results/published/mini-50.zip --showcase mini-03
@@ -225,12 +224,12 @@ def draw_frames(store: Store, path: Path) -> None:
 
 
 def draw_terminal(run: Path, path: Path) -> None:
-    """Save a picture of what `report` prints for a results folder in a terminal."""
+    """Save a picture of what `report` prints for a results folder or bundle in a terminal. It writes to `page/`."""
     import termios  # POSIX only
 
     reader, terminal = os.openpty()
     termios.tcsetwinsize(terminal, (TERMINAL_LINES, TERMINAL_COLUMNS))
-    command = [sys.executable, "-m", "bench", "report", str(run)]
+    command = [sys.executable, "-m", "bench", "report", str(run), "--out", "page"]
     output = b""
     with subprocess.Popen(command, stdout=terminal, env={**os.environ, "TERM": "xterm"}) as report:  # noqa: S603
         os.close(terminal)

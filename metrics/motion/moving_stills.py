@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 
 import numpy as np
@@ -31,6 +32,11 @@ STILL_MERGE_SECONDS = 5.0
 def has_rigid_series(series: Series) -> bool:
     """Return whether a score has the series of `RIGID_SERIES`. Releases up to 0.6.0 did not store them."""
     return all(name in series for name in RIGID_SERIES)
+
+
+def count_required_frames(fps: float) -> int:
+    """Return the length of the shortest video in which a moving still can be found, which is about 5 s."""
+    return SPAN_STEPS * RigidMotion.at(fps).step + math.ceil(STILL_SECONDS * fps)
 
 
 def find_still_spans(series: Series, fps: float) -> Iterator[Span]:

@@ -10,7 +10,7 @@ import pytest
 
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.cli import main
-from bench.config.catalog import find_plugins
+from bench.config.catalog import PAPER_MODELS, find_plugins
 from metrics.cards import QUESTIONS
 from tests.support.fake_gpus import report_gpus
 from tests.support.tiny_grid import BRIGHTNESS
@@ -194,3 +194,17 @@ def test_fetch_rejects_names_without_weights(capsys: pytest.CaptureFixture[str])
         main(["fetch", "still"])
     assert ended.value.code == 2
     assert "nothing to fetch for 'still'. Weights are available for" in capsys.readouterr().err
+
+
+def test_fetch_table1_downloads_what_its_members_need(run_command, monkeypatch, workdir):
+    monkeypatch.setattr("generators.weights.download.fetch_weights", lambda weights, folder: folder)
+    named = run_command(f"fetch mawe clip first_chunk {' '.join(PAPER_MODELS)} --weights-dir weights").out
+    assert "PAIR/StreamingT2V" in named
+    assert run_command("fetch table1 --weights-dir weights").out == named
+
+
+def test_the_list_of_methods_names_the_toys(run_command):
+    note = run_command("list methods").err
+    assert re.search("toy weights.* svd", note)
+    assert "still" not in note
+    assert "toy" not in run_command("list methods --profile table1").err

@@ -99,7 +99,7 @@ def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None
     [
         pytest.param("run --methods still,freenoise --prompts 2", "4 videos", marks=needs_posix),
         pytest.param("run --methods still,freenoise --prompts 2 --dry-run", "4 videos", marks=needs_posix),
-        ("score new --dry-run", "mawe, clip, seams and the motion floor of stillness"),
+        ("score new --dry-run", "mawe, clip and seams"),
         ("score new --flow dis --dry-run", "clip"),
     ],
 )
@@ -142,7 +142,7 @@ def test_missing_weights_are_detected_without_importing_torch(videos: Path, tmp_
     assert "metrics.runtime.availability" in imported
     assert "torch" not in imported
     (note,) = (line for line in scored.stderr.splitlines() if "bench fetch mawe clip" in line)
-    assert "the motion floor of stillness" in note
+    assert "skipped mawe, clip and seams" in note
 
 
 @pytest.mark.parametrize("line", ["doctor", "doctor svd --profile paper"])

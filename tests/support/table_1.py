@@ -114,4 +114,5 @@ def write_formats(report):
 
 
 def find_row(text, title):
-    return next(line for line in text.splitlines() if line.lstrip("| ").startswith(title))
+    lines = [line for line in text.splitlines() if "best mean rank" not in line]  # The answer may start with the title.
+    return next(line for line in lines if line.lstrip("| ").startswith(title))

@@ -28,11 +28,12 @@ MIN_SURPLUS_FRACTION, MIN_SURPLUS_VIDEOS = 0.25, 2
 
 STAGNANT = "stagnant"
 
-CERTAINTY = {
-    True: "the lead survives resampling the prompts",
-    False: "the lead does not survive resampling the prompts",
-    None: "too few prompts to tell if the lead holds",
+ANSWERS = {
+    True: "{leader} leads. It has the best mean rank {places}, and other prompts are unlikely to change that.",
+    False: "No clear winner. {leader} has the best mean rank {places}, but other prompts could change that.",
+    None: "No clear winner. {leader} has the best mean rank {places}, but on too few prompts.",
 }
+"""The answer for a single leader, by the result of `survives_resampling`."""
 
 
 def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Places], results: Results) -> str:
@@ -61,11 +62,16 @@ def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Places], result
     stronger = [model for model in models if any(_outscores(model, leader, counted) for leader in leaders)]
     uncounted = [_name_excluded_group(model) for model in stronger]
     uncounted += [f"{places.column.title} (no comparable best mean)" for places in scored if not places.losses]
-    sentence = f"Best mean rank: {_name_leaders(leaders, counted, best_rank)}{_format_uncounted(uncounted)}"
+    exceptions = _format_uncounted(uncounted)
     if len(leaders) == 1:
-        sentence += f"; {CERTAINTY[_test_lead(leaders[0], competitors, counted, results)]}"
+        (leader,) = leaders
+        own_places = ", ".join(places.format_place(leader.method) for places in counted)
+        template = ANSWERS[_test_lead(leader, competitors, counted, results)]
+        answer = template.format(leader=leader.title, places=f"({own_places}){exceptions}")
+    else:
+        answer = f"No clear winner. {_describe_tie(leaders, counted, best_rank)}{exceptions}."
     caveats = [*_qualify_leaders(leaders, contenders, rows, results), *_describe_gaps(competitors, scored)]
-    return " ".join([f"{sentence}.", *caveats])
+    return " ".join([answer, *caveats])
 
 
 def _name_excluded_group(model: TableRow) -> str:
@@ -108,14 +114,10 @@ def _describe_gaps(models: Sequence[TableRow], columns: Sequence[Places]) -> Ite
             yield f"{subject} no mean rank: too few comparable scores for a place in {join_words(gaps, 'or')}."
 
 
-def _name_leaders(leaders: Sequence[TableRow], columns: Sequence[Places], mean_rank: float) -> str:
-    """Return the leader with its places, or tied leaders with their mean rank."""
-    if len(leaders) > 1:
-        titles = join_words([places.column.title for places in columns])
-        names = join_words([leader.title for leader in leaders])
-        return f"{names} tie with a mean rank of {mean_rank:.3g} in {titles}"
-    (leader,) = leaders
-    return f"{leader.title} ({', '.join(places.format_place(leader.method) for places in columns)})"
+def _describe_tie(leaders: Sequence[TableRow], columns: Sequence[Places], mean_rank: float) -> str:
+    titles = join_words([places.column.title for places in columns])
+    names = join_words([leader.title for leader in leaders])
+    return f"{names} share the best mean rank ({mean_rank:.3g}) in {titles}"
 
 
 def _test_lead(

@@ -19,13 +19,15 @@ def load_report_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, t
     given_names = {PurePath(file).name for file in named}
     others = [file for file in info.plugins if PurePath(file).name not in given_names]
     trusted = [file for file in others if is_trusted_plugin(file)]
+    plugin_metrics = list(filter(is_from_plugin_file, info.metrics))
     try:
         catalog = find_plugins([*named, *trusted])
     except PluginError as error:
         if named:
             raise
-        return find_plugins(), (f"No curves for the metrics of a plugin file: {error}.",)
-    absent = [display_title(metric) for metric in info.metrics if not _is_available(metric, catalog)]
+        notes = (f"No curves for the metrics of a plugin file: {error}.",) if plugin_metrics else ()
+        return find_plugins(), notes
+    absent = [display_title(metric) for metric in plugin_metrics if not _is_available(metric, catalog)]
     untrusted = [PurePath(file).name for file in others if file not in trusted]
     if not absent or not untrusted:
         return catalog, ()
@@ -36,8 +38,6 @@ def load_report_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, t
 
 
 def _is_available(metric: MetricInfo, catalog: Catalog) -> bool:
-    """Return whether a catalog has a metric of a run. A built-in metric does not replace a plugin of the same name."""
+    """Return whether a catalog has a plugin file's metric. A built-in metric of the same name does not count."""
     plugin = catalog.metrics.get(metric.name)
-    if plugin is None:
-        return False
-    return is_from_plugin_file(plugin.info) or not is_from_plugin_file(metric)
+    return plugin is not None and is_from_plugin_file(plugin.info)

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.records.common_duration import MIN_DURATION_RATIO, find_common_lengths
 from bench.analysis.records.sources import Sources
+from bench.config.catalog import REFERENCE_GROUPS
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.reviews import REVIEW_KINDS, WITHDRAWN, Answer, Review, identify_video, load_reviews
@@ -24,8 +25,6 @@ REVIEWED_METRIC = "reviewed_time_to_failure"
 
 ORDER_SEED = 0
 
-REFERENCE_GROUPS = ("floor", "ceiling")
-"""Trivial baselines and the ground truth are not ranked, and so not reviewed."""
 
 MIN_WATCHED_FRACTION = MIN_DURATION_RATIO
 """An answer counts if the page showed this much of the video, as it does after a cut to the common duration."""

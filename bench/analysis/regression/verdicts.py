@@ -106,7 +106,7 @@ def _explain_failure(measured: Measurement, verdict: Verdict) -> str:
         return f"{count} of {measured.scores.num_pairs} videos newly degrade, which counts as worse at any p-value"
     if verdict == "no difference shown" and measured.test.n < MIN_PROMPTS:
         return (
-            f"{count_noun(measured.test.n, 'prompt is', 'prompts are')} too few to detect any loss: at least "
+            f"{count_noun(measured.test.n, 'prompt is', 'prompts are')} too few to test these scores. At least "
             f"{MIN_PROMPTS} are needed for a significant result, and usually many more for 80% power"
         )
     return ""

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 
 import pandas as pd
 
+from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.rows import TableRow
@@ -25,7 +26,6 @@ from bench.analysis.sentences.detector import (
 from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.scope import describe_toys
-from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
 
 
@@ -74,14 +74,11 @@ def build_scorecard(
         qualifications = list(notes.qualify_failures(rows, comparisons, results, failed_in_review))
 
     score_warnings = [*warn_about_scores(table, shown, records), *warnings, *list_limiting_scores(results.sources)]
-    notes_on_checks = [
-        describe_checks(records),
-        " ".join(describe_accuracy_by_length(records, table)),
-        advise_on_detector(records),
-    ]
+    detector_advice = advise_on_detector(records)
+    notes_on_checks = [describe_checks(records), " ".join(describe_accuracy_by_length(records, table)), detector_advice]
     notes_on_detector = [notes.describe_borderline(rows), describe_detector(records)]
     all_notes = [  # The most important note comes first.
-        describe_toys(table, [with_display_title(column) for column in shown], records),
+        describe_toys(table, shown, records),
         *score_warnings,
         *qualifications,
         *notes_on_checks,
@@ -90,6 +87,9 @@ def build_scorecard(
         *describe_model_events(main_events, titles),
         *remarks,
     ]
+    minor_notes = [detector_advice, *notes_on_detector, *describe_model_events(main_events, titles)]
+    if not main_columns and len(comparisons) and has_too_few_prompts(comparisons):
+        minor_notes += qualifications  # There is no lead to qualify.
     num_models = sum(row.is_model and row.ok > 0 for row in table)
     scorecard = Scorecard(
         verdict="" if has_table_1 and num_models > 1 else write_verdict(rows, main_columns, comparisons, results),
@@ -98,6 +98,7 @@ def build_scorecard(
         all_notes=_list_distinct(all_notes),
         warnings=_list_distinct(score_warnings),
         qualifications=_list_distinct([*qualifications, *remarks]),
+        minor_notes=_list_distinct(minor_notes),
         notes_on_checks=_list_distinct([*notes_on_checks, *notes_on_detector]),
         notes_on_events=_list_distinct(describe_model_events(unnamed_events, titles, also=True)),
         formula_legend=explain_formulas(main_columns, records),

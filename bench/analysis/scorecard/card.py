@@ -7,7 +7,7 @@ from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
-from bench.analysis.scorecard.findings import Finding, list_findings, select_for_table_1
+from bench.analysis.scorecard.findings import Finding, list_findings, name_counted_event, select_for_table_1
 from bench.analysis.scorecard.motion import compare_motion, compare_with_others
 from bench.analysis.sentences.footnotes import ENCODING_SIGN, LEGEND, LOWER_BOUND
 from bench.analysis.temporal.paired_qualities import MIN_SECONDS
@@ -32,6 +32,7 @@ class ScorecardRow:
         findings: What speaks against it, the most important finding first.
         brief_finding: The first finding with only its count, such as "jumps 9/50". Empty if there is none.
         table_1_findings: The findings that Table 1 shows. See `select_for_table_1`.
+        other_events: Its recurring events that are not among `findings`, which name only the most frequent one.
     """
 
     model: TableRow
@@ -40,6 +41,7 @@ class ScorecardRow:
     findings: tuple[str, ...]
     brief_finding: str
     table_1_findings: tuple[Finding, ...] = ()
+    other_events: tuple[str, ...] = ()
 
     @property
     def holds_up(self) -> bool:
@@ -70,8 +72,20 @@ class ScorecardRow:
 
     @property
     def finding_text(self) -> str:
-        """The main findings, such as "blur 9/13, flashes every 60 frames (13/13)". Empty if there is none."""
-        return ", ".join(self.findings[:MAX_SHOWN_FINDINGS])
+        """The main findings, such as "blur 9/13, stagnant 7/13, +1 more". Empty if there is none."""
+        return self.format_findings(MAX_SHOWN_FINDINGS)
+
+    @property
+    def all_findings(self) -> tuple[str, ...]:
+        """The findings, followed by the other events."""
+        return (*self.findings, *self.other_events)
+
+    def format_findings(self, limit: int) -> str:
+        """Return the first findings, and the number of those that are left out."""
+        shown = list(self.findings[:limit])
+        if num_omitted := len(self.all_findings) - len(shown):
+            shown.append(f"+{num_omitted} more")
+        return ", ".join(shown)
 
     @property
     def table_1_finding_text(self) -> str:
@@ -98,6 +112,7 @@ class Scorecard:
         review_sentences: The result of that review, and its agreement with the automatic checks.
         brief_review: These sentences in one short line, for a full screen.
         formula_legend: The sentences on the formulas of MAWE and of the dynamic degree, if these are columns.
+        minor_notes: The notes that `score` leaves to `--details`.
     """
 
     verdict: str
@@ -112,16 +127,22 @@ class Scorecard:
     review_sentences: tuple[str, ...] = ()
     brief_review: str = ""
     formula_legend: str = ""
+    minor_notes: tuple[str, ...] = ()
+
+    @property
+    def num_required_notes(self) -> int:
+        """The number of notes up to the last warning. No output leaves these out."""
+        return max((count for count, note in enumerate(self.all_notes, 1) if note in self.warnings), default=0)
 
     @property
     def notes(self) -> tuple[str, ...]:
         """The notes that follow the rows."""
-        return self.all_notes[:MAX_NOTES]
+        return self.all_notes[: max(MAX_NOTES, self.num_required_notes)]
 
     @property
     def further_notes(self) -> tuple[str, ...]:
         """The notes that are one step away."""
-        return self.all_notes[MAX_NOTES:]
+        return self.all_notes[len(self.notes) :]
 
     @property
     def shows_failures(self) -> bool:
@@ -189,5 +210,8 @@ def build_rows(
         texts = tuple(finding.text for finding in findings)
         brief_finding = findings[0].brief if findings else ""
         table_1_findings = tuple(select_for_table_1(row, model, findings))
-        rows.append(ScorecardRow(row, model, motion.get(row.method), texts, brief_finding, table_1_findings))
+        other_events = tuple(name for name in map(name_counted_event, own_events) if name not in texts)
+        rows.append(
+            ScorecardRow(row, model, motion.get(row.method), texts, brief_finding, table_1_findings, other_events)
+        )
     return tuple(rows)

@@ -39,6 +39,9 @@ CAUSE_MEANINGS = {
 
 NOT_RANKED = "not ranked"
 
+OMISSION_SIGN = " …"
+"""Follows a finding if its cell has no room for the others, or for their number."""
+
 VERY_LITTLE_MOTION = 0.2
 """It is a finding if a model has at most this fraction of the other models' motion."""
 
@@ -115,7 +118,9 @@ def select_for_table_1(row: TableRow, model: ModelStability | None, findings: Se
     lacks = [finding for finding in findings if finding.is_lack]
     if not row.is_model:
         return [Finding(REFERENCE_TITLES[row.block], REFERENCE_TITLES[row.block]), *lacks]
-    faults = list(findings)
+    faults = [finding for finding in findings if finding.is_widespread]
+    if len(faults) > 1:
+        return [*lacks, faults[0]._replace(brief=faults[0].brief + OMISSION_SIGN)]
     if model is not None:  # Most videos may fail although no single cause is that frequent.
         faults.append(_count_fault("", "failures", len(model.failed), len(model.videos), "videos that fail any check"))
     widespread = [fault for fault in faults if fault.is_widespread]

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import GUARD_METRICS, MAWE_APPENDIX, MAWE_SCRIPT
+from bench.analysis.metric_names import GUARD_METRICS, MAWE, MAWE_APPENDIX, MAWE_SCRIPT, STILLNESS
 from bench.analysis.ranking.flags import FlagKind, detect_static
 from bench.analysis.ranking.mismatches import (
     FLOW,
@@ -32,12 +32,16 @@ from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
 from metrics.features.hub_models import HUB_PREFIX
+from metrics.motion.moving_stills import count_required_frames
 
 WON_BY_FROZEN_VIDEOS = frozenset(metrics_with_trait("won_by_frozen"))
 """Metrics on which a frozen video scores well, on any scale. A frozen video also has almost no drift."""
 
 MOTION_METRICS = metrics_with_trait("shows_motion")
 """Metrics that expose a frozen video; the notes name those that the run has scored."""
+
+MAWE_COLUMNS = (MAWE, MAWE_APPENDIX, MAWE_SCRIPT)
+"""A moving still wins these columns, because it has motion but almost no warp error."""
 
 RAFT = "raft_large"
 """The optical flow model behind published scores."""
@@ -61,12 +65,14 @@ class Scoring(NamedTuple):
         computed: The settings of the scores that have a value.
         methods: The models that have a mean.
         detects_static: Whether every video has a score that would show that it is frozen.
+        with_stillness: The models whose videos all have `stillness`, which also finds moving stills and loops.
     """
 
     attempted: Mapping[str, Sequence[Settings]]
     computed: Mapping[str, Sequence[Settings]]
     methods: Mapping[str, Collection[str]]
     detects_static: bool
+    with_stillness: Collection[str]
 
 
 class _Obstacle(NamedTuple):
@@ -95,6 +101,15 @@ def warn_about_scores(
     yield from write_warnings(rows, columns, records, _read_scoring(rows, columns, records), advise=advise)
 
 
+def list_skipped_checks(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
+) -> list[str]:
+    """Return only the warnings on static videos that may have gone unnoticed, for a short caption."""
+    models, finished = _select_finished(rows, records)
+    scoring = _read_scoring(rows, columns, records)
+    return list(_warn_of_skipped_checks(models, columns, finished, scoring, advise=False))
+
+
 def _select_finished(rows: Sequence[TableRow], records: Sequence[Record]) -> tuple[list[TableRow], list[Record]]:
     """Return the models that have finished videos, and these videos."""
     models = [row for row in rows if row.is_model and row.ok]
@@ -114,7 +129,8 @@ def _read_scoring(rows: Sequence[TableRow], columns: Sequence[MetricInfo], recor
             row.method for row in models if column.name in row.scores and has_any_mean([row], column)
         }
     detects_static = bool(finished) and all(detect_static(record) is not None for record in finished)
-    return Scoring(attempted, computed, methods, detects_static)
+    unchecked = {record.method for record in finished if STILLNESS not in record.scores}
+    return Scoring(attempted, computed, methods, detects_static, {row.method for row in models} - unchecked)
 
 
 def write_warnings(
@@ -145,7 +161,7 @@ def write_warnings(
             *_describe_other_settings(models, columns, records),
         ]
         yield from _format_obstacles(obstacles, advise=advise)
-        yield from _warn_of_unchecked_motion(columns, scoring, advise=advise)
+    yield from _warn_of_skipped_checks(models, columns, finished, scoring, advise=advise)
 
     if not any(row.is_toy for row in models):
         for column in columns:
@@ -164,17 +180,38 @@ def _format_obstacles(obstacles: Sequence[_Obstacle], *, advise: bool) -> Iterat
             yield f"{obstacle.finding}."
 
 
-def _warn_of_unchecked_motion(columns: Sequence[MetricInfo], scoring: Scoring, *, advise: bool) -> Iterator[str]:
-    """Yield a warning if a frozen video could win a column without any score that would expose it."""
-    affected = [column for column in columns if column.name in WON_BY_FROZEN_VIDEOS]
+def _warn_of_skipped_checks(
+    models: Sequence[TableRow],
+    columns: Sequence[MetricInfo],
+    finished: Sequence[Record],
+    scoring: Scoring,
+    *,
+    advise: bool,
+) -> Iterator[str]:
+    """Yield warnings if a static video could pass or win, because it is too short or lacks the score to expose it."""
+    contests = columns if len(models) > 1 else ()
+    ranks_mawe = any(scoring.methods[column.name] for column in contests if column.name in MAWE_COLUMNS)
+    short = [record for record in finished if record.fps and record.num_frames < count_required_frames(record.fps)]
+    if short and (ranks_mawe or scoring.with_stillness):
+        seconds = max(count_required_frames(record.fps) / record.fps for record in short)
+        owners = _name_owners(models, {record.method for record in short})
+        yield f"Videos{owners} under {seconds:.2g} s are too short to rule out moving stills and loops."
+
+    advice = " Add `stillness` to `--metrics`." if advise else ""
+    won_by_frozen = [column for column in contests if column.name in WON_BY_FROZEN_VIDEOS]
     shows_motion = any(scoring.methods.get(name) for name in MOTION_METRICS)
-    if not affected or scoring.detects_static or shows_motion:
-        return
-    metrics = format_metric_list(affected)
-    warning = f"The videos were not checked for frozen frames, and a frozen video scores well on {metrics}."
-    if advise:
-        warning += " Add `stillness` to `--metrics`."
-    yield warning
+    unchecked = {row.method for row in models if row.method not in scoring.with_stillness}
+    if won_by_frozen and not scoring.detects_static and not shows_motion:
+        metrics = format_metric_list(won_by_frozen)
+        yield f"The videos were not checked for frozen frames, and a frozen video scores well on {metrics}.{advice}"
+    elif ranks_mawe and unchecked and len(short) < len(finished):
+        yield f"Videos{_name_owners(models, unchecked)} were not checked for stills and loops.{advice}"
+
+
+def _name_owners(models: Sequence[TableRow], methods: Collection[str]) -> str:
+    """Return a phrase such as " of A and B", or "" if `methods` has all models."""
+    titles = [row.title for row in models if row.method in methods]
+    return f" of {format_model_list(titles)}" if len(titles) < len(models) else ""
 
 
 def _describe_substitute_models(column: MetricInfo, settings: Sequence[Settings]) -> Iterator[str]:

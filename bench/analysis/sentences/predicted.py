@@ -48,6 +48,7 @@ def _plan_scoring(work: PreparedWork, methods: list[str]) -> Scoring:
         computed=settings,
         methods=dict.fromkeys(metrics, methods),
         detects_static=STILLNESS in metrics or EXPOSURE in metrics,
+        with_stillness=methods if STILLNESS in metrics else (),
     )
 
 

@@ -8,6 +8,7 @@ from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
 from bench.analysis.results import Results
 from bench.analysis.sentences.names import format_model_list, format_range
 from bench.analysis.temporal.windows import column_metric
+from bench.analysis.titles import display_title
 from bench.config.profile import Settings
 from bench.inputs.prompt_lists import list_packaged_sets, read_prompts
 from bench.store.external_videos import stated_rate, truncation_flag
@@ -72,7 +73,7 @@ def describe_toy_weights(
     """Return a sentence on the models and the metrics that use toy weights, or "" if none does."""
     models = [row for row in rows if row.is_model and row.ok]
     toy_models = [row.title for row in models if row.is_toy]
-    toy_metrics = [column.title for column in columns if _uses_toy_network(settings[column.name])]
+    toy_metrics = [display_title(column) for column in columns if _uses_toy_network(settings[column.name])]
     toys = []
     if toy_models:
         which = "" if len(toy_models) == len(models) else f" ({format_model_list(toy_models)})"

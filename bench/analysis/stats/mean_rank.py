@@ -13,8 +13,9 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.stats.intervals import RESAMPLES, Array
+from bench.analysis.stats.significance import MIN_MEAN_RANK_PROMPTS
 
-CLEAR_FRACTIONS = {7: 1.0, 10: 0.999, 25: 0.995}
+CLEAR_FRACTIONS = {MIN_MEAN_RANK_PROMPTS: 1.0, 10: 0.999, 25: 0.995}
 """The fraction of the resamples that a clear leader wins alone, by the least number of prompts.
 
 The usual 97.5 % would give two equal models a clear leader in more than 5 % of the runs, because resampling

@@ -35,6 +35,9 @@ from bench.analysis.stats.intervals import (
 SIGNIFICANCE_LEVEL = 0.05
 """The family-wise significance level."""
 
+MIN_MEAN_RANK_PROMPTS = 7
+"""The fewest prompts with which Table 1 can have a clear leader; see `mean_rank.py`."""
+
 POWER = 0.8
 """The statistical power used for sample sizes and detectable differences."""
 

@@ -36,7 +36,7 @@ class Lane:
     @property
     def further_findings(self) -> tuple[str, ...]:
         """The findings that appear when the row is opened."""
-        return self.row.findings[MAX_SHOWN_FINDINGS:]
+        return (*self.row.findings[MAX_SHOWN_FINDINGS:], *self.row.other_events)
 
 
 def describe_scorecard(scorecard: Scorecard) -> dict[str, object]:

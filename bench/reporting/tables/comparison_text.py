@@ -170,7 +170,8 @@ def _describe_problems(rows: Sequence[Any], gate: bool, *, brief: bool) -> Itera
             titles.setdefault((prefix, reason), []).append(row.title)
     for (prefix, reason), names in titles.items():
         is_long = brief and len(names) > MAX_NAMED_METRICS
-        yield f"{prefix}{count_noun(len(names), 'metric') if is_long else ', '.join(names)}: {reason}."
+        metrics = join_words(names, most=MAX_NAMED_METRICS) if is_long else ", ".join(names)
+        yield f"{prefix}{metrics}: {reason}."
 
 
 def _describe_unpaired(comparison: VersionComparison) -> str:

@@ -65,7 +65,8 @@ def print_score_summary(
         write_text(store.path / VIDEO_TABLE, scores_table.format_video_table(records, columns) + "\n")
         remarks.append(f"Scores of each video: {store.upload(VIDEO_TABLE)}")
     remarks.append(advise_on_formats(store.records_without_series(), str(store)))
-    remarks.append(scores_table.describe_earliest_failure(records))
+    if screen.details:
+        remarks.append(scores_table.describe_earliest_failure(records))
     for remark in filter(None, remarks):
         print_output(screen.wrap(remark))
     if any(remarks) or not screen.details:
@@ -73,7 +74,7 @@ def print_score_summary(
     if has_scorecard and report.table_1 is not None and not screen.details:
         print_output(format_table_1(report.table_1, report.scorecard, screen))
     elif has_scorecard:
-        print_output(format_scorecard(add_table_1_answer(report), screen))
+        print_output(format_scorecard(add_table_1_answer(report), screen, brief=True))
 
 
 def _select_videos(store: Store, planned: Sequence[Cell | Record]) -> Sources:

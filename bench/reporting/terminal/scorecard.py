@@ -7,6 +7,7 @@ from rich.cells import cell_len
 
 from bench._system.console import count_noun
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
+from bench.analysis.scorecard.findings import OMISSION_SIGN
 from bench.analysis.sentences.footnotes import ENCODING_SIGN
 from bench.reporting.tables.formatting import add_count_label
 from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard, without_signs
@@ -22,10 +23,13 @@ RESERVED_LINES = 4
 """The lines below a scorecard, for the next step and the shell's prompt."""
 
 
-def format_scorecard(scorecard: Scorecard, screen: Screen, *, has_details_option: bool = True) -> str:
+def format_scorecard(
+    scorecard: Scorecard, screen: Screen, *, has_details_option: bool = True, brief: bool = False
+) -> str:
     """Return the verdict, the table and the first notes. With details, the other notes precede them.
 
-    Without details, notes are left out if they would push the verdict off the screen.
+    Without details, notes are left out if they would push the verdict off the screen, and with `brief` also if they
+    are minor. Warnings always stay.
     """
     if screen.width is None:  # Programs read the cells, so a sentence replaces the labels.
         scorecard = without_signs(scorecard)
@@ -37,19 +41,31 @@ def format_scorecard(scorecard: Scorecard, screen: Screen, *, has_details_option
     review = scorecard.review_sentences
     if screen.details:
         card = format_card(scorecard.verdict, table, (*review, *scorecard.notes), screen, legend)
-        further_notes = screen.wrap("\n".join(scorecard.further_notes))
+        further_notes = screen.wrap("\n".join([*_list_abridged_findings(scorecard, table), *scorecard.further_notes]))
         return f"{further_notes}\n\n{card}" if further_notes else card
 
-    layouts = [(review, count) for count in reversed(range(len(scorecard.notes) + 1))]
+    shown_notes = [note for note in scorecard.notes if not (brief and note in scorecard.minor_notes)]
+    num_required = scorecard.num_required_notes
+    layouts = [(review, count) for count in reversed(range(num_required, len(shown_notes) + 1))]
     if review:
-        layouts.append(((scorecard.brief_review,), 0))
+        layouts.append(((scorecard.brief_review,), num_required))
     cards = []
     for review_lines, count in layouts:
-        notes = [*review_lines, *scorecard.notes[:count]]
+        notes = [*review_lines, *shown_notes[:count]]
         if has_details_option:
             notes.append(_point_to_details(len(scorecard.all_notes) - count))
         cards.append(format_card(scorecard.verdict, table, notes, screen, legend))
     return next((card for card in cards if screen.has_room(card, RESERVED_LINES)), cards[0])
+
+
+def _list_abridged_findings(scorecard: Scorecard, table: Table) -> list[str]:
+    """Return a sentence with all findings of each model whose cell leaves some out."""
+    sentences = []
+    for row, (*_, cell) in zip(scorecard.rows, table[1:], strict=True):
+        findings = ", ".join(row.all_findings)
+        if findings and findings != cell:
+            sentences.append(f"All findings of {row.model.title}: {findings}.")
+    return sentences
 
 
 def _with_count_label(row: ScorecardRow) -> ScorecardRow:
@@ -108,9 +124,10 @@ def _point_to_details(num_hidden_notes: int) -> str:
 
 def _fit_findings(row: ScorecardRow, width: int | None) -> str:
     """Return the fullest form of the main findings that fits into a column."""
-    if width is None or width < MIN_FINDING_WIDTH:
+    if width is None or width < MIN_FINDING_WIDTH or not row.findings:
         return row.finding_text
-    for text in (row.finding_text, *row.findings[:1]):
+    sign = OMISSION_SIGN if len(row.all_findings) > 1 else ""
+    for text in (row.finding_text, row.format_findings(1), row.findings[0] + sign):
         if cell_len(text) <= width:
             return text
-    return shorten(row.brief_finding, width)
+    return shorten(row.brief_finding, width - len(sign)) + sign

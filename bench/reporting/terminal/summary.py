@@ -263,7 +263,7 @@ def _tabulate_failures(report: Report, remarks: Sequence[str]) -> list[tuple[str
         findings = []
         for row, remark in zip(scorecard.rows, remarks, strict=True):
             placeholder = NO_VALUE if remark else ""  # A program would take the remark for the finding.
-            findings.append(row.finding_text or placeholder)
+            findings.append(", ".join(row.findings[:MAX_SHOWN_FINDINGS]) or placeholder)  # The remark has the others.
         columns.append((FINDING_HEADER, *findings))
     return columns
 

@@ -40,12 +40,14 @@ RESERVED_LINES = 4
 
 
 def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
-    """Return the title, the table, the answer, the legend and the notes.
+    """Return the title, the answer, the table, the legend and the notes.
 
     A short screen drops the optional notes and shortens the legend. Then it drops the variants, the other rows below
     the rule, and the faults. The answer, the warnings, the rows that they name, errors and missing videos always stay.
+    If the first lines must still scroll away, the answer follows the table.
     """
     title = screen.wrap(f"Table 1 {table.subtitle}")
+    answer = screen.wrap(table.answer)
     baseline_note = describe_baseline_wins(table.baseline_wins, brief=not screen.details)
 
     def lay_out(
@@ -58,11 +60,13 @@ def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
     ) -> str:
         rows = _format_rows(shown, screen, num_hidden=len(table.rows) - len(shown.rows))
         legend = _write_legend(table, shown, brief=brief)
-        notes = [legend, scorecard.brief_review, *scorecard.warnings, *optional_notes]
-        paragraphs = [f"{table.answer}\n{baseline_note}".rstrip(), "\n".join(filter(None, notes))]
-        if joins_notes:
-            paragraphs = [table.answer, " ".join(filter(None, [baseline_note, *notes]))]
-        return separator.join(filter(None, (title, rows, *map(screen.wrap, paragraphs))))
+        notes = [baseline_note, legend, scorecard.brief_review, *scorecard.warnings, *optional_notes]
+        note_separator = " " if joins_notes else "\n"
+        footer = screen.wrap(note_separator.join(filter(None, notes)))
+        text = separator.join(filter(None, (title, answer, rows, footer)))
+        if screen.has_room(text, RESERVED_LINES):
+            return text
+        return separator.join(filter(None, (title, rows, answer, footer)))
 
     header, *_ = _tabulate(table, screen)
     shows_drift = DRIFT_HEADER in header or SHORT_DRIFT_HEADER in header

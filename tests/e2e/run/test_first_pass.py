@@ -4,10 +4,10 @@ import re
 import shlex
 from pathlib import Path
 
-from bench.config.catalog import find_plugins
+from bench.config.catalog import PAPER_MODELS, find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
-from bench.planning.schedule import FIRST_TABLE, PAPER_MODELS, schedule_tasks
+from bench.planning.schedule import FIRST_TABLE, schedule_tasks
 from bench.planning.task import Task
 from bench.store.store import Store
 from tests.e2e.run.faulty import PLUGIN, command

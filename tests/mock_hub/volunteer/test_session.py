@@ -17,7 +17,7 @@ import pytest
 import torch
 from safetensors.torch import load
 
-from bench.planning.schedule import PAPER_MODELS
+from bench.config.catalog import PAPER_MODELS
 from bench.store.store import Store
 from tests.conftest import REPOSITORY
 from tests.mock_hub.scorers import METRIC_REPOSITORIES, patch_small_metric_models

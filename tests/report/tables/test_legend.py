@@ -83,7 +83,7 @@ def test_a_variant_below_the_rule_takes_no_mark_and_no_lead():
     report = build_report({"variant": (5, 5, 5, 5), "a": (10, 5, 5, 5), "b": (20, 5, 5, 5), "c": (30, 5, 5, 5)})
     report = set_variants_apart(report, VARIANT)
     assert list_marks(report) == {"a": "best", "b": "second"}
-    assert report.table_1.answer.startswith("Best mean rank: A (")
+    assert report.table_1.answer.startswith("A leads. It has the best mean rank (")
     assert "not counting variants" in report.table_1.answer
 
 
@@ -161,9 +161,9 @@ def test_a_screen_without_room_for_the_legend_of_a_fault_drops_the_fault_but_no_
     report = build_checked_report({"weak": [stability_scores(2.0)] * 4, "sound": [stability_scores()] * 4})
     weak, sound = report.rows
     report = replace(report, rows=(replace(weak, planned=6, failed=2), sound))
-    lines = format_summary(report, replace(TERMINAL, height=11)).splitlines()
-    assert len(lines) == 7
-    assert lines[2].endswith("2 errors")
+    lines = format_summary(report, replace(TERMINAL, height=12)).splitlines()
+    assert len(lines) == 8
+    assert lines[4].endswith("2 errors")
 
 
 def test_the_failures_beside_table_1_have_only_the_best_time_in_bold():

@@ -64,6 +64,9 @@ def test_the_terminal_orders_and_marks_the_rows_like_the_paper():
     assert format_summary(build_mixed_report(), TERMINAL).replace("─", "-").splitlines() == [
         "Table 1 (12 prompts, 12 s)",
         "",
+        "No clear winner. Mine has the best mean rank (3rd in script MAWE, 1st in SCuts,",
+        "1st in CLIP), but other prompts could change that.",
+        "",
         "model    MAWE ↓  SCuts ↓  CLIP ↑  main finding",
         "Seine    10.00*    9.00   30.00+",
         "Svd      20.00+    8.00+  20.00",
@@ -72,10 +75,7 @@ def test_the_terminal_orders_and_marks_the_rows_like_the_paper():
         "Variant  40.00    20.00   10.00",
         "Still     1.00     1.00   50.00   trivial baseline",
         "",
-        "Best mean rank: Mine (3rd in script MAWE, 1st in SCuts, 1st in CLIP); the lead",
-        "does not survive resampling the prompts.",
         "Baseline Still beats every model on MAWE, SCuts and CLIP.",
-        "",
         "MAWE uses the formula of the authors' script. * Best and + second-best mean",
         "above the divider.",
     ]
@@ -202,3 +202,8 @@ def test_two_models_with_one_title_are_compared():
     report = build_report(TWO_MODELS, source="external.mp4")
     rows = [replace(row, title="Same") for row in report.rows]
     assert "significantly best" in replace(report, rows=tuple(rows)).scorecard.verdict
+
+
+def test_the_answer_follows_a_table_that_scrolls_away():
+    text = format_summary(build_mixed_report(), replace(TERMINAL, height=8))
+    assert text.index("Svd") < text.index("No clear winner")

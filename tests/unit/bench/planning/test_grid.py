@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from bench.analysis.protocols.table_1 import find_published_row
 from bench.config.catalog import find_plugins, load_plugin_file
 from bench.config.profile import Profile, load_profile
 from bench.config.settings import (
@@ -352,3 +353,12 @@ def test_score_is_kept_if_its_package_is_not_installed() -> None:
 def test_small_methods_stay_loaded_together(profile: str, overrides: list[str], methods: str, together: bool) -> None:
     grid = plan(find_plugins(), load_profile(profile, overrides), methods=methods, prompts="1")
     assert grid.together is together
+
+
+def test_table1_selects_the_papers_models_unless_the_user_has_that_name(tmp_path: Path) -> None:
+    catalog = find_plugins()
+    assert [find_published_row(name).position for name in catalog.choose_methods("table1")] == [*range(9)]
+    assert catalog.with_sections({"table1": {"class": "still"}}).choose_methods("table1") == ["table1"]
+    file = tmp_path / "mine.py"
+    file.write_text(METHOD.format(group="table1"))
+    assert find_plugins([str(file)]).choose_methods("table1") == ["grey"]

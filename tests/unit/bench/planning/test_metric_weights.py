@@ -106,8 +106,7 @@ def test_an_incomplete_score_is_recomputed_only_once_the_weights_are_there(tmp_p
 def test_one_note_names_everything_that_one_command_provides():
     note, covered = explain_missing_models(settings_of(), "", ["mawe", "clip", "seams"], {"stillness": "motion floor"})
     assert note == (
-        "skipped mawe, clip, seams and the motion floor of stillness: pretrained weights are missing. "
-        "Run `python -m bench fetch mawe clip`."
+        "skipped mawe, clip and seams: pretrained weights are missing. Run `python -m bench fetch mawe clip`."
     )
     assert covered == ["mawe", "clip", "seams"]
 

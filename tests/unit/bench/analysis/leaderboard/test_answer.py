@@ -24,12 +24,13 @@ from tests.support.table_1 import (
     write_formats,
 )
 
-SURVIVES = "the lead survives resampling the prompts"
-FRAGILE = "the lead does not survive resampling the prompts"
-TOO_FEW = "too few prompts to tell if the lead holds"
-TIE = "tie with a mean rank of {} in script MAWE, SCuts and CLIP"
-SEINE_LEADS = "Best mean rank: Seine (1st in script MAWE, 1st in SCuts, 1st in CLIP)"
-A_LEADS = "Best mean rank: A (1st in script MAWE, joint 1st in SCuts, joint 1st in CLIP)"
+SURVIVES = "and other prompts are unlikely to change that"
+FRAGILE = "but other prompts could change that"
+TOO_FEW = "but on too few prompts"
+TIE = "share the best mean rank ({}) in script MAWE, SCuts and CLIP"
+ALL_FIRST = "(1st in script MAWE, 1st in SCuts, 1st in CLIP)"
+SEINE_LEADS = f"Seine leads. It has the best mean rank {ALL_FIRST}"
+A_LEADS = "A leads. It has the best mean rank (1st in script MAWE, joint 1st in SCuts, joint 1st in CLIP)"
 NO_MEAN_RANK = "has no mean rank: too few comparable scores for a place in"
 GOOD, POOR = (1.0, 1.0, 0.0, 31.0), (9.0, 9.0, 1.0, 30.0)
 WORSE = [value + 10 for value in STEADY]
@@ -42,22 +43,24 @@ def change_row(report, method, **changes):
 @pytest.mark.parametrize(
     ("means", "num_prompts", "answer"),
     [
-        pytest.param(TWO_MODELS, 7, f"{SEINE_LEADS}; {SURVIVES}.", id="one winner"),
-        pytest.param(TWO_MODELS, 6, f"{SEINE_LEADS}; {TOO_FEW}.", id="6 prompts"),
+        pytest.param(TWO_MODELS, 7, f"{SEINE_LEADS}, {SURVIVES}.", id="one winner"),
+        pytest.param(
+            TWO_MODELS, 6, f"No clear winner. Seine has the best mean rank {ALL_FIRST}, {TOO_FEW}.", id="6 prompts"
+        ),
         pytest.param(
             {"a": (10, 5, 30.1, 5), "b": (10.1, 6, 30, 5), "c": (30, 1, 10, 1), "still": (1, 1, 99, 1)},
             12,
-            f"Best mean rank: A (1st in script MAWE, 2nd in SCuts, 1st in CLIP); {FRAGILE}.",
+            f"No clear winner. A has the best mean rank (1st in script MAWE, 2nd in SCuts, 1st in CLIP), {FRAGILE}.",
             id="neither a baseline nor a hidden column counts",
         ),
         pytest.param(
             {"b": (20, 5.001, 31, 5), "a": (10, 5, 30, 5)},
             12,
-            f"Best mean rank: A and B {TIE.format(1.5)}.",
+            f"No clear winner. A and B {TIE.format(1.5)}.",
             id="means that are printed alike share a place",
         ),
         pytest.param(
-            dict.fromkeys("abc", (5, 5, 5, 5)), 6, f"Best mean rank: A, B and C {TIE.format(2)}.", id="all equal"
+            dict.fromkeys("abc", (5, 5, 5, 5)), 6, f"No clear winner. A, B and C {TIE.format(2)}.", id="all equal"
         ),
         pytest.param({"a": (5, 5, 5, 5)}, 2, "No best model: there is nothing to compare A with.", id="one model"),
         pytest.param({"still": (5, 5, 5, 5)}, 2, "No best model: there are no models to compare.", id="no model"),
@@ -72,25 +75,25 @@ def test_every_format_has_the_same_answer_once_although_latex_renames_toy_models
     formats = write_formats(report)
     assert "toy Seine &" in formats["mawe-scuts-clip.tex"]
     for name in ("terminal", "pipe", "page", "mawe-scuts-clip.tex", "table1.md", "table1.txt"):
-        assert " ".join(formats[name].split()).count(f"{SEINE_LEADS}; {SURVIVES}.") == 1, name
+        assert " ".join(formats[name].split()).count(f"{SEINE_LEADS}, {SURVIVES}.") == 1, name
 
 
 def test_a_model_is_not_best_because_it_has_too_few_videos_to_lose():
     report = build_from_values({"a": STEADY, "b": WORSE, "few": [1.0, 1.0, *[None] * 10]})
-    assert report.table_1.answer == f"{A_LEADS}; {SURVIVES}. Few {NO_MEAN_RANK} script MAWE, SCuts or CLIP."
+    assert report.table_1.answer == f"{A_LEADS}, {SURVIVES}. Few {NO_MEAN_RANK} script MAWE, SCuts or CLIP."
 
 
 def test_a_model_is_not_best_because_it_lacks_a_score():
     report = build_from_values({"a": STEADY, "b": WORSE, "c": WORSE})
     report = change_row(report, "a", scores={**report.rows[0].scores, "clip": NO_SUMMARY})
-    assert report.table_1.answer == f"Best mean rank: B and C {TIE.format(2)}. A {NO_MEAN_RANK} CLIP."
+    assert report.table_1.answer == f"No clear winner. B and C {TIE.format(2)}. A {NO_MEAN_RANK} CLIP."
 
 
 def test_a_model_without_a_mean_rank_keeps_its_places_and_is_no_rival():
     videos = make_scored_videos("a", GOOD) + make_scored_videos("b", POOR)
     videos += make_scored_videos("c", (None, None, 5.0, 40.0))
     assert build_from_videos(videos).table_1.answer == (
-        f"Best mean rank: A (1st in appendix MAWE, 1st in SCuts, 2nd in CLIP); {SURVIVES}. "
+        f"A leads. It has the best mean rank (1st in appendix MAWE, 1st in SCuts, 2nd in CLIP), {SURVIVES}. "
         f"C {NO_MEAN_RANK} appendix MAWE."
     )
 
@@ -98,33 +101,36 @@ def test_a_model_without_a_mean_rank_keeps_its_places_and_is_no_rival():
 def test_a_column_whose_best_mean_comes_from_easier_prompts_has_no_mark_and_does_not_count():
     videos = make_scored_videos("a", (2.0, 2.0, 1.0, 20.0), range(8)) + make_scored_videos("b", GOOD, range(8))
     table = build_from_videos(videos + make_scored_videos("b", POOR, range(8, 12))).table_1
-    assert table.answer.startswith("Best mean rank: B (1st in SCuts, 1st in CLIP), not counting appendix MAWE (no ")
+    assert table.answer.startswith(
+        "B leads. It has the best mean rank (1st in SCuts, 1st in CLIP), not counting appendix MAWE (no "
+    )
     assert not any("mawe_appendix" in model.marks for model in table.models)
 
 
 def test_a_best_model_with_errors_is_named_with_its_number_of_videos():
     report = build_from_values({"a": [None, *STEADY[1:]], "b": WORSE, "lost": [None] * 12})
-    assert report.table_1.answer == f"{A_LEADS}; {SURVIVES}. But A has only 11/12 videos."
+    assert report.table_1.answer == f"{A_LEADS}, {SURVIVES}. But A has only 11/12 videos."
 
 
 def test_an_unranked_model_neither_wins_nor_beats_another():
     frozen = Flag("frozen 12/12", "", unranked="all 12 videos are frozen", kind=FlagKind.STATIC)
     report = change_row(build_from_values({"frozen": [0.1] * 12, "a": STEADY, "b": WORSE}), "frozen", flags=(frozen,))
-    assert report.table_1.answer == f"{A_LEADS}, not counting unranked models; {SURVIVES}."
+    assert report.table_1.answer == f"{A_LEADS}, not counting unranked models, {SURVIVES}."
 
 
 def test_a_model_that_hardly_moves_wins_with_a_caveat():
     moving, stagnant = [stability_scores()] * 12, [stability_scores(stagnation=1.0)] * 12
     report = build_checked_report({"slow": stagnant, "a": moving, "b": moving}, mawe={"slow": 1.0, "b": 3.0})
     assert (
-        report.table_1.answer == f"{A_LEADS.replace(' A ', ' Slow ')}; {SURVIVES}. But Slow has 12/12 stagnant videos."
+        report.table_1.answer
+        == f"{A_LEADS.replace('A leads', 'Slow leads')}, {SURVIVES}. But Slow has 12/12 stagnant videos."
     )
 
 
 def test_models_that_do_not_compete_are_not_mentioned_if_the_leader_is_better():
     videos = make_scored_videos("a", GOOD) + make_scored_videos("b", POOR)
     videos += make_scored_videos("frozen", POOR, flag="frozen")
-    assert build_from_videos(videos).table_1.answer.endswith(f"1st in CLIP); {SURVIVES}.")
+    assert build_from_videos(videos).table_1.answer.endswith(f"1st in CLIP), {SURVIVES}.")
 
 
 def test_a_lead_from_failing_on_the_hard_prompts_does_not_survive():
@@ -190,7 +196,7 @@ def test_no_competitor_betters_a_leader_in_every_column_and_no_order_changes_the
     table = build_from_videos(videos).table_1
     assert build_from_videos([*rng.permutation(videos)]).table_1.answer == table.answer
 
-    leaders = re.findall(r"[A-D]", re.match(r"Best mean rank: (.*?) (\(|tie)", table.answer)[1])
+    leaders = re.findall(r"[A-D]", re.match(r"(.*?) the best mean rank", table.answer)[1])
     uncounted = " ".join(re.findall(r"([^.]*) no mean rank", table.answer))
     losses = {}
     for model in table.models:

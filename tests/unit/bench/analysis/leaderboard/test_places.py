@@ -61,7 +61,8 @@ def parse_row(cells, competes, best, second):
 
 def read_screen(report):
     text = format_summary(report, replace(TERMINAL, width=100, height=21))
-    table, sentences = text.split("Best mean rank")
+    table = re.search(r"(?ms)^model .*^(─|(Variant|Pan|Still)‡?  )[^\n]*", text)[0]
+    sentences = text.replace(table, "")
     rows = {}
     for match in re.finditer(r"(?m)^(M\d|Variant|Pan|Still)(‡?) +(.*)", table):
         cells = re.sub(r" \(\d+ of \d+\)", "", match[3]).split()[:4]
@@ -77,7 +78,7 @@ def read_page(report):
         cells = [f"{cell.span.text} {cell['class']}" for cell in row.select("td")[:4]]
         competes = row.parent is section.tbody and "‡" not in row.th.text
         rows[row["data-method"].title()] = parse_row(cells, competes, "best", "second")
-    return rows, section.p.text.removeprefix("Best mean rank")
+    return rows, section.p.text
 
 
 def read_latex(report):
@@ -86,7 +87,7 @@ def read_latex(report):
     for match in re.finditer(r"(?m)^(M\d|Variant|Pan|Still)(.*?) & (.*)", source):
         competes = "daggerdbl" not in match[2] and match.start() < source.index("Variants")
         rows[match[1]] = parse_row(match[3].split(" & "), competes, "textbf", "underline")
-    return rows, re.search(r"Best mean rank(.*)", source)[1]
+    return rows, re.search(r" frames\. (.*)", source)[1]
 
 
 def list_losses(rows, sentences, title):
@@ -125,12 +126,12 @@ def test_the_sentence_follows_from_the_printed_table(seed):
         mean_ranks = {name: np.mean(own) for name, own in ranks.items() if len(own) == len(RANKED_COLUMNS)}
         assert {"M0", "M1"} <= mean_ranks.keys()
         leaders = [name for name, rank in mean_ranks.items() if rank == min(mean_ranks.values())]
-        names, claim = re.match(r": (.*?) (\(.*?\)|tie with a mean rank of \S+)", sentences).groups()
+        names, claim = re.match(r"(.*?) the best mean rank (\(.*?\))", sentences).groups()
         assert re.findall(r"M\d", names) == leaders
         if len(leaders) == 1:
             assert claim == f"({', '.join(places[leaders[0]])})"
         else:
-            assert claim == f"tie with a mean rank of {mean_ranks[leaders[0]]:.3g}"
+            assert claim == f"({mean_ranks[leaders[0]]:.3g})"
         counts = re.findall(r"(M\d) has [^;.]*?(\d+)/\d+ stagnant", sentences)
         remarkable = [name for name in leaders if is_remarkable(stagnant, name, mean_ranks.keys() - {name})]
         assert counts == [(name, str(sum(stagnant[name]))) for name in remarkable]

@@ -54,7 +54,7 @@ def test_each_formula_has_its_name_and_marks_and_the_answer_ranks_the_appendix(m
     formats = write_formats(build_from_videos(videos))
     for name in ("terminal", "page", "mawe-scuts-clip.tex"):
         assert re.search(r"appendix.*script", formats[name])
-        assert "Best mean rank: Lively (1st in appendix MAWE" in formats[name]
+        assert "Lively leads. It has the best mean rank (1st in appendix MAWE" in formats[name]
     assert find_row(formats["terminal"], "Lively").split()[1:3] == ["20.00*", "8.00+"]
     assert r"Slow & \underline{90.00} & \textbf{4.00}" in formats["mawe-scuts-clip.tex"]
     assert re.search(r"20.00 +\[19.\d+, 20.\d+\] +8.00", find_row(formats["page"], "Lively"))
@@ -67,7 +67,7 @@ def test_a_model_that_is_not_comparable_on_mawe_has_no_place_under_either_formul
         videos.append(change_mawe(video, settings={"flow": "raft", "flow_weights": weights}))
     report = build_from_videos(videos)
     assert find_row(format_summary(report, TERMINAL), "Other").split()[1:3] == ["1.00≠", "1.00≠"]
-    assert report.table_1.answer.startswith("Best mean rank: Lively")
+    assert report.table_1.answer.startswith("Lively leads. It has the best mean rank")
 
 
 def test_the_second_formula_only_adds_rows_and_final_columns_to_the_data_files():
@@ -110,7 +110,7 @@ def test_the_table_has_three_columns_if_a_score_lacks_the_second_formula():
     first, *others = make_videos()
     table = build_from_videos([change_mawe(first, parts={}), *others]).table_1
     assert [column.title for column in table.columns] == ["MAWE", "SCuts", "CLIP"]
-    assert table.answer.startswith("Best mean rank: Slow")
+    assert table.answer.startswith("Slow leads. It has the best mean rank")
 
 
 def test_the_appendix_penalizes_a_broken_video_and_counts_one_that_the_script_cannot_score():

@@ -194,7 +194,7 @@ def test_extra_videos_of_the_new_version_are_counted_but_not_missing(old: Path, 
 def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
     few = write_scored_run(tmp_path / "few", {"a": [1.0, 2.0, 3.0], "b": [9.0, 9.0, 9.5]})
     (failure,) = compare(f"{few}:a", f"{few}:b").failures["wobble"]
-    assert failure.startswith("3 prompts are too few to detect any loss: at least 6 are needed")
+    assert failure.startswith("3 prompts are too few to test these scores. At least 6 are needed")
     summary = summarize_comparison(compare(f"{few}:a", f"{few}:b"))
     assert summary == "INCONCLUSIVE: there are too few prompts to tell whether b is worse (3 prompts)."
     assert compare(f"{few}:a", f"{few}:a").passed  # nothing changed at all

@@ -10,6 +10,7 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.scorecard.findings import Finding, select_for_table_1
 from bench.reporting.tables.paper_table import format_paper_table
 from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
@@ -210,7 +211,7 @@ def test_a_table_without_the_time_to_failure_has_a_verdict_that_hides_no_failure
 def test_the_scorecard_names_only_a_sole_winner_and_the_baseline_that_beats_it() -> None:
     scorecard = report_from_scores(FAR, GROUPS).scorecard
     assert scorecard.verdict.startswith("No clear winner on MAWE")
-    assert scorecard.notes == ("The trivial baseline Pan beats every model on MAWE.",)
+    assert scorecard.notes == (*scorecard.warnings, "The trivial baseline Pan beats every model on MAWE.")
     alone = report_from_scores({"svd": FAR["svd"], "seine": FAR["seine"]})
     assert alone.scorecard.verdict.startswith("Seine is significantly best on MAWE")
 
@@ -284,3 +285,36 @@ def test_the_only_model_with_a_score_is_not_a_winner() -> None:
     ]
     info = replace(data.info, metrics=(MAWE, CLIP))
     assert make_report(info, scored).scorecard.verdict.startswith("Svd is significantly best on MAWE (")
+
+
+@pytest.mark.parametrize(
+    ("width", "cell"),
+    [
+        (120, "resets at 50.1 s (2/2), stagnant 2/2, +1 more"),
+        (80, "resets at 50.1 s (2/2), +2 more"),
+        (56, "reset 2/2 …"),
+    ],
+)
+def test_a_cell_shows_that_it_omits_findings_and_the_details_name_them(width, cell):
+    scorecard = stability_report({"a": [stability_scores(2.0)] * 2}).scorecard
+    findings = ("resets at 50.1 s (2/2)", "stagnant 2/2")
+    row = replace(scorecard.rows[0], findings=findings, brief_finding="reset 2/2", other_events=("pauses",))
+    scorecard, screen = replace(scorecard, rows=(row,)), replace(TERMINAL, width=width)
+    assert f"  {cell}\n" in format_scorecard(scorecard, screen)
+    assert "pauses" in format_scorecard(scorecard, replace(screen, details=True))
+
+
+@pytest.mark.parametrize(("is_widespread", "cell"), [(True, "blur 2/2 …"), (False, "blur 2/2")])
+def test_table_1_shows_that_most_videos_have_a_further_fault(is_widespread, cell):
+    (row,) = stability_report({"a": [stability_scores(2.0)] * 2}).scorecard.rows
+    findings = [Finding("", "blur 2/2", is_widespread=True), Finding("", "stagnant", is_widespread=is_widespread)]
+    assert [finding.brief for finding in select_for_table_1(row.model, row.stability, findings)] == [cell]
+
+
+def test_a_brief_scorecard_drops_minor_notes_but_no_warning():
+    scorecard = stability_report({"a": [stability_scores(2.0)] * 2, "b": [stability_scores()] * 2}).scorecard
+    assert "6 shared prompts" in format_scorecard(scorecard, TERMINAL)
+    assert "6 shared prompts" not in format_scorecard(scorecard, TERMINAL, brief=True)
+    warnings = tuple(f"Warning {number}." for number in range(5))
+    scorecard = replace(scorecard, warnings=warnings, all_notes=(*warnings, *scorecard.all_notes))
+    assert format_scorecard(scorecard, replace(TERMINAL, height=14), brief=True).count("Warning") == 5

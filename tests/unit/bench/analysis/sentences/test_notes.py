@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.selection import select_models
 from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.stats.intervals import NO_SUMMARY
@@ -17,6 +18,7 @@ from bench.store.records import StoredScore
 from metrics.api import MetricInfo
 from tests.support.rankings import FAR, GROUPS, find_row
 from tests.support.reports import CLIP, make_report, report_from_scores
+from tests.support.table_1 import build_from_videos, make_scored_videos, write_formats
 
 
 def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
@@ -121,3 +123,33 @@ def test_videos_without_any_value_are_not_called_unscored() -> None:
     assert make_report(data.info, records).scorecard.notes == (
         "No model in this table has a score for MAWE: nothing moves.",
     )
+
+
+@pytest.mark.parametrize(
+    ("num_frames", "has_stillness", "warning"),
+    [
+        (49, True, "Videos under 5 s are too short to rule out moving stills and loops."),
+        (49, False, "Videos under 5 s are too short to rule out moving stills and loops."),
+        (50, False, "Videos of B were not checked for stills and loops."),
+        (50, True, ""),
+    ],
+)
+def test_every_table_names_a_skipped_check_for_stills_once(num_frames, has_stillness, warning):
+    videos = []
+    for model in "ab":
+        videos += make_scored_videos(model, (1.0, 1.0, 0.0, 30.0), range(2), num_frames=num_frames, fps=10.0)
+    if not has_stillness:
+        del videos[-1].scores["stillness"]
+    formats = write_formats(build_from_videos(videos))
+    for name in ("terminal", "pipe", "page", "mawe-scuts-clip.tex", "paper-table.tex", "scores.tex", "table1.tex"):
+        text = " ".join(formats[name].split())
+        assert text.count("stills and loops") == bool(warning), name
+        assert warning in text, name
+
+
+@pytest.mark.parametrize(("version", "num_notes"), [("1", 0), ("1+0123abcd", 1)])
+def test_only_a_metric_from_a_plugin_file_justifies_the_advice_to_load_it(version, num_notes):
+    info = build_from_videos(make_scored_videos("a", (1.0, 1.0, 0.0, 30.0), range(1))).info
+    metric = replace(info.metrics[0], name="not_in_the_catalog", version=version)
+    _, notes = load_report_catalog(replace(info, metrics=(metric,), plugins=("mine.py",)), ())
+    assert len(notes) == num_notes
