@@ -12,16 +12,19 @@ jobs:
   full:
     name: All tests on Linux
     runs-on: ubuntu-latest
-    container: python:3.11 # Debian, which tests/browser/install needs
+    container:
+      image: python:3.11-bookworm # Debian, which the install scripts need
+      options: --privileged # The cluster tests create their own namespaces.
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash tests/browser/install
-      - run: bash tests/report/install-tex
-      - run: pip install -c constraints.txt tox-uv
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       # On the workspace's mount, uv links packages from its cache. Copying them would fill the runner's disk.
-      - run: UV_CACHE_DIR="$GITHUB_WORKSPACE/.tox/uv-cache" tox -e py
+      - run: UV_CACHE_DIR="$GITHUB_WORKSPACE/.tox/uv-cache" bash .ci/run
 
   light:
     name: Light installation on ${{ matrix.os }} with Python ${{ matrix.python }}

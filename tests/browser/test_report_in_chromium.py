@@ -18,6 +18,9 @@ from bench.store.store import Store
 from tests.browser.conftest import AXE, FPS, FRAMES, METHODS, PROMPTS, open_page, serve, skip_or_fail
 from tests.support.browser import find_dead_links, read_settled_times, wait_for_script, wait_for_videos
 
+pytestmark = pytest.mark.slow
+
+
 if TYPE_CHECKING:
     from selenium.webdriver import Chrome
 

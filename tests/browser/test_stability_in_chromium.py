@@ -14,6 +14,9 @@ from tests.support.browser import center, find_dead_links, texts, wait_for_video
 from tests.support.sample_run import FPS, NUM_FRAMES, write_video
 from tests.support.stable_runs import stability_run, stability_scores
 
+pytestmark = pytest.mark.slow
+
+
 VIDEOS = {
     "blurry": [stability_scores(3.0), stability_scores(6.0)],
     "steady": [stability_scores(), stability_scores(stagnation=4.0)],

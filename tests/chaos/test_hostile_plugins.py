@@ -12,7 +12,7 @@ from tests.chaos.hostile import METHODS, METRICS, killing_plugin_source, plugin_
 from tests.support.commands import call
 from tests.support.tiny_grid import arguments, videos, write_first_chunks, write_inputs
 
-pytestmark = pytest.mark.chaos
+pytestmark = [pytest.mark.chaos, pytest.mark.slow]
 
 EXECUTORS = {
     "serial": ("--executor", "serial", "--set", "run.max_retries=0"),

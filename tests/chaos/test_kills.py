@@ -25,7 +25,7 @@ from tests.chaos.snapshots import leftover_files, snapshot_results
 from tests.support.commands import call
 from tests.support.tiny_grid import arguments, environment, write_first_chunks, write_inputs
 
-pytestmark = pytest.mark.chaos
+pytestmark = [pytest.mark.chaos, pytest.mark.slow]
 
 OPTIONS = ("--executor", "processes", "--workers", "2", "--seeds", "0,1")
 SIGNALS = (signal.SIGKILL, signal.SIGTERM, signal.SIGINT)

@@ -4,7 +4,7 @@ import pytest
 
 from tests.chaos.grid import run_schedules
 
-pytestmark = pytest.mark.chaos
+pytestmark = [pytest.mark.chaos, pytest.mark.slow]
 
 BATCHES = 2
 """The forked schedules are split into this many tests, so that `pytest -n` can run them side by side."""

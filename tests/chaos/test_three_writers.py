@@ -7,7 +7,11 @@ import pytest
 
 from tests.support.tiny_grid import environment
 
-pytestmark = [pytest.mark.chaos, pytest.mark.skipif(sys.platform != "linux", reason="forks its writers")]
+pytestmark = [
+    pytest.mark.chaos,
+    pytest.mark.skipif(sys.platform != "linux", reason="forks its writers"),
+    pytest.mark.slow,
+]
 
 
 @pytest.mark.parametrize("storage", ["folder", "bucket"])

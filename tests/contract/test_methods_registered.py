@@ -65,10 +65,12 @@ def test_contract(loaded: LoadedMethod) -> None:
     assert [finding for finding in findings if not finding.ok] == []
 
 
+@pytest.mark.slow
 def test_methods_with_models_report_their_loading_time(loaded: LoadedMethod) -> None:
     assert bool(loaded.loading) == ("device" in method_settings(loaded.plugin, loaded.profile))
 
 
+@pytest.mark.slow
 def test_another_seed_gives_another_video(loaded: LoadedMethod) -> None:
     other = generate_video(loaded.method, loaded.profile, seed=1)
     assert (loaded.video != other).any() == (loaded.plugin.info.name != "still")

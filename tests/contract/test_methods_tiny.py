@@ -29,7 +29,6 @@ SIZE = 16
 
 # diffusers 0.42 hands torch tensors to numpy in its schedulers
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning"),
 ]
 
@@ -226,6 +225,7 @@ def naive(folder: Path, **settings: Any) -> Naive:
     )
 
 
+@pytest.mark.slow
 def test_first_chunk_is_determined_by_prompt_and_seed(text_to_video: Path) -> None:
     model = FirstChunk(
         weights=str(text_to_video), base_height=SIZE, base_width=SIZE, num_frames=4, num_inference_steps=2
@@ -239,6 +239,7 @@ def test_first_chunk_is_determined_by_prompt_and_seed(text_to_video: Path) -> No
     assert (chunk.base != model.draw(make_request("a blue square")).base).any()
 
 
+@pytest.mark.slow
 def test_first_chunk_depends_on_the_scheduler(text_to_video: Path) -> None:
     settings = {"weights": str(text_to_video), "base_height": SIZE, "base_width": SIZE, "num_frames": 4}
     schedulers = ["", "DDIMScheduler", "DPMSolverMultistepScheduler"]
@@ -249,6 +250,7 @@ def test_first_chunk_depends_on_the_scheduler(text_to_video: Path) -> None:
         FirstChunk(**settings, scheduler="Nobody").draw(make_request())
 
 
+@pytest.mark.slow
 def test_first_chunk_reports_missing_weights(text_to_video: Path, tmp_path: Path) -> None:
     with pytest.raises(MissingWeightsError, match="mini:nobody"):
         FirstChunk(weights="mini:nobody").draw(make_request())
@@ -261,6 +263,7 @@ def test_first_chunk_reports_missing_weights(text_to_video: Path, tmp_path: Path
         refined.draw(make_request())
 
 
+@pytest.mark.slow
 def test_first_chunk_is_refined_if_a_refiner_is_set(text_to_video: Path, tmp_path: Path) -> None:
     import torch
     from diffusers import UNet3DConditionModel
@@ -283,10 +286,12 @@ def test_first_chunk_is_refined_if_a_refiner_is_set(text_to_video: Path, tmp_pat
     np.testing.assert_array_equal(refined.frames, second.frames)
 
 
+@pytest.mark.slow
 def test_naive(text_to_video: Path) -> None:
     assert_contract(naive(text_to_video), naive(text_to_video), first_chunk(), reads_prompt=True, reads_start=False)
 
 
+@pytest.mark.slow
 def test_naive_batch_size_only_affects_rounding(text_to_video: Path) -> None:
     one = run(naive(text_to_video), make_request(), first_chunk())
     three = run(naive(text_to_video, batch=3), make_request(), first_chunk())
@@ -305,10 +310,12 @@ def svd(folder: Path, **settings: Any) -> Svd:
     return Svd(**sizes | settings, arguments={**Svd().arguments, "num_inference_steps": 2, **arguments})
 
 
+@pytest.mark.slow
 def test_svd(stable_video: Path) -> None:
     assert_contract(svd(stable_video), svd(stable_video), first_chunk(), reads_prompt=False, reads_start=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "settings", [{}, {"width": 2 * SIZE, "pad": "every_chunk"}, {"width": 2 * SIZE, "unpad": False}]
 )
@@ -336,6 +343,7 @@ def test_svd_matches_its_pipeline_called_chunk_by_chunk(stable_video: Path, sett
     )
 
 
+@pytest.mark.slow
 def test_svd_settings_change_the_video(stable_video: Path) -> None:
     reference = run(svd(stable_video), make_request(), first_chunk())
     for change in [{"motion_bucket_id": 20}, {"fps": 25.0}, {"noise_aug_strength": 0.5}, {"max_guidance_scale": 9.0}]:
@@ -358,6 +366,7 @@ def test_invalid_settings_are_rejected() -> None:
         next(Seine(height=68, width=68).generate(make_request(), first_chunk()))
 
 
+@pytest.mark.slow
 def test_half_precision_runs(text_to_video: Path) -> None:
     assert (
         run(
@@ -371,16 +380,19 @@ def i2vgen_xl(folder: Path, **settings: Any) -> I2vgenXl:
     return I2vgenXl(weights=str(folder), num_frames=4, height=SIZE, width=SIZE, num_inference_steps=2, **settings)
 
 
+@pytest.mark.slow
 def test_i2vgen_xl(i2vgen: Path) -> None:
     assert_contract(i2vgen_xl(i2vgen), i2vgen_xl(i2vgen), first_chunk(), reads_prompt=True, reads_start=True)
 
 
+@pytest.mark.slow
 def test_i2vgen_xl_doubles_the_image_latents(i2vgen: Path) -> None:
     twice = run(i2vgen_xl(i2vgen), make_request(), first_chunk())
     once = run(i2vgen_xl(i2vgen, double_image_latents=False), make_request(), first_chunk())
     assert (twice != once).any()
 
 
+@pytest.mark.slow
 def test_prompt_padding_token_changes_the_video(i2vgen: Path, videocrafter: Path) -> None:
     for build, folder in ((i2vgen_xl, i2vgen), (freenoise_videocrafter, videocrafter)):
         zero, tokenizer_fill = (
@@ -391,6 +403,7 @@ def test_prompt_padding_token_changes_the_video(i2vgen: Path, videocrafter: Path
             build(folder, text_fill="end")
 
 
+@pytest.mark.slow
 def test_i2vgen_xl_preserves_the_global_random_state(i2vgen: Path) -> None:
     import torch
 
@@ -408,11 +421,13 @@ def sparsectrl(folder: Path, **settings: Any) -> SparseCtrl:
     return SparseCtrl(**{name: str(folder / location) for name, location in locations.items()}, **settings)
 
 
+@pytest.mark.slow
 def test_sparsectrl(animatediff: Path) -> None:
     methods = [sparsectrl(animatediff) for _ in range(2)]
     assert_contract(methods[0], methods[1], first_chunk(), reads_prompt=True, reads_start=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("num_conditioning", [1, 4])
 def test_sparsectrl_yields_only_new_frames(animatediff: Path, num_conditioning: int) -> None:
     chunks = list(
@@ -423,6 +438,7 @@ def test_sparsectrl_yields_only_new_frames(animatediff: Path, num_conditioning: 
     assert [len(chunk) for chunk in chunks] == ([5, 4] if num_conditioning == 1 else [2, 2, 2, 2, 1])
 
 
+@pytest.mark.slow
 def test_sparsectrl_reads_every_conditioning_frame(animatediff: Path) -> None:
     start_chunk = first_chunk()
     reference = run(sparsectrl(animatediff), make_request(num_frames=18), start_chunk)
@@ -433,6 +449,7 @@ def test_sparsectrl_reads_every_conditioning_frame(animatediff: Path) -> None:
         assert (reference != changed).any() == (offset <= 4), offset
 
 
+@pytest.mark.slow
 def test_sparsectrl_adapter_lora(animatediff: Path, tmp_path: Path) -> None:
     import torch
 
@@ -466,18 +483,21 @@ def freenoise_videocrafter(folder: Path, **settings: Any) -> FreeNoise:
     return FreeNoise(**locations, height=SIZE, width=SIZE, **settings)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shared_start", ["none", "noised"])
 def test_freenoise_animatediff(animatediff: Path, shared_start: str) -> None:
     methods = [freenoise_animatediff(animatediff, shared_start=shared_start) for _ in range(2)]
     assert_contract(methods[0], methods[1], first_chunk(), reads_prompt=True, reads_start=shared_start == "noised")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shared_start", ["none", "noised", "continue"])
 def test_freenoise(videocrafter: Path, shared_start: str) -> None:
     methods = [freenoise_videocrafter(videocrafter, shared_start=shared_start) for _ in range(2)]
     assert_contract(methods[0], methods[1], first_chunk(), reads_prompt=True, reads_start=shared_start != "none")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("num_shared", "num_frames", "lengths"), [(1, 2, [1]), (3, 11, [8]), (11, 13, [2]), (8, 8, [])]
 )
@@ -494,6 +514,7 @@ def test_freenoise_animatediff_cannot_continue(animatediff: Path) -> None:
         freenoise_animatediff(animatediff, shared_start="continue")
 
 
+@pytest.mark.slow
 def test_freenoise_generates_any_length_as_one_chunk(videocrafter: Path, animatediff: Path) -> None:
     for method in (freenoise_videocrafter(videocrafter), freenoise_animatediff(animatediff)):
         for num_frames in (5, 8, 11):
@@ -521,6 +542,7 @@ def test_freenoise_rejects_a_short_first_chunk_and_invalid_options(videocrafter:
             freenoise_videocrafter(videocrafter, **invalid)
 
 
+@pytest.mark.slow
 def test_freenoise_depends_on_the_schedule(videocrafter: Path) -> None:
     uniform, trailing = (
         run(freenoise_videocrafter(videocrafter, schedule=schedule), make_request(), first_chunk())
@@ -529,6 +551,7 @@ def test_freenoise_depends_on_the_schedule(videocrafter: Path) -> None:
     assert (uniform != trailing).any()
 
 
+@pytest.mark.slow
 def test_freenoise_decodes_in_chunks(animatediff: Path, videocrafter: Path) -> None:
     for make, folder in ((freenoise_animatediff, animatediff), (freenoise_videocrafter, videocrafter)):
         unchunked = run(make(folder), make_request(), first_chunk())

@@ -26,7 +26,7 @@ from generators.weights import required_weights
 from tests.support import tiny_modern
 from tests.support.models.tiny_presets import PROFILE, SECTIONS, TINY, tiny_settings
 
-pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
+pytestmark = pytest.mark.filterwarnings("ignore")
 
 PIPELINES = [name for name, section in SECTIONS.items() if section[CLASS_KEY] == "diffusers_video"]
 PROGRAMS = [name for name in SECTIONS if name not in PIPELINES]
@@ -44,6 +44,7 @@ def test_preset_arguments_are_valid_for_the_pipeline(name: str) -> None:
     assert set(adapter.arguments) <= check_arguments(adapter.pipeline, adapter.facts, adapter.arguments, False)
 
 
+@pytest.mark.slow
 def test_wan_image_encoders_stay_in_float32(tmp_path: Path) -> None:
     preset = resolve_settings(DiffusersVideo, strip_description(SECTIONS["wan21_i2v_14b"]), {}, "wan21_i2v_14b")
     precision = {name: preset[name] for name in ("dtype", "part_dtypes")}
@@ -162,6 +163,7 @@ def run_program_preset(name: str, clone: Path, prompt: str = "a red ball", seed:
     return np.concatenate(list(adapter.generate(Request(prompt, seed, 240, 32, 48, 16.0), start)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["self_forcing", "deep_forcing", "infinity_rope"])
 def test_self_forcing_presets_generate_past_the_cache_length(name: str, tmp_path: Path) -> None:
     (tmp_path / "inference.py").write_text(SELF_FORCING.format(root=str(Path(__file__).parents[2])))
@@ -203,6 +205,7 @@ write_clip(Path(told["--output_folder"], "long_video_output_000.mp4"), frames, 1
 """A fake of CausVid's script, which lies in a subfolder of its clone and accepts no seed."""
 
 
+@pytest.mark.slow
 def test_reward_forcing_accepts_a_prompt_that_is_no_file_name(tmp_path: Path) -> None:
     (tmp_path / "inference.py").write_text(REWARD_FORCING.format(root=str(Path(__file__).parents[2])))
     prompt = 'a 1/2 full "café" in 東京'
@@ -210,6 +213,7 @@ def test_reward_forcing_accepts_a_prompt_that_is_no_file_name(tmp_path: Path) ->
     assert (tmp_path / "told").read_text("utf-8") == f"{prompt}\n"
 
 
+@pytest.mark.slow
 def test_causvid_gets_a_seed_and_finds_its_package(tmp_path: Path) -> None:
     script = tmp_path / "minimal_inference/longvideo_autoregressive_inference.py"
     script.parent.mkdir()
@@ -243,6 +247,7 @@ def test_every_requirement_of_a_preset_applies_to_its_command(name: str, tmp_pat
     assert any(problem.is_fatal and "hf download" in problem.message for problem in problems)
 
 
+@pytest.mark.slow
 def test_nova_is_asked_for_a_supported_number_of_latents(tmp_path: Path) -> None:
     (tmp_path / "diffnext").mkdir()
     (tmp_path / "diffnext/pipelines.py").write_text(NOVA)
@@ -251,6 +256,7 @@ def test_nova_is_asked_for_a_supported_number_of_latents(tmp_path: Path) -> None
     assert frames[0, 0, 0, 0] == len("a red ball")
 
 
+@pytest.mark.slow
 def test_seeds_of_fifo_do_not_share_their_start(tmp_path: Path) -> None:
     (tmp_path / "videocrafter_main.py").write_text(FIFO.format(root=str(Path(__file__).parents[2])))
     for name in ("module_of_the_clone.py", *(word for word in SECTIONS["fifo_diffusion"]["argv"] if "/" in word)):

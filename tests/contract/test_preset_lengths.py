@@ -17,8 +17,6 @@ from bench.config.settings import construct, resolve_settings
 from generators.api import InitialChunk, Request, UnsupportedRequestError
 from tests.support.models.tiny_presets import SECTIONS
 
-pytestmark = pytest.mark.slow
-
 SHARED = np.zeros((16, 1, 1, 3), np.uint8)
 
 
@@ -86,6 +84,7 @@ def fake_pipeline(name, monkeypatch):
     return adapter
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SECTIONS)
 def test_a_preset_delivers_every_length(name):
     fake = fake_program if SECTIONS[name][CLASS_KEY] == "command" else fake_pipeline

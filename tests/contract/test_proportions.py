@@ -19,8 +19,7 @@ from generators.frames import to_tensor
 from generators.streaming_t2v import method as streaming
 from generators.streaming_t2v.refiner import Placement
 from metrics.decoding import FrameFormat, read_frames
-
-pytestmark = pytest.mark.slow
+from tests.support.tiers import slow_except
 
 OWN_SIZE = {"height": 160, "width": 208}
 FORMATS = {"square": (120, 120), "wide": (98, 176), "tall": (176, 98)}
@@ -124,7 +123,7 @@ ROUTES = {
 }
 
 
-@pytest.mark.parametrize("shape", FORMATS)
+@pytest.mark.parametrize("shape", slow_except(FORMATS, "wide"))
 @pytest.mark.parametrize("route", ROUTES)
 def test_a_disc_stays_round_and_keeps_its_size(route, shape, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -17,10 +17,7 @@ from generators.api import Frames, InitialChunk, Request
 
 METHODS = {"i2vgen_xl": I2vgenXl, "freenoise": FreeNoise, "dynamicrafter_xl": DynamiCrafterXl}
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning"),
-]
+pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
 
 
 def build_method(name: str, **settings: object) -> Any:
@@ -48,17 +45,20 @@ def generate_chunks(
     return list(model.generate(Request(prompt, 0, num_frames, 32, 32, 10.0), start_chunk or first_chunk()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "lengths"), [("i2vgen_xl", [15, 15, 2]), ("dynamicrafter_xl", [15, 15, 2])])
 def test_fifteen_new_frames_per_chunk(name: str, lengths: list[int]) -> None:
     assert [len(chunk) for chunk in generate_chunks(build_method(name), num_frames=48)] == lengths
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("shared_start", "length"), [("none", 48), ("continue", 32)])
 def test_freenoise_generates_one_chunk(shared_start: str, length: int) -> None:
     model = build_method("freenoise", shared_start=shared_start)
     assert [len(chunk) for chunk in generate_chunks(model, num_frames=48)] == [length]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", METHODS)
 def test_frames_depend_on_prompt_and_first_chunk(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """`test_methods_registered.py` checks that they otherwise depend only on the seed."""

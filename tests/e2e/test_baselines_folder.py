@@ -8,6 +8,8 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
+import av
+import numpy as np
 import pytest
 
 import baselines
@@ -73,6 +75,20 @@ def test_the_example_is_listed_and_passes_the_checks(folder, run_command):
     run_command("check", str(folder / "zoom.py"))
 
 
+def test_the_readmes_method_generates_and_is_scored(folder, run_command):
+    readme = (REPOSITORY / "README.md").read_text("utf-8")
+    (folder / "slide.py").write_text(re.search(r"```python\n(.*?)```", readme, re.DOTALL)[1])
+    run_command("check", folder / "slide.py")
+    store = store_first_chunks()
+    run_command(*RUN, "--executor", "serial", "--methods", "still,slide")
+    records = [record for record in Store(store.path).records() if record.method == "slide"]
+    assert [(record.status, record.num_frames) for record in records] == [("ok", 20)] * 2
+    assert all(record.scores["flickering"].value is not None for record in records)
+    with av.open(store.verified_video(records[0])) as video:
+        frames = [frame.to_ndarray(format="rgb24") for frame in video.decode(video=0)]
+    assert np.array_equal(frames[19], np.roll(frames[7], 24, axis=1))
+
+
 def test_all_includes_a_new_method_and_keeps_its_results_folder(folder):
     before = prepare("all")
     (folder / "zoom.py").write_text(EXAMPLE)
@@ -98,6 +114,7 @@ def test_adding_and_editing_a_method_generates_only_its_videos(run_command, fold
     assert generate("still,zoom") == ["zoom", "zoom"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("snapshot", ["wandb/run-1/files/code", "experiments/first/code"])
 def test_a_snapshot_of_the_code_regenerates_nothing(run_command, folder, snapshot):
     package = write_package(folder)
@@ -127,11 +144,13 @@ def test_an_edit_in_a_package_changes_the_key_and_the_code(folder, has_init):
     assert before.digest != after.digest
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["", "method.py"])
 def test_check_accepts_a_package(run_command, folder, file):
     run_command("check", str(write_package(folder) / file))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "reason"),
     [
@@ -163,6 +182,7 @@ def test_a_dot_in_the_name_is_explained(folder):
     assert "a name with a dot" in find_plugins().broken["method zoom"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file", "advice"),
     [
@@ -213,6 +233,7 @@ def test_a_dangling_link_in_a_package_is_skipped(folder):
     assert find_plugins().methods["zoom"].digest == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_fingerprints", [True, False])
 def test_a_new_file_in_a_package_is_named_before_the_videos_are_replaced(folder, run_command, has_fingerprints):
     def run(*options):
@@ -249,6 +270,7 @@ def test_a_plugin_file_takes_precedence_and_shares_the_key(folder):
     assert find_plugins(["mine.py"]).methods["zoom"].info.title == "Mine"
 
 
+@pytest.mark.slow
 def test_a_worker_rejects_a_file_that_was_edited_after_planning(folder):
     (folder / "zoom.py").write_text(EXAMPLE)
     store_first_chunks()

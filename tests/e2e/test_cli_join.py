@@ -101,6 +101,7 @@ def test_external_videos_are_scored_with_changing_prompts(workdir: Path) -> None
     assert both == [f"{stored.prompt.changes[0].at} {SQUARE}"] * 2
 
 
+@pytest.mark.slow
 def test_external_videos_join_a_run_by_prompt_or_id(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     before = Store("out").info()
     capsys.readouterr()
@@ -126,6 +127,7 @@ def test_external_videos_join_a_run_by_prompt_or_id(workdir: Path, capsys: pytes
     assert set(scores["prompt"]) == {CIRCLE, SQUARE}
 
 
+@pytest.mark.slow
 def test_models_of_earlier_commands_are_kept(workdir: Path) -> None:
     score(("10.mkv", CIRCLE, "Ours", ""))
     assert run("pan") == 0
@@ -137,6 +139,7 @@ def test_models_of_earlier_commands_are_kept(workdir: Path) -> None:
     assert json.loads(Path("out/run.json").read_text())["methods"] == methods
 
 
+@pytest.mark.slow
 def test_model_replaces_only_the_model_of_the_same_name(workdir: Path) -> None:
     score(("10.mkv", CIRCLE, "Ours", ""), ("20.mkv", SQUARE, "Ours", ""))
     score(("30.mkv", CIRCLE, "Theirs", ""))
@@ -144,6 +147,7 @@ def test_model_replaces_only_the_model_of_the_same_name(workdir: Path) -> None:
     assert read_means() == {"Still": 25.0, "Ours": 40.0, "Theirs": 60.0}
 
 
+@pytest.mark.slow
 def test_external_model_of_another_length_is_not_ranked(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with VideoWriter(Path("long.mkv"), 8.0) as video:
         video.write(np.full((15, 16, 24, 3), 90, np.uint8))
@@ -163,6 +167,7 @@ def test_external_model_of_another_length_is_not_ranked(workdir: Path, capsys: p
     assert "other length" not in Path("out/report/table1.csv").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("row", "sentence"),
     [
@@ -183,12 +188,14 @@ def test_incompatible_videos_are_rejected_before_work_starts(
     assert Path("out/run.json").read_bytes() == before
 
 
+@pytest.mark.slow
 def test_method_cannot_reuse_the_name_of_an_external_model(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     score(("10.mkv", CIRCLE, "pan", ""))
     assert run("pan") == 2
     assert "out already has a model 'pan' with external videos" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_report_of_several_folders_needs_an_output_directory(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert (
         call("score", "10.mkv", "20.mkv", "30.mkv", "--out", "more", "--metrics", "brightness", "--plugin", "plugin.py")
@@ -226,6 +233,7 @@ def test_model_lost_in_a_concurrent_write_of_run_json_is_restored(workdir: Path)
     assert Store("out").info().methods == ("still", "ours")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("before", [False, True])
 def test_setting_of_a_failed_command_is_not_stored(
     before: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

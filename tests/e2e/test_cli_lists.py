@@ -99,6 +99,7 @@ def test_models_defined_in_profiles_are_listed(capsys: pytest.CaptureFixture[str
     assert " sections " in rows["mine"]
 
 
+@pytest.mark.slow
 def test_model_with_a_missing_weights_directory_is_not_ready(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
@@ -115,6 +116,7 @@ def test_model_with_a_missing_weights_directory_is_not_ready(
         (folder / "model_index.json").write_text("{}")
 
 
+@pytest.mark.slow
 def test_method_is_ready_once_its_weights_exist(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     own = tmp_path / "own.toml"
     own.write_text(

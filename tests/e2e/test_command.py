@@ -26,6 +26,7 @@ def run(folder: Path, *arguments: str, **environment: str) -> subprocess.Complet
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mine", ["click.py", "difflib.py", "metrics.py", "prompts/__init__.py"])
 def test_files_in_the_working_directory_are_not_imported(mine: str, tmp_path: Path) -> None:
     (tmp_path / mine).parent.mkdir(exist_ok=True)
@@ -50,6 +51,7 @@ def test_importing_bench_leaves_a_users_program_alone(tmp_path: Path) -> None:
     assert output.stdout == "found\n", output.stderr
 
 
+@pytest.mark.slow
 def test_modules_on_pythonpath_do_not_hide_our_packages(tmp_path: Path) -> None:
     for name in OUR_PACKAGES:
         (tmp_path / f"{name}.py").write_text("raise SystemExit('imported')")
@@ -60,6 +62,7 @@ def test_modules_on_pythonpath_do_not_hide_our_packages(tmp_path: Path) -> None:
     assert read_counts(output.stdout) == {"ok": 2}, output.stderr
 
 
+@pytest.mark.slow
 def test_plugin_can_import_its_sibling_modules(tmp_path: Path) -> None:
     (tmp_path / "grey.py").write_text("from metrics.api import mean_or_none as mean")
     (tmp_path / "mine.py").write_text(BRIGHTNESS.replace("mean_or_none(", "mean(") + "\nfrom grey import mean\n")
@@ -75,6 +78,7 @@ def test_missing_dependency_suggests_activating_the_environment(tmp_path: Path) 
     assert "Traceback" not in output.stderr
 
 
+@pytest.mark.slow
 def test_trailing_shell_comment_is_ignored(tmp_path: Path) -> None:
     """Interactive zsh passes the comment of a pasted line on as arguments."""
     output = run(tmp_path, "-m", "bench", "list", "metrics", "#", "which", "--columns")
@@ -86,6 +90,7 @@ def test_results_directory_shadows_nothing(tmp_path: Path) -> None:
     assert run(tmp_path, "-m", "bench", "--help").returncode == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "expected"), [("longvideo-bench rep", "report"), ("longvideo-bench run --exec", "--executor")]
 )

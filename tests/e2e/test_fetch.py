@@ -69,6 +69,7 @@ def generate_frames(weights_dir: str) -> np.ndarray:
     return np.concatenate([*method.generate(Request("a ball", 0, 18, 64, 64, 10.0), start)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["", "weights of mine"])
 def test_interrupted_fetch_resumes_and_the_weights_are_usable(place: str, tmp_path: Path) -> None:
     folder = str(tmp_path / place) if place else ""

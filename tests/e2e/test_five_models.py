@@ -18,8 +18,6 @@ from bench.studies.readme import README, format_readme_scorecard
 from metrics.cards import load_cards
 from tests.conftest import REPOSITORY
 
-pytestmark = pytest.mark.slow
-
 BUNDLE = REPOSITORY / "results/published/five-models.zip"
 
 
@@ -54,6 +52,7 @@ def test_all_models_are_ranked_and_their_typical_failures_are_named(report):
     assert "CausVid also flashes by 12% every 3.75 s (60 frames)" in summary
 
 
+@pytest.mark.slow
 def test_a_diagnostic_that_cannot_be_shortened_is_named_in_a_footnote_and_not_in_captions(report):
     assert report.duration_note.endswith("on the first 59.81 s.")
     assert "Repetition covers the whole videos." in report.notes
@@ -65,10 +64,12 @@ def test_all_but_two_models_differ_significantly(report):
     assert significant_pairs(tests).equals(tests[~is_close_pair])
 
 
+@pytest.mark.slow
 def test_the_readme_shows_the_scorecard(tmp_path):
     assert format_readme_scorecard(unpack(BUNDLE, tmp_path)) in (REPOSITORY / README).read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 def test_the_card_summarizes_the_variants(sources):
     variants = compare_variants(sources)
     assert len(variants) == 3

@@ -66,6 +66,7 @@ def test_requirements_are_printed_before_any_of_them_is_installed() -> None:
     assert printed.split() == [requirement for requirement in listed if not requirement.startswith("#")]
 
 
+@pytest.mark.slow
 def test_videos_are_scored_reported_and_compared(videos: Path) -> None:
     scored = command(videos, "score", "old", "new", "--prompts", "a fox", "--metrics", "scuts,exposure", "--out", "run")
     assert scored.returncode == 0, scored.stderr
@@ -74,6 +75,7 @@ def test_videos_are_scored_reported_and_compared(videos: Path) -> None:
     assert "Exposure" in compared.stdout, compared.stderr
 
 
+@pytest.mark.slow
 def test_breaks_lists_events_and_skipped_checks(videos: Path) -> None:
     result = command(videos, "breaks", "new/fox")
     assert result.returncode == 0, result.stderr
@@ -81,11 +83,13 @@ def test_breaks_lists_events_and_skipped_checks(videos: Path) -> None:
     assert "fetch degradation" in result.stderr
 
 
+@pytest.mark.slow
 def test_neural_metric_explains_how_to_install_torch(videos: Path) -> None:
     scored = command(videos, "score", "old", "--metrics", "scuts,mawe", "--out", "mawe")
     assert "skipped mawe: the light installation has no torch. Run `pip install $(python -m" in scored.stderr
 
 
+@pytest.mark.slow
 def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None:
     scored = command(videos, "score", "new", "--reference", "old", "--out", "default")
     assert scored.returncode == 0, scored.stderr
@@ -94,6 +98,7 @@ def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None
     assert "weights are missing" not in scored.stdout + scored.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "skipped"),
     [
@@ -112,6 +117,7 @@ def test_one_note_names_torch_as_the_cause(videos: Path, tmp_path: Path, line: s
     assert "--redo" not in output
 
 
+@pytest.mark.slow
 @needs_posix
 def test_a_dry_run_still_explains_videos_that_a_run_has_skipped(videos: Path) -> None:
     line = ["run", "--methods", "still", "--prompts", "1", "--out", "skipped"]
@@ -119,6 +125,7 @@ def test_a_dry_run_still_explains_videos_that_a_run_has_skipped(videos: Path) ->
     assert "note: skipped 1 video: the light installation" in command(videos, *line, "--dry-run").stdout
 
 
+@pytest.mark.slow
 @needs_posix
 def test_doctor_does_not_claim_that_a_network_can_run(videos: Path) -> None:
     output = command(videos, "doctor", "still", "truth").stdout
@@ -126,6 +133,7 @@ def test_doctor_does_not_claim_that_a_network_can_run(videos: Path) -> None:
     assert "truth: can run here" in output
 
 
+@pytest.mark.slow
 def test_flow_metrics_are_scored_with_dis(videos: Path) -> None:
     line = "score new --flow dis --set metrics.mawe.size=0 --set metrics.seams.size=0 --set metrics.stillness.size=0"
     scored = command(videos, *line.split(), "--fps", "8", "--chunk", "8", "--out", "dis", "--json", "dis.json")
@@ -134,6 +142,7 @@ def test_flow_metrics_are_scored_with_dis(videos: Path) -> None:
     assert [name for name, value in video["values"].items() if value is None] == ["clip", "stagnation"]  # under 6 s
 
 
+@pytest.mark.slow
 def test_missing_weights_are_detected_without_importing_torch(videos: Path, tmp_path: Path) -> None:
     environment = {**os.environ, "TORCH_HOME": str(tmp_path), "HF_HUB_CACHE": str(tmp_path)}
     line = [sys.executable, "-X", "importtime", "-m", "bench", "score", "new", "--prompts", "a fox", "--out", "full"]
@@ -145,6 +154,7 @@ def test_missing_weights_are_detected_without_importing_torch(videos: Path, tmp_
     assert "skipped mawe, clip and seams" in note
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", ["doctor", "doctor svd --profile paper"])
 def test_command_that_needs_torch_explains_how_to_install_it(videos: Path, line: str) -> None:
     output = command(videos, *line.split())

@@ -87,6 +87,7 @@ def drifting(levels: int) -> np.ndarray:
     return np.broadcast_to(ramp[:, None, None, None], (16, 32, 32, 3)).copy()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("in_process")
 def test_all_samples_of_a_prompt_count_across_calls(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics=["exposure"])
@@ -100,6 +101,7 @@ def test_all_samples_of_a_prompt_count_across_calls(tmp_path: Path) -> None:
     assert scores.groupby("step").size().to_dict() == {0: 1, 1: 1, 2: 1, 7: 3}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("in_process")
 def test_a_batch_and_a_list_are_several_videos_and_blocks_of_frames_are_one(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics=["scuts"])
@@ -109,6 +111,7 @@ def test_a_batch_and_a_list_are_several_videos_and_blocks_of_frames_are_one(tmp_
         assert len(load(tmp_path).query(f"step == {step}")) == videos
 
 
+@pytest.mark.slow
 def test_processes_that_log_their_share_of_a_step_add_up(tmp_path: Path) -> None:
     """The processes log concurrently, like the ranks of distributed training."""
     share = """
@@ -125,6 +128,7 @@ print(Monitor(sys.argv[2], profile="mini", metrics=["exposure"]).log(3, np.full(
     assert scores.status.tolist() == ["ok"] * 3
 
 
+@pytest.mark.slow
 def test_non_video_input_is_rejected(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics=["flickering"])
     with pytest.raises(MetricError, match="frame 16 is a str"):
@@ -156,6 +160,7 @@ def test_a_prompt_that_is_not_a_string_is_rejected(tmp_path: Path) -> None:
         Monitor(tmp_path).log(1, [drifting(0)], [None])
 
 
+@pytest.mark.slow
 def test_a_requested_metric_without_weights_is_explained(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -164,6 +169,7 @@ def test_a_requested_metric_without_weights_is_explained(
     assert capsys.readouterr().err.count("python -m bench fetch mawe") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("in_process")
 def test_a_video_that_a_padded_sampler_repeats_counts_once(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics="exposure, scuts")
@@ -175,6 +181,7 @@ def test_a_video_that_a_padded_sampler_repeats_counts_once(tmp_path: Path) -> No
     assert len(load(tmp_path).query("metric == 'exposure'")) == 2
 
 
+@pytest.mark.slow
 def test_logging_leaves_the_random_state_of_the_training_process_alone(tmp_path: Path) -> None:
     state = random.getstate()
     Monitor(tmp_path, profile="mini", metrics="exposure").log(1, drifting(0), "rain")
@@ -210,6 +217,7 @@ def train(folder: Path, levels: int, before: str = "", after: str = "", **variab
     return json.loads(ended.stdout)
 
 
+@pytest.mark.slow
 def test_a_resumed_training_replaces_the_videos_of_its_rank(tmp_path: Path) -> None:
     assert train(tmp_path, 120)["exposure"] > 0
     assert train(tmp_path, 0)["exposure"] == 0
@@ -218,6 +226,7 @@ def test_a_resumed_training_replaces_the_videos_of_its_rank(tmp_path: Path) -> N
     assert len(load(tmp_path / "out")) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("layout", "before"),
     [("{}.py", "import baselines, generators, metrics, prompts"), ("{}/__init__.py", "")],

@@ -83,12 +83,14 @@ def test_one_call_plots_a_line_per_model(folder, in_memory):
     np.testing.assert_array_equal(lines["again"], lines["Self-Forcing"])
 
 
+@pytest.mark.slow
 def test_a_comparison_prints_the_table_of_the_command(folder):
     versions = [f"{folder}/run:steady", f"{folder}/run:self_forcing"]
     printed = CliRunner().invoke(cli, ["compare", *versions, "--fail-if-worse"]).stdout
     assert repr(bench.compare(*versions)) == printed.rstrip("\n")
 
 
+@pytest.mark.slow
 def test_the_terminal_shows_measured_metrics_under_the_titles_of_the_page(folder):
     arguments = ["score", str(folder / "steady"), "--metrics", "stillness,flickering,clip", "--out", str(folder / "b")]
     arguments += ["--set", "metrics.clip.weights=mini:clip_score", "--executor", "serial"]

@@ -16,7 +16,7 @@ from metrics.api import AssumedFps
 from metrics.failures.rules import FAILURE_KINDS
 from tests.support import useless_videos as videos
 
-pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:.*broken from the start")]
+pytestmark = pytest.mark.filterwarnings("ignore:.*broken from the start")
 
 NAME = "time_to_failure"
 FPS = videos.FPS
@@ -94,6 +94,7 @@ def in_memory(clips):
     return {name: metrics.score_frames(frames, FPS, metrics=NAME) for name, frames in clips["failing"].items()}
 
 
+@pytest.mark.slow
 def test_every_interface_gives_a_video_the_same_time_and_cause(folder, in_memory):
     expected = {name: (scores[NAME].value, scores[NAME].parts["cause"]) for name, scores in in_memory.items()}
     assert [cause for _, cause in expected.values()] == list(FAILURE_KINDS)
@@ -108,6 +109,7 @@ def test_every_interface_gives_a_video_the_same_time_and_cause(folder, in_memory
     assert (from_file.value, from_file.parts["cause"]) == expected["reset"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures", "without_previews")
 def test_every_interface_gives_a_model_the_same_mean(folder, in_memory):
     times = [scores[NAME].value for scores in in_memory.values()]
@@ -127,6 +129,7 @@ def test_every_interface_gives_a_model_the_same_mean(folder, in_memory):
     assert means == dict.fromkeys(means, pytest.approx(expected))
 
 
+@pytest.mark.slow
 def test_a_monitor_logs_the_same_mean_and_every_cause(clips, in_memory, tmp_path):
     monitor = bench.Monitor(tmp_path, profile="gate", fps=FPS)
     logged = monitor.log(1, [*clips["failing"].values(), videos.draw_honest_video(0)], prompt=[*FAULTS, "clean"])
@@ -136,6 +139,7 @@ def test_a_monitor_logs_the_same_mean_and_every_cause(clips, in_memory, tmp_path
     assert [logged[f"failed_{cause}"] for cause in FAULTS] == [0.1] * len(FAULTS)
 
 
+@pytest.mark.slow
 def test_scores_in_memory_say_why_the_video_fails(in_memory):
     assert repr(in_memory["freeze"]).endswith("The video fails at 6.1 s: it freezes.")
     assert in_memory["freeze"].to_dataframe().set_index("metric").loc[NAME, "unit"] == "s"

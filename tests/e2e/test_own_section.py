@@ -21,9 +21,10 @@ SECTION, PROGRAM = (
     for heading in ("## A diffusers pipeline", "## An external program")
 )
 
-pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
+pytestmark = pytest.mark.filterwarnings("ignore")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_tutorial_section_generates_videos_and_a_report(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

@@ -94,6 +94,7 @@ def test_commands_work_without_linux_interfaces(folder):
         assert result.returncode == 0, f"{line}: {result.stderr}"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_downloaded_weights")
 def test_scoring_imports_no_posix_only_module(folder):
     result = run_python(folder, WITHOUT_POSIX_MODULES, "-m", "bench", "score", "old", "--profile", "gate")

@@ -24,6 +24,9 @@ from metrics.failures.rules import RECURRING_JUMPS
 from tests.conftest import REPOSITORY
 from tests.support.reports import make_report
 
+pytestmark = pytest.mark.slow
+
+
 BUNDLE = REPOSITORY / "results/published/mini-50.zip"
 
 

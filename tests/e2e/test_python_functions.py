@@ -46,6 +46,7 @@ def pictures(folder: Path) -> Path:
     return folder
 
 
+@pytest.mark.slow
 def test_script_without_a_main_guard_runs_once_with_workers(workdir: Path) -> None:
     Path("mine.py").write_text(SCRIPT)
     output = subprocess.run(
@@ -107,6 +108,7 @@ def test_invalid_arguments_raise_before_any_work(workdir: Path, arguments: dict,
     assert not Path("new").exists()
 
 
+@pytest.mark.slow
 def test_failed_video_is_returned_instead_of_raising(workdir: Path) -> None:
     Path("plugin.py").write_text(
         (WALK + BRIGHTNESS).replace("size = min", "assert 'red' not in request.prompt; size = min")
@@ -125,6 +127,7 @@ def test_offline_mode_is_restored_after_a_call(monkeypatch: pytest.MonkeyPatch, 
     assert "HF_HUB_OFFLINE" not in os.environ
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mine", ["metrics.py", "metrics/__init__.py", "generators.py", "baselines/__init__.py"])
 def test_file_that_shadows_our_package_is_reported(mine: str, tmp_path: Path) -> None:
     (tmp_path / mine).parent.mkdir(exist_ok=True)

@@ -34,6 +34,9 @@ from tests.support.commands import ClosingLine, read_closing_line
 from tests.support.repositories import write_changing_methods
 from tests.support.tiny_grid import BRIGHTNESS, environment
 
+pytestmark = pytest.mark.slow
+
+
 pytest.importorskip("ray", reason="the extra `ray` is not installed")
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -15,6 +15,9 @@ from generators.mini.grammar import SHAPES
 from tests.conftest import REPOSITORY
 from tests.support.tiny_grid import environment
 
+pytestmark = pytest.mark.slow
+
+
 JOB = yaml.safe_load(
     re.findall(r"```yaml\n(.*?)```", (REPOSITORY / "docs/guides/regression-gate.md").read_text("utf-8"), re.S)[0]
 )
@@ -53,7 +56,6 @@ def steps(folder: Path, seed: int, loss: float, names: tuple[str, ...]) -> int:
     return 0
 
 
-@pytest.mark.slow
 def test_job_passes_for_equal_and_fails_for_worse_versions(tmp_path: Path) -> None:
     assert list(STEPS) == ["Install", "Sample", "Score", "Compare"]
     (tmp_path / "eval").mkdir()

@@ -86,6 +86,7 @@ def objects(location: str) -> dict[str, int]:
     return {path.removeprefix(root + "/"): about["size"] for path, about in files.find(root, detail=True).items()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["serial", "processes"])
 def test_a_run_in_a_bucket_equals_a_run_in_a_folder(
     bucket: str, executor: str, capsys: pytest.CaptureFixture[str]
@@ -113,6 +114,7 @@ def test_a_run_in_a_bucket_equals_a_run_in_a_folder(
     assert {name: size for name, size in objects(remote_url).items() if name.endswith(".mkv")} == videos
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_the_report_of_a_bucket_is_written_beside_the_run(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
     remote_url = f"{bucket}/run"
@@ -124,6 +126,7 @@ def test_the_report_of_a_bucket_is_written_beside_the_run(bucket: str, capsys: p
     assert "report/index.html" in objects(remote_url)
 
 
+@pytest.mark.slow
 def test_external_videos_are_scored_into_a_bucket(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
     remote_url = f"{bucket}/scores"
     for name, level in (("a.mkv", 10), ("b.mkv", 30)):
@@ -148,6 +151,7 @@ def test_external_videos_are_scored_into_a_bucket(bucket: str, capsys: pytest.Ca
     assert "report/index.html" in objects(remote_url)
 
 
+@pytest.mark.slow
 def test_failures_are_logged_in_the_bucket(bucket: str) -> None:
     import fsspec
 
@@ -161,6 +165,7 @@ def test_failures_are_logged_in_the_bucket(bucket: str) -> None:
     assert log.count("ZeroDivisionError: division by zero\n") == 2
 
 
+@pytest.mark.slow
 def test_a_missing_or_corrupt_video_in_a_bucket_is_regenerated(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
     import fsspec
 
@@ -216,6 +221,7 @@ def test_missing_storage_package_is_named_in_the_error() -> None:
         open_store("gs://bucket/run")
 
 
+@pytest.mark.slow
 def test_reading_a_bucket_leaves_no_copies_of_its_videos(bucket: str) -> None:
     writer = open_store(bucket)
     writer.open(stores.info("run", ["still"]))
@@ -238,6 +244,7 @@ def test_reading_a_bucket_leaves_no_copies_of_its_videos(bucket: str) -> None:
     assert list(reader.path.rglob("*.mkv")) == []
 
 
+@pytest.mark.slow
 def test_records_in_a_bucket_are_ordered_by_their_upload(bucket: str) -> None:
     writer = open_store(bucket)
     writer.open(stores.info("run", ["still"]))
@@ -248,6 +255,7 @@ def test_records_in_a_bucket_are_ordered_by_their_upload(bucket: str) -> None:
     assert [record.prompt for record in open_store(bucket).records_of_methods(["still"])] == [otter, fox]
 
 
+@pytest.mark.slow
 def test_a_metric_is_added_to_the_videos_in_a_bucket(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
     import fsspec
 

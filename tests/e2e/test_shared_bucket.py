@@ -80,6 +80,7 @@ def save_records(store):
     return [store.save(stores.record("mine", prompt, 1.0, source="/a.mp4", scores={})) for prompt in stores.PROMPTS]
 
 
+@pytest.mark.slow
 def test_updates_between_a_read_and_its_write_are_kept(server):
     slow, quick = open_store(server.url), open_store(server.url)
     base, _, _ = save_records(slow)
@@ -112,6 +113,7 @@ def test_records_may_change_or_vanish_after_the_listing(server, monkeypatch):
     assert [record.title for record in open_store(server.url).records_of_methods(["mine"])] == 2 * ["A longer title"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("conditions", ["supported", "ignored", "refused", "never matching"])
 def test_shards_work_with_any_server_and_warn_without_exclusive_creation(server, bench, conditions):
     def before(method, path, environ):
@@ -147,6 +149,7 @@ def test_updates_stay_conditional_if_the_server_rejects_a_quoted_etag(server):
     assert store.coordination.describe_unsafe_storage() == ""
 
 
+@pytest.mark.slow
 def test_credentials_may_be_limited_to_reading_and_writing_the_run(server, bench):
     def before(method, path, environ):
         is_listing = "list-type" in environ["QUERY_STRING"]
@@ -158,6 +161,7 @@ def test_credentials_may_be_limited_to_reading_and_writing_the_run(server, bench
         assert bench.generated == [0]
 
 
+@pytest.mark.slow
 def test_errors_name_the_address_and_the_remedy(server, bench):
     bench(format_run(server))
     for name in (*server.files.glob(f"{server.url}/starts/*.mkv"), *server.files.glob(f"{server.url}/cells/pan/*.mkv")):
@@ -174,6 +178,7 @@ def test_errors_name_the_address_and_the_remedy(server, bench):
     assert len(server.requests) == 1
 
 
+@pytest.mark.slow
 def test_a_second_report_downloads_no_video_and_removes_only_its_own_files(server, bench):
     bench(format_run(server))
     bench(f"report {server.url}")
@@ -190,6 +195,7 @@ def test_a_second_report_downloads_no_video_and_removes_only_its_own_files(serve
     assert server.files.cat_file(f"{server.url}/report/filmstrip.pdf") != filmstrip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("num_prompts", [2, pytest.param(50, marks=pytest.mark.by_hand)])
 def test_resuming_takes_one_request_per_record_and_first_chunk(server, bench, num_prompts):
     sections = " ".join(f"--set methods.{name}.class=still" for name in "abcdefghi")

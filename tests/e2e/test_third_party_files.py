@@ -45,6 +45,7 @@ def sample(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
+@pytest.mark.slow
 def test_plugins_listed_in_run_json_are_not_imported(run_command, sample: Path) -> None:
     def curves(*options: str) -> set[str]:
         run_command("report", "run", *options)
@@ -72,6 +73,7 @@ env = { API_KEY = "sk-0123456789" }
 """
 
 
+@pytest.mark.slow
 def test_secret_in_a_program_environment_is_not_stored(
     run_command, sample: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -156,6 +158,7 @@ def test_impossible_number_gives_a_clear_error(value: str, tmp_path: Path) -> No
         load_profile(str(tmp_path / "mine.toml"))
 
 
+@pytest.mark.slow
 def test_workers_do_not_import_from_the_working_directory(tmp_path: Path) -> None:
     (tmp_path / "longvideo-bench").write_text("from bench.cli import main\nmain()")  # as the installed command is
     folder = tmp_path / "theirs"

@@ -10,6 +10,9 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
+
 REPOSITORY = Path(__file__).resolve().parents[2]
 
 PROBE = """
@@ -107,7 +110,6 @@ ignore_missing_imports = True
 """
 
 
-@pytest.mark.slow
 def test_wheel_provides_type_information(installed, tmp_path):
     """Without `py.typed`, a user's mypy would ignore our signatures."""
     environment = tmp_path / "environment"

@@ -29,7 +29,10 @@ from tests.support.models.quick_settings import generate_video, method_settings,
 from tests.support.models.tiny_presets import SECTIONS, TINY, tiny_settings
 from tests.support.small_metrics import RAFT, small_metrics
 
-pytestmark = pytest.mark.filterwarnings("ignore")  # diffusers and transformers warn about tiny configurations
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.filterwarnings("ignore"),  # diffusers and transformers warn about tiny configurations
+]
 
 REFINED = {"streaming_t2v": "streaming_t2v_refined"}
 """The `paper` profile runs StreamingT2V with its refiner, so the test uses the refined toy model."""

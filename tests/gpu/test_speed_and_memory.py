@@ -22,7 +22,7 @@ from metrics.flow.raft_streaming import RaftFlow
 from metrics.runtime.precision import full_float32
 from tests.parity.goldens import official_mawe
 
-pytestmark = pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU on this machine")
+pytestmark = [pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU on this machine"), pytest.mark.slow]
 
 DEVICE = "cuda"
 SIDE = 720

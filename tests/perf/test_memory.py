@@ -7,6 +7,8 @@ from metrics.motion.mawe import Mawe
 from metrics.scoring import VideoScorer
 from tests.perf.memory import measure_allocated, measure_resident, needs_heap_statistics, run_in_fresh_process
 
+pytestmark = pytest.mark.slow
+
 
 def measure_growth(measure):
     frame = np.random.default_rng(0).integers(0, 255, (512, 512, 3), dtype=np.uint8)
@@ -24,7 +26,7 @@ def measure_growth(measure):
 @pytest.mark.parametrize(
     ("measure", "limit"),
     [
-        pytest.param(measure_allocated, 4, id="allocated", marks=[pytest.mark.slow, needs_heap_statistics]),
+        pytest.param(measure_allocated, 4, id="allocated", marks=needs_heap_statistics),
         pytest.param(measure_resident, 32, id="resident", marks=pytest.mark.by_hand),
     ],
 )

@@ -1,6 +1,6 @@
 """Compare the speed of the metrics with plain reference loops in the same process.
 
-The default suite compares networks by FLOPs. Tests marked `by_hand` compare single-threaded CPU time.
+The slow tier compares networks by FLOPs. Tests marked `by_hand` compare single-threaded CPU time.
 """
 
 import itertools
@@ -17,6 +17,9 @@ from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import pair_numbers
 from tests.parity.goldens import official_mawe
 from tests.perf.arithmetic import count_flops
+
+pytestmark = pytest.mark.slow
+
 
 REQUIRED_SPEEDUP = {256: 1.3, 720: 2.0}
 

@@ -58,7 +58,7 @@ print(json.dumps({
 }))
 """
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="reads peak memory from /proc")
+pytestmark = [pytest.mark.skipif(sys.platform != "linux", reason="reads peak memory from /proc"), pytest.mark.slow]
 
 
 def measure_phase(folder: Path, phase: str) -> dict[str, float]:
@@ -84,7 +84,6 @@ def resumed(folder: Path) -> dict[str, float]:
     return result
 
 
-@pytest.mark.slow
 def test_ten_thousand_finished_videos_resume_with_little_memory_and_without_torch(resumed: dict[str, float]) -> None:
     assert resumed["left"] == 0
     assert not resumed["torch"]

@@ -25,6 +25,9 @@ from metrics.flow.raft_streaming import RaftFlow
 from metrics.scoring import VideoScorer
 from metrics.vbench.flickering import Flickering
 
+pytestmark = pytest.mark.slow
+
+
 HEIGHT, WIDTH = 480, 832
 
 DINO_SPEEDUP, CLIP_SPEEDUP, RAFT_SPEEDUP, PIXEL_SPEEDUP = 0.9, 1.0, 1.2, 3.0

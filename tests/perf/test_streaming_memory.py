@@ -17,12 +17,14 @@ from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.flickering import Flickering
 from tests.perf.memory import measure_allocated, measure_resident, needs_heap_statistics, run_in_fresh_process
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("measure", "warm_up", "num_frames", "limit"),
     [
         # 600 frames take 28 MiB, of which 1.2 MiB of features is kept.
-        pytest.param(measure_allocated, 200, 600, 4, id="short", marks=[pytest.mark.slow, needs_heap_statistics]),
+        pytest.param(measure_allocated, 200, 600, 4, id="short", marks=needs_heap_statistics),
         # 8,000 frames take 375 MiB, of which 11 MiB are kept. Per frame, that is 848 bytes of statistics, 128 bytes
         # of features and five Python floats for flow. Keeping separate small arrays would fragment the heap by 66 MiB.
         pytest.param(measure_resident, 2_000, 8_000, 30, id="long", marks=pytest.mark.by_hand),

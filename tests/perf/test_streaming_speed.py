@@ -3,7 +3,7 @@
 The reference loop follows the official pipeline. In every window it encodes the prompt, the anchor frame and two unused
 latents, and decodes all frames. In every step it runs both guidance branches through all of CAM as one doubled batch.
 
-The default suite counts FLOPs. The timing test is marked `by_hand`.
+The slow tier counts FLOPs. The timing test is marked `by_hand`.
 """
 
 from __future__ import annotations
@@ -20,6 +20,9 @@ from bench.config.profile import load_profile
 from generators.streaming_t2v.method import StreamingT2V
 from generators.streaming_t2v.streaming import StreamingStage, StreamState
 from tests.perf.arithmetic import count_flops
+
+pytestmark = pytest.mark.slow
+
 
 PROMPT = "a red circle bouncing up and down on grass"
 
@@ -82,7 +85,6 @@ def measure_cpu_seconds(run: Run) -> float:
     return time.process_time() - start_time
 
 
-@pytest.mark.slow
 def test_same_frames_with_1_6_times_fewer_flops(runs: tuple[Run, Run]) -> None:
     ours, plain = runs
     frames: list[Tensor] = []

@@ -49,12 +49,14 @@ def test_a_module_that_the_plugin_imported_first_can_be_configured():
     assert generate("second") == {"mine": 60}
 
 
+@pytest.mark.slow
 def test_the_method_stays_in_the_program_beside_another_method():
     importlib.import_module("state").GAIN = 50
     write({"other.py": define_method("other", "level = 70")})
     assert generate("out", "other") == {"mine": 50, "other": 70}
 
 
+@pytest.mark.slow
 def test_a_metric_gets_the_values_of_the_program():
     importlib.import_module("state").GAIN = 5
     write({"scoring/level.py": define_metric("levels += state.GAIN", "import state")})
@@ -62,6 +64,7 @@ def test_a_metric_gets_the_values_of_the_program():
     assert generate("out", "other") == {"mine": 75, "other": 75}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_run_before", [False, True])
 def test_an_edited_module_is_imported_again_with_a_warning_until_it_is_reloaded(has_run_before, capsys):
     state = importlib.import_module("state")
@@ -75,6 +78,7 @@ def test_an_edited_module_is_imported_again_with_a_warning_until_it_is_reloaded(
     assert generate("reloaded") == {"mine": 120}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "top",
     [
@@ -89,6 +93,7 @@ def test_a_repository_may_have_modules_named_like_ours(top, capsys):
     assert "is hidden by the benchmark's own module" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_plugin_that_parses_arguments_ignores_those_of_the_program(monkeypatch):
     monkeypatch.setattr(sys, "argv", ["train.py", "--steps", "3"])
     write({"mine.py": define_method("mine", "level = 90", "import argparse\nargparse.ArgumentParser().parse_args()")})
@@ -96,6 +101,7 @@ def test_a_plugin_that_parses_arguments_ignores_those_of_the_program(monkeypatch
     assert sys.argv[1:] == ["--steps", "3"]
 
 
+@pytest.mark.slow
 def test_an_import_that_fails_because_the_plugins_folder_comes_first_names_both_files():
     both_files = r"gives \S*repo/state.py, and not \S*/state.py"
     write({"repo/state.py": "", "repo/mine.py": define_method("mine", "from state import GAIN as level")})
@@ -106,6 +112,7 @@ def test_an_import_that_fails_because_the_plugins_folder_comes_first_names_both_
         run("mine", "repo/mine.py")
 
 
+@pytest.mark.slow
 def test_a_variable_that_the_program_sets_between_calls_replaces_the_default_of_the_plugin(monkeypatch):
     top = "import os\nos.environ.setdefault('GRAY_LEVEL', '50')\n"
     write({"mine.py": define_method("mine", "level = int(os.environ['GRAY_LEVEL'])", top)})
@@ -114,6 +121,7 @@ def test_a_variable_that_the_program_sets_between_calls_replaces_the_default_of_
     assert generate("second") == {"mine": 80}
 
 
+@pytest.mark.slow
 def test_a_variable_that_a_module_sets_while_the_method_loads_holds_in_every_call():
     write({"state.py": "import os\nos.environ['GRAY_LEVEL'] = '90'"})
     write({"mine.py": define_method("mine", "import os, state; level = int(os.environ.get('GRAY_LEVEL', 20))")})

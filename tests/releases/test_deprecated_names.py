@@ -77,6 +77,7 @@ def run_python(*arguments, cwd=None):
     return subprocess.run([sys.executable, *arguments], cwd=cwd, capture_output=True, text=True, check=True)
 
 
+@pytest.mark.slow
 def test_script_sees_one_warning_with_its_own_line(tmp_path):
     (tmp_path / "script.py").write_text("import sys\nfrom metrics.video import probe\nprint('bench' in sys.modules)\n")
     done = run_python("script.py", cwd=tmp_path)
@@ -85,6 +86,7 @@ def test_script_sees_one_warning_with_its_own_line(tmp_path):
     assert done.stdout == "False\n"
 
 
+@pytest.mark.slow
 def test_running_an_old_module_warns():
     done = run_python("-m", "bench.validate.breaks", "--help")
     assert "DeprecationWarning: bench.validate.breaks is deprecated" in done.stderr

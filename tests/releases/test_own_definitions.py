@@ -121,6 +121,7 @@ FOLDERS = {
 RUN_INFO = Path(__file__).with_name("89182ff8") / "run" / "run.json"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("group", FOLDERS)
 def test_a_group_continues_the_newest_of_its_earlier_folders(group):
     for folder in FOLDERS[group].values():

@@ -67,6 +67,7 @@ def test_a_folder_keeps_its_videos_and_their_mode_for_further_prompts(capsys):
     assert not continues_start(replace(OPTIONS, seeds=[1]))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("switch", [with_mode(OPTIONS, "continue"), replace(OPTIONS, redo="all")])
 def test_a_folder_changes_its_mode_for_good_on_request(switch):
     store = store_own_first_frames(OPTIONS)

@@ -51,6 +51,7 @@ def test_the_counts_of_videos_keep_their_place_after_the_means(report):
     assert header == [*MEANS, "n", "excluded", "pending", "failed", "main finding"]
 
 
+@pytest.mark.slow
 def test_the_second_formula_of_mawe_moves_no_cell_and_follows_the_earlier_remarks(report):
     videos = []
     for video in report.results.records:

@@ -56,6 +56,7 @@ def test_installed_metric_wins_over_a_later_name_only(monkeypatch):
     assert found["mawe"].value == metrics.BUILT_IN["mawe"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_plugins_with_later_names_are_scored_reported_and_compared(tmp_path, monkeypatch):
     names = ["fidelity", "degradation", "stagnation", "stable_time"]
@@ -73,6 +74,7 @@ def test_plugins_with_later_names_are_scored_reported_and_compared(tmp_path, mon
     bench("compare", "mine:mine", "mine:other")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_report_prints_that_it_omits_the_curves_of_a_plugin_with_a_later_name(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -83,6 +85,7 @@ def test_report_prints_that_it_omits_the_curves_of_a_plugin_with_a_later_name(tm
     assert "No curves for Brightness" in " ".join(bench("report", "mine").output.split())
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 @pytest.mark.parametrize("options", [[], ["--quiet"]])
 def test_report_prints_that_it_omits_the_curves_of_a_plugin(tmp_path, options):

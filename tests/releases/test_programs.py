@@ -34,6 +34,7 @@ from tests.support.releases import SAMPLES_FOLDER
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "line",
     [

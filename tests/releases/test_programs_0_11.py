@@ -59,6 +59,7 @@ def test_other_weights_get_their_own_default_folder():
     assert len(list(Path("results").iterdir())) == 2
 
 
+@pytest.mark.slow
 def test_a_folder_for_weights_that_were_missing_keeps_the_finished_videos():
     body = "level = 50; self.needs and resolve_weights(self.weights_dir)"
     top = "from generators.weights import resolve_weights\n"
@@ -71,6 +72,7 @@ def test_a_folder_for_weights_that_were_missing_keeps_the_finished_videos():
     assert len(list(Path("results").iterdir())) == 1
 
 
+@pytest.mark.slow
 def test_the_earlier_title_of_a_sweep_selects_its_model():
     write({"model.py": define_method("mine", "level = 50", fields="negative: str | None = None")})
     sweep = {"methods.plain.class": "mine", "methods.guided.class": "mine", "methods.guided.negative": "blur"}
@@ -79,6 +81,7 @@ def test_the_earlier_title_of_a_sweep_selects_its_model():
     assert set(scores[scores["seed"] == 0].select_models("plain (negative=default)")["method"]) == {"plain"}
 
 
+@pytest.mark.slow
 def test_a_subclass_of_command_may_fix_a_setting():
     write({"model.py": SUBCLASS})
     assert get_means(run("mine", "model.py")).keys() == {"mine"}

@@ -7,6 +7,8 @@ import pytest
 import bench
 from tests.support.repositories import SETTINGS, define_method, define_metric, write
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("num_refused", [3, 7])
 def test_a_method_that_refuses_its_first_prompts_gets_the_others(num_refused, tmp_path, monkeypatch):

@@ -24,8 +24,14 @@ from tests.conftest import shared_data
 from tests.releases.sample import COMMANDS, PLUGINS, tables_of
 from tests.support.command_lines import bench
 from tests.support.releases import SAMPLES_FOLDER
+from tests.support.tiers import slow_except
 
 RELEASES = sorted(path.parent for path in SAMPLES_FOLDER.glob("*/mine.toml"))
+NEWEST, *_, OLDEST = (
+    SAMPLES_FOLDER / commit
+    for commit in re.findall(r"\| `(\w+)` \|", (SAMPLES_FOLDER / "README.md").read_text("utf-8"))
+)
+WITH_BUNDLE = [path for path in RELEASES if (path / "bundle.zip").is_file()]
 
 # The profiles of the samples use a deprecated setting.
 pytestmark = [
@@ -34,7 +40,7 @@ pytestmark = [
 ]
 
 
-@pytest.fixture(params=RELEASES, ids=lambda path: path.name)
+@pytest.fixture(params=slow_except(RELEASES, OLDEST, NEWEST), ids=lambda path: path.name)
 def sample(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return a working copy of a release's sample, with its plugins at the paths listed in run.json."""
     folder = tmp_path / "sample"
@@ -90,6 +96,7 @@ def test_scores_open_with_their_original_numbers(sample: Path) -> None:
     assert sorted(path.name for path in (sample / "scores").iterdir()) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "sample", [SAMPLES_FOLDER / "d6e5b39", SAMPLES_FOLDER / "56d0f12"], indirect=True, ids=lambda path: path.name
 )
@@ -134,6 +141,7 @@ def test_scores_are_reused_or_recomputed_with_a_reason(sample: Path) -> None:
     bench("verify", "scores")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sample", [path for path in RELEASES if path.name == "d6e5b39"], indirect=True)
 def test_workers_do_not_bring_back_the_replaced_scores(sample: Path) -> None:
     worker = open_store("scores", records=False)  # Workers start before the command writes run.json.
@@ -160,13 +168,14 @@ def test_scores_json_keeps_its_keys(sample: Path) -> None:
 
 
 @pytest.mark.usefixtures("blank_figures")
-@pytest.mark.parametrize("sample", [path for path in RELEASES if (path / "bundle.zip").is_file()], indirect=True)
+@pytest.mark.parametrize("sample", slow_except(WITH_BUNDLE, NEWEST), indirect=True)
 def test_a_bundle_and_judgements_open(sample: Path) -> None:
     bench("report", "bundle.zip", "--out", "page")
     assert set(pd.read_csv(sample / "page/table1.csv")["title"]) == {"Drift", "Still"}
     assert "1 judgement" in bench("judge", "judgements.json", "--out", "run").output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 def test_larger_results_open_with_every_stored_score(release: Path, tmp_path: Path) -> None:
     """The data folder has more of each release's results, such as long videos and those of `Monitor`."""

@@ -34,3 +34,13 @@ def test_positional_arguments_of_the_first_release():
     with pytest.warns(DeprecationWarning, match="Passing arguments to Seine by position"):
         seine = Seine("my_weights", "my_base", 8)
     assert (seine.weights, seine.base, seine.num_frames) == ("my_weights", "my_base", 8)
+
+
+@pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
+def test_the_functions_for_a_programs_log(tmp_path):
+    from baselines.adapters.program.process_group import read_log_tail, redact_errors
+
+    (tmp_path / "log").write_text("old\nfirst\n\nsecond\n")
+    assert read_log_tail(tmp_path / "log", since=4) == "first | second"
+    with pytest.raises(ValueError, match=r"^refused \$KEY$"), redact_errors({"KEY": "0123456789"}):
+        raise ValueError("refused 0123456789")

@@ -71,6 +71,7 @@ def test_the_earlier_design_of_the_forgetting_study_prints_its_columns(capsys):
     assert "| CLIP drift | CLIP of the last 10 s | color accuracy, % | shape accuracy, % |" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "written"),
     [([], {"docs/studies/toy-benchmark/curves.png", "paper-curves.png"}), (["--out", "mine.png"], {"mine.png"})],

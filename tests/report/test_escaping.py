@@ -54,6 +54,7 @@ def test_escape_sequences_are_removed_completely() -> None:
     )
 
 
+@pytest.mark.slow
 def test_csv_files_are_escaped_and_load_keeps_the_original_text(store: Store) -> None:
     report = write_report(store).parent
     (row,) = csv.DictReader(io.StringIO((report / "videos.csv").read_text()))

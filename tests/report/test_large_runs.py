@@ -58,6 +58,7 @@ def test_a_large_run_shows_a_sample_of_videos_and_explains_it(page: Path) -> Non
     assert 6 <= len(shown) <= MAX_PREVIEWS
 
 
+@pytest.mark.slow
 def test_all_videos_are_shown_on_request(store: Store, tmp_path: Path) -> None:
     page = write_report(store, folder=tmp_path / "all", options=ReportOptions(all_videos=True))
     assert len(set(re.findall(r'"key":"first-[^"]*"', page.read_text()))) == 2 * MAX_PREVIEWS

@@ -27,6 +27,7 @@ def write_example(mode="official", **options):
     return write_formats(build_full_report(build_from_videos(videos).results.sources, ReportOptions(**options)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
@@ -56,10 +57,12 @@ def test_an_unranked_model_has_a_sign_except_in_the_cells_that_programs_read():
     assert ". Not ranked: Gamma (" in formats["table1.tex"]
 
 
+@pytest.mark.slow
 def test_a_pipe_with_three_columns_marks_a_joint_first_place():
     assert "1st in SCuts" in find_row(write_example(metrics="mawe_appendix,scuts,clip")["pipe"], "Beta")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("length", "limit", "sentence"),
     [

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.preview_selection import limit_previews
 from bench.reporting import write_report
@@ -15,6 +17,7 @@ from tests.support.reports import make_report, make_sources
 from tests.support.stable_runs import stability_run, stability_scores
 
 
+@pytest.mark.slow
 def test_the_summary_precedes_every_file(store, tmp_path, blank_figures):
     events = []
 
@@ -42,6 +45,7 @@ def test_large_videos_are_previewed_by_prompt_and_prompts_with_failures_come_fir
     assert names == ["a/p0", "a/p4", "a/p7", "b/p0", "b/p7"]
 
 
+@pytest.mark.slow
 def test_the_page_lists_videos_without_a_preview_and_all_videos_adds_them(store, tmp_path, monkeypatch, blank_figures):
     monkeypatch.setattr("bench.analysis.leaderboard.preview_selection.PREVIEW_PIXELS", 0)
     page = write_report(store, folder=tmp_path).read_text()

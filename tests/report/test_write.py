@@ -40,8 +40,6 @@ from metrics.api import MetricInfo
 from tests.support.reports import make_report
 from tests.support.sample_run import NUM_FRAMES, PROMPTS, read_csv, record, row, run_info
 
-pytestmark = pytest.mark.slow
-
 
 def test_a_carriage_return_does_not_split_a_row_of_videos_csv() -> None:
     told = pd.DataFrame({"text": ["one\rtwo"], "value": [1.5], "video": [""], "record": ["a/k1.json"]})
@@ -66,6 +64,7 @@ def test_a_missing_value_in_an_extra_column_is_not_written_as_nan(tmp_path: Path
     assert authors == ["extra.author", "Ada", "Ada", "", ""]
 
 
+@pytest.mark.slow
 def test_csv_holds_full_precision(report: Path, data: Report) -> None:
     lines = {line["method"]: line for line in read_csv(report / "table1.csv")}
     assert float(lines["alpha"]["wobble_mean"]) == row(data, "alpha").scores["wobble"].mean
@@ -75,6 +74,7 @@ def test_csv_holds_full_precision(report: Path, data: Report) -> None:
     assert float(lines["beta"]["peak_rss_mb"]) == 104.0
 
 
+@pytest.mark.slow
 def test_markdown_is_one_table_with_marks_counts_and_notes(data: Report, report: Path) -> None:
     text = (report / "table1.md").read_text()
     alpha = next(line for line in text.splitlines() if line.startswith("| Alpha"))
@@ -87,6 +87,7 @@ def test_markdown_is_one_table_with_marks_counts_and_notes(data: Report, report:
     assert len({line.count("|") for line in heads}) == 1
 
 
+@pytest.mark.slow
 def test_latex_is_booktabs_with_everything_escaped(data: Report, report: Path) -> None:
     info = replace(data.info, prompt_set="a_b & 50%")
     hostile = replace(
@@ -117,6 +118,7 @@ TITLES = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("pdflatex")
 @pytest.mark.parametrize("page", [("twocolumn", "margin=1in"), ("onecolumn", "textwidth=5.5in")])
 def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, page: tuple[str, str]) -> None:
@@ -177,6 +179,7 @@ def test_protocol_latex_has_arrows_and_marks_imported_values() -> None:
     assert "% - too few" in text
 
 
+@pytest.mark.slow
 def test_parquet_is_long_and_complete(report: Path) -> None:
     rows = pq.read_table(report / "scores.parquet").to_pylist()
     beta = [r for r in rows if r["method"] == "beta" and r["metric"] == "match" and r["name"] == "value"]

@@ -27,6 +27,7 @@ def test_a_prompt_that_a_model_rejects_needs_no_download(capsys):
     assert "installed" not in messages
 
 
+@pytest.mark.slow
 def test_a_truncated_file_needs_no_retry_and_is_scored_once_it_is_complete(capsys):
     np.save("clip.npy", np.full((4, 16, 16, 3), 90, np.uint8))
     content = Path("clip.npy").read_bytes()

@@ -30,7 +30,6 @@ def few_steps() -> list[str]:
     return [word for setting in settings for word in ("--set", setting)]
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_every_default_model_is_generated_and_reported(tmp_path: Path) -> None:
     out = str(tmp_path / "run")

@@ -72,6 +72,7 @@ def run(command=f"{COMMAND} --out 'my run'"):
     return result.output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["my_model/noise.py", "latest/unet/model.bin"])
 def test_a_changed_file_is_named_until_the_printed_command_is_run(file):
     assert "Reused 0 of 1 video." in run()
@@ -122,6 +123,7 @@ def test_samples_of_an_earlier_release_are_compared_with_a_rounded_time(rounded_
     assert list_changes(f"others/{rounded_ns}/whole") == ["last.ckpt"]
 
 
+@pytest.mark.slow
 def test_added_and_removed_checkpoints_in_a_folder_are_named():
     run()
     Path("latest/step_2000.pt").write_text("3")
@@ -156,6 +158,7 @@ def write_program(argument, template=""):
     return COMMAND.replace("--plugin my_method.py", "--profile mine.toml") + " --out 'my run'"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("argument", "template"),
     [("{file:run.yaml}", "files.'run.yaml' = '{seed: {seed}, ckpt: last.ckpt}'"), ("run.yaml", "")],
@@ -169,6 +172,7 @@ def test_a_checkpoint_that_a_configuration_names_is_watched(argument, template):
     assert "warning: last.ckpt changed after" in run(command)
 
 
+@pytest.mark.slow
 def test_a_checkpoint_without_a_stored_fingerprint_is_compared_by_time():
     Path("run.yaml").write_text("ckpt: last.ckpt")
     command = write_program("run.yaml")
@@ -202,6 +206,7 @@ def test_the_files_that_a_configuration_names(name, text, expected):
     assert set(files) == {f"configs/{name}", *expected}
 
 
+@pytest.mark.slow
 def test_videos_of_earlier_releases_are_compared_by_time():
     run()
     store = Store("my run")

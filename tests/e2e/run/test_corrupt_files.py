@@ -17,6 +17,7 @@ from tests.support.tiny_grid import arguments, videos, write_first_chunks
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
 
+@pytest.mark.slow
 def test_truncated_files_are_reported_and_regenerated(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command() == 0
     before = videos("out")
@@ -33,6 +34,7 @@ def test_truncated_files_are_reported_and_regenerated(here: Path, capsys: pytest
     assert videos("out") == before
 
 
+@pytest.mark.slow
 def test_a_truncated_run_json_is_rewritten(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command() == 0
     before = json.loads(Path("out/run.json").read_text())
@@ -57,6 +59,7 @@ def zero_the_end(path: Path) -> None:
     path.write_bytes(content[:200] + bytes(len(content) - 200))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", [flip_a_bit, zero_the_end])
 def test_a_corrupt_video_is_regenerated_when_it_is_read(
     here: Path, capsys: pytest.CaptureFixture[str], damage: Callable[[Path], None]
@@ -83,6 +86,7 @@ def test_a_corrupt_video_is_regenerated_when_it_is_read(
     assert capsys.readouterr().out == "out: 2 records, 2 videos, 4 first chunks: all intact\n"
 
 
+@pytest.mark.slow
 def test_contact_sheets_omit_corrupt_videos(here: Path) -> None:
     assert command() == 0
     (video, _) = sorted(Path("out").glob("cells/walk/*.mkv"))
@@ -98,6 +102,7 @@ def test_verify_reports_a_missing_run(here: Path, capsys: pytest.CaptureFixture[
         assert words in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_verify_reads_everything_and_changes_nothing(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command() == 0
     record, start = min(Path("out").glob("cells/walk/*.json")), min(Path("out").glob("starts/*.json"))
@@ -115,6 +120,7 @@ def test_verify_reads_everything_and_changes_nothing(here: Path, capsys: pytest.
     assert before == {p: (p.lstat().st_mtime_ns, p.lstat().st_size) for p in Path("out").rglob("*")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["torn", "header", "flip", "pipe"])
 def test_corrupt_first_chunk_is_not_passed_to_a_method(
     here: Path, damage: str, capsys: pytest.CaptureFixture[str]

@@ -20,6 +20,7 @@ def _project(tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "plugin",
     [

@@ -18,6 +18,7 @@ def test_invalid_number_of_prompts_is_rejected(run_grid, prompts: str) -> None:
     assert run_grid(prompts=prompts, code=ConfigError.exit_code).err.count("\n") == 1
 
 
+@pytest.mark.slow
 def test_dry_run_shows_pending_work_and_changes_nothing(run_grid) -> None:
     before = sorted(Path().rglob("*"))
     output = run_grid("--dry-run").out
@@ -83,6 +84,7 @@ def test_a_run_checks_its_gpu_before_it_stores_anything(
     assert not Path("other").exists()
 
 
+@pytest.mark.slow
 def test_new_folder_points_to_a_run_with_reusable_videos(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -41,6 +41,7 @@ def test_a_failing_method_loses_only_its_own_video(
     assert len(videos("out")) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["serial", "processes"])
 def test_skipped_videos_are_generated_once_weights_are_fetched(
     here: Path, capsys: pytest.CaptureFixture[str], executor: str
@@ -81,6 +82,7 @@ def test_skipped_scores_are_computed_once_weights_are_fetched(
     assert "videos]" not in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_missing_weights_of_a_profile_metric_give_a_note(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = ["--metrics", "", "--set", "metrics.darkness.breaks=weights"]
     assert command(*options) == 0
@@ -102,6 +104,7 @@ class Networked:
 """
 
 
+@pytest.mark.slow
 def test_a_method_without_its_weights_is_skipped_before_the_run_and_keeps_its_videos(
     here: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -127,6 +130,7 @@ def test_a_method_without_its_weights_is_skipped_before_the_run_and_keeps_its_vi
     assert read_counts(capsys.readouterr().out) == {"ok": 4}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("fault", "counted"), [("refuses", "skipped"), ("raises", "failed")])
 def test_unsupported_requests_are_retried_only_with_redo(
     here: Path, capsys: pytest.CaptureFixture[str], fault: str, counted: str
@@ -143,6 +147,7 @@ def test_unsupported_requests_are_retried_only_with_redo(
     assert "[2/2 videos]" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_dying_process_loses_only_its_own_video(here: Path) -> None:
     options = ["--set", "methods.faulty.fault=dies", "--set", "methods.faulty.word=red", "--executor", "processes"]
     assert command(*options, methods="faulty,still") == 1
@@ -154,6 +159,7 @@ def test_dying_process_loses_only_its_own_video(here: Path) -> None:
     assert set(status.values()) == {("ok", "")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("breaks", ["begin", "update", "compute"])
 def test_a_faulty_metric_loses_its_own_score_only(here: Path, capsys: pytest.CaptureFixture[str], breaks: str) -> None:
     options = ["--metrics", "darkness,brightness", "--set", f"metrics.darkness.breaks={breaks}"]

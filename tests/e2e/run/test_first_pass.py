@@ -4,6 +4,8 @@ import re
 import shlex
 from pathlib import Path
 
+import pytest
+
 from bench.config.catalog import PAPER_MODELS, find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
@@ -39,6 +41,7 @@ def test_large_models_go_on_model_by_model_and_skip_the_first_pass_if_they_have_
     assert [task.cell.method for task in rest] == 2 * ["naive"] + 2 * ["svd"] + 3 * ["seine"]
 
 
+@pytest.mark.slow
 def test_a_large_model_that_keeps_failing_is_set_aside_until_the_printed_command(here, capsys):
     Path("tiny.toml").write_text(PROFILE.replace("together = true", "together = false"))
     Path("p.txt").write_text("".join(f"prompt {number}\n" for number in range(5)))

@@ -60,6 +60,7 @@ def inputs(here):
         Store("out").save_start(cell.start_key, InitialChunk(gradient, gradient), 8.0)
 
 
+@pytest.mark.slow
 def test_each_fault_is_named_in_the_first_pass_and_reaches_the_bundle(inputs, here, capsys):
     assert call(*arguments(methods="incomplete,killed,noisy,black,still")) == 1
     first_pass = capsys.readouterr().err.partition("First pass")[2].partition("videos]")[0]

@@ -61,6 +61,7 @@ def write_forks(layout="neighbor"):
     return file
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_a_fork_runs_its_own_code_and_an_edit_takes_effect(layout, capsys):
     file = write_forks(layout)
@@ -78,6 +79,7 @@ def test_a_fork_runs_its_own_code_and_an_edit_takes_effect(layout, capsys):
     assert "warning" not in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_fork_comes_before_the_baseline_in_the_working_directory_and_on_the_path(monkeypatch):
     write_forks()
     monkeypatch.chdir("base")
@@ -85,6 +87,7 @@ def test_a_fork_comes_before_the_baseline_in_the_working_directory_and_on_the_pa
     assert get_means(run("base,fork", "plugin.py", "../fork/plugin.py")) == LEVELS
 
 
+@pytest.mark.slow
 def test_two_methods_of_one_file_use_the_repositories_that_their_settings_name():
     body = "sys.path.insert(0, self.repository); from sampler import LEVEL as level"
     write_forks()
@@ -93,6 +96,7 @@ def test_two_methods_of_one_file_use_the_repositories_that_their_settings_name()
     assert get_means(run("base,fork", "both.py")) == LEVELS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("statement", ["import wrapper", "from lab import wrapper", "import by_name as wrapper"])
 def test_a_shared_module_is_bound_to_each_fork(statement):
     write_forks()
@@ -102,6 +106,7 @@ def test_a_shared_module_is_bound_to_each_fork(statement):
     assert get_means(run("base,fork", *PLUGINS)) == LEVELS
 
 
+@pytest.mark.slow
 def test_a_shared_module_runs_once_if_it_is_the_same_for_all(capsys):
     write({"registry.py": "print('registering', file=__import__('sys').stderr)"})
     write({f"{name}/plugin.py": define_method(name, "level = 100", "import registry") for name in LEVELS})
@@ -130,6 +135,7 @@ def test_a_method_and_two_metrics_have_modules_of_the_same_name():
     assert [set(scores.over_time(name)["value"]) for name in ("level", "other")] == [{101}, {102}]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("package", ["lab", "metrics", "lab.v2"])
 def test_relative_imports_in_a_package(package):
     for name, level in LEVELS.items():
@@ -139,6 +145,7 @@ def test_relative_imports_in_a_package(package):
     assert get_means(run("base,fork", *(f"{name}/{package}/plugins/method.py" for name in LEVELS))) == LEVELS
 
 
+@pytest.mark.slow
 def test_repositories_in_the_baselines_folder(monkeypatch):
     write_forks("inside generate")
     monkeypatch.setattr(baselines, "__path__", [*baselines.__path__, str(Path("clone/baselines").absolute())])
@@ -183,6 +190,7 @@ def test_an_installed_package_that_hides_a_fork_is_named(capsys):
     assert re.search(r"`import click` gives .* already imported it. Rename", capsys.readouterr().err)
 
 
+@pytest.mark.slow
 def test_each_fork_gets_its_own_copy_of_a_library(capsys):
     for name, level in LEVELS.items():
         plugin = define_method(name, "from diffusers import LEVEL as level", INSERT)
@@ -191,6 +199,7 @@ def test_each_fork_gets_its_own_copy_of_a_library(capsys):
     assert "warning" not in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_fork_that_lacks_a_module_is_told_where_it_gets_it(capsys):
     write_forks()
     Path("base/sampler.py").rename("base/only_here.py")
@@ -207,6 +216,7 @@ def test_a_copy_of_a_plugin_that_keeps_the_name_is_reported(capsys):
     assert "base/plugin.py is not used" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_module_that_caches_a_checkpoint_loads_the_new_one():
     loader = "import functools, pathlib\nload = functools.cache(lambda: int(pathlib.Path('last.ckpt').read_text()))"
     write({"base/plugin.py": define_method("base", "level = model.load()", "import model"), "base/model.py": loader})
@@ -215,6 +225,7 @@ def test_a_module_that_caches_a_checkpoint_loads_the_new_one():
         assert get_means(run("base", PLUGINS[0], redo="all")) == {"base": level}
 
 
+@pytest.mark.slow
 def test_check_runs_each_plugin_with_its_modules():
     write_forks("inside generate")
     write({"base/sampler.py": ""})

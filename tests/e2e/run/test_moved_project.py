@@ -45,6 +45,7 @@ def list_keys():
     return {record.key for record in Store("out").records()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [shutil.copytree, shutil.move])
 @pytest.mark.parametrize("out", ["out", ""], ids=["named folder", "default folder"])
 def test_a_project_keeps_its_videos_wherever_it_goes(how, out, capsys):
@@ -55,6 +56,7 @@ def test_a_project_keeps_its_videos_wherever_it_goes(how, out, capsys):
     assert "warning" not in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_copy_finishes_the_videos_under_the_keys_of_the_original():
     generate(prompts=1)
     relocate("scratch")
@@ -72,6 +74,7 @@ def test_a_copy_with_another_checkpoint_generates_its_own_videos():
     assert generate() == (200, 2)
 
 
+@pytest.mark.slow
 def test_a_copy_watches_its_own_checkpoint_and_not_the_original(capsys):
     generate()
     relocate("scratch")

@@ -12,7 +12,7 @@ from bench.store.records import Failure
 from tests.conftest import REPOSITORY
 from tests.support.fake_gpus import report_gpus
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("without_downloaded_weights")]
+pytestmark = pytest.mark.usefixtures("without_downloaded_weights")
 
 GPUS = {"V100": ((7, 0), 34.0), "T4": ((7, 5), 16.0), "A100": ((8, 0), 85.0)}
 PLAN = "run --profile table1 --prompts 1 --dry-run --methods"
@@ -36,6 +36,7 @@ def read_step(folder):
     return re.search(rf"bench (run .*--out results/{folder}\b.*)", guide)[1] + " --dry-run"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("gpu", "sizes"), [("V100", (127, 25, 159)), ("T4", (127, 25, 159)), ("A100", (17, 14, 18))], ids=list(GPUS)
 )
@@ -73,6 +74,7 @@ def test_the_cpu_a_cluster_and_toy_models_get_no_warning(bench, options):
     assert WARNING not in bench("T4", f"{PLAN} i2vgen_xl {options}")
 
 
+@pytest.mark.slow
 def test_a_newer_second_gpu_keeps_the_model_in_the_plan(bench, monkeypatch):
     monkeypatch.setattr("torch.cuda.get_device_capability", lambda index: (7 + index, 0))
     plan = bench("V100", f"{PLAN} i2vgen_xl", count=2)

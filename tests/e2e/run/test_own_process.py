@@ -24,8 +24,6 @@ from tests.support.commands import call
 from tests.support.repositories import define_method, define_metric, get_means, run, write, write_changing_methods
 from tests.support.tiny_grid import environment
 
-pytestmark = pytest.mark.slow
-
 RUN = ["run", "--plugin", "scoring/level.py", "--metrics", "level", "--frames", "2", "--out", "out", "--quiet"]
 RUN += ["--set", "video.height=16", "--set", "video.width=16"]
 
@@ -56,6 +54,7 @@ run(",".join(names), *(f"{name}/method.py" for name in names), prompts=2)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seed", "executor"), list(enumerate(["serial", "processes", "python"])))
 def test_every_video_and_score_is_that_of_the_method_alone(seed, executor):
     rng = random.Random(seed)
@@ -98,6 +97,7 @@ def test_the_only_method_of_a_call_keeps_its_settings_and_the_metrics_do_not_get
 # -- the process -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_each_method_is_loaded_once_sees_no_arguments_and_pays_for_its_own_memory():
     top = "import argparse, os\nargparse.ArgumentParser().parse_args()\nWEIGHTS = np.ones(60_000_000, np.uint8)\n"
     body = "print(os.getpid(), file=open('log.out', 'a')); level = 100"
@@ -122,6 +122,7 @@ def test_each_method_is_loaded_once_sees_no_arguments_and_pays_for_its_own_memor
     assert all(60 <= record.cost["peak_rss_mb"] < 100 for record in Store("out").records())
 
 
+@pytest.mark.slow
 def test_idle_methods_give_up_their_process_if_memory_is_short(monkeypatch):
     monkeypatch.setattr("bench.execution.runners.available_memory", lambda: 0)
     body = "print(os.getpid(), len(psutil.Process(os.getppid()).children()), file=open('log.out', 'a')); level = 100"
@@ -133,6 +134,7 @@ def test_idle_methods_give_up_their_process_if_memory_is_short(monkeypatch):
     assert (len(set(pids)), set(counts)) == (4, {str(others + 2)})  # The method's process and its watchdog.
 
 
+@pytest.mark.slow
 def test_a_method_may_change_its_own_settings(monkeypatch):
     monkeypatch.setattr("bench.execution.runners.available_memory", lambda: 0)  # Each video gets a new process.
     fields = "options: dict = dataclasses.field(default_factory=lambda: {'level': 100})"
@@ -142,6 +144,7 @@ def test_a_method_may_change_its_own_settings(monkeypatch):
     assert get_means(run("first,second", prompts=2)) == {"first": 100, "second": 100}
 
 
+@pytest.mark.slow
 def test_a_setting_may_have_a_type_that_the_plugin_defines():
     top = "import collections, enum\nMode = enum.StrEnum('Mode', 'fast slow')\n"
     top += "Size = collections.namedtuple('Size', 'rows columns')\n"
@@ -163,6 +166,7 @@ def test_a_killed_method_fails_its_own_video_with_the_serial_executor(capsys):
     assert finished.scores["level"].value == 100
 
 
+@pytest.mark.slow
 def test_a_method_that_is_killed_between_videos_leaves_no_forked_child_to_block_the_worker():
     fork = "child = multiprocessing.get_context('fork').Process(target=time.sleep, args=[60]); child.start()"
     body = f"{fork}; Path('pids').write_text(f'{{os.getpid()}} {{child.pid}}'); level = 100"
@@ -184,6 +188,7 @@ def test_a_method_that_is_killed_between_videos_leaves_no_forked_child_to_block_
         pytest.fail("the forked child is still running")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("culprit", ["method", "metric"])
 def test_a_crashed_process_leaves_its_output_and_no_server(culprit, capfd):
     crash = "os.system('sleep 600 & echo $! > server'); print('loading'); print('KeyError: vae'); os._exit(3)"
@@ -208,6 +213,7 @@ def test_a_crashed_process_leaves_its_output_and_no_server(culprit, capfd):
     assert not list(Path("out").rglob(".*"))
 
 
+@pytest.mark.slow
 def test_a_video_survives_the_loss_of_the_worker_that_scores_it():
     dies_once = "Path('died').exists() or (Path('died').touch(), __import__('os')._exit(1))"
     write({"scoring/level.py": define_metric(dies_once)})
@@ -216,6 +222,7 @@ def test_a_video_survives_the_loss_of_the_worker_that_scores_it():
     assert Path("log.out").read_text() == "\n"
 
 
+@pytest.mark.slow
 def test_breakpoint_works_with_the_serial_executor():
     write({"mine/method.py": define_method("mine", "level = 100; breakpoint()")})
     options = ["--executor", "serial", "--prompts", "1", "--methods", "mine"]
@@ -225,6 +232,7 @@ def test_breakpoint_works_with_the_serial_executor():
     assert [record.scores["level"].value for record in Store("out").records()] == [150]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("executor", "number", "whole_group"),
     [("serial", signal.SIGINT, True), ("serial", signal.SIGTERM, False), ("processes", signal.SIGTERM, True)],
@@ -251,6 +259,7 @@ def test_an_interrupt_leaves_no_process_and_says_how_to_resume(executor, number,
 READ_WEIGHTS = "level = int(resolve_weights('hub:owner/model/model.pt', self.weights_dir).read_text())"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("when", ["import", "generate"])
 @pytest.mark.parametrize(
     ("setting", "value", "body", "level"),

@@ -13,7 +13,6 @@ from generators.frames import resize
 from tests.support.copying_program import write_clip, write_profile
 
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.usefixtures("without_downloaded_weights"),
     pytest.mark.usefixtures("workdir"),
 ]
@@ -41,6 +40,7 @@ def store_as_earlier_release():
     return store.save(replace(record, stretched=None, start_format=None))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "warning"),
     [
@@ -56,6 +56,7 @@ def test_the_plan_has_the_warnings_that_need_no_video(run_command, options, warn
     assert warning in run_command(f"{plan} {options}").err
 
 
+@pytest.mark.slow
 def test_the_plan_and_the_table_name_a_plugins_frame_rate_and_other_length(run_command):
     Path("hold.py").write_text(PLUGIN.format(frame="last"))
     command = f"{TINY} --plugin hold.py --methods hold"
@@ -65,6 +66,7 @@ def test_the_plan_and_the_table_name_a_plugins_frame_rate_and_other_length(run_c
     assert "cannot be compared" in run_command(f"{TINY} --methods svd --dry-run --frames 30").err
 
 
+@pytest.mark.slow
 def test_a_stretched_first_chunk_is_kept_until_the_advice_is_followed(run_command, monkeypatch):
     command = f"{TINY} --methods still --set video.width=112"
     with monkeypatch.context() as earlier_release:
@@ -102,6 +104,7 @@ def test_the_plan_names_a_requested_crop_or_distortion(run_command):
     assert "stretches" in run_command("run --profile paper --methods svd --dry-run --set methods.svd.unpad=false").err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("frame", "is_swapped"),
     [("last", False), ("last[..., ::-1] // 2", True), ("last * 0 + np.uint8([0, 9, 200])", False)],

@@ -24,6 +24,7 @@ def list_sizes(names):
     return {entry.repository: entry.size_gb for name in names for entry in required_weights(name)}
 
 
+@pytest.mark.slow
 def test_one_fetch_command_covers_table_1(bench):
     plan = bench("run --profile table1 --dry-run --weights-dir 'my weights'")
     (names,) = re.findall(r"bench fetch (.*) --weights-dir 'my weights'`", plan)
@@ -114,6 +115,7 @@ def test_the_prompts_of_the_protocol_are_recognized(bench):
     assert "These are not those" in bench("run --profile table1 --dry-run --methods svd --prompts list.txt")
 
 
+@pytest.mark.slow
 def test_doctor_suggests_a_command_with_the_same_options(bench):
     command = "doctor --profile table1 --set video.num_frames=120 --weights-dir 'my weights'"
     assert f"`{command} svd`" in bench(command)
@@ -121,5 +123,6 @@ def test_doctor_suggests_a_command_with_the_same_options(bench):
     assert "toy version" in bench("doctor svd")
 
 
+@pytest.mark.slow
 def test_doctor_checks_the_methods_that_a_profile_defines(bench):
     assert re.search(r"^wan22_ti2v_5b +lacks [\d.]+ GB of weights", bench("doctor --profile modern"), re.MULTILINE)

@@ -34,6 +34,7 @@ def find_advice(output):
     return re.search("only these videos again: python -m bench (.*)", output)[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("adviser", ["run", "verify"])
 def test_the_printed_command_repairs_only_the_mixed_videos(bench, adviser):
     Path("walk.py").write_text(WALK)
@@ -68,6 +69,7 @@ def test_an_interrupted_repair_is_finished_by_the_same_command(bench, monkeypatc
     assert all("scuts" in record.scores for record in Store("out").records())
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_the_plan_and_the_report_warn_of_mixed_videos(bench):
     mix_first_chunks(bench, "still")
@@ -75,6 +77,7 @@ def test_the_plan_and_the_report_warn_of_mixed_videos(bench):
         assert "1 video did not continue the stored first chunk. To repair this, run: " in bench(command)
 
 
+@pytest.mark.slow
 def test_a_repair_restores_the_settings_of_an_earlier_command(bench):
     mix_first_chunks(bench, "still", "--set methods.other.class=pan")
     bench(f"{STILL} --set methods.other.class=pan --methods other --frames 18 --set first_chunk.guidance_scale=2")
@@ -82,12 +85,14 @@ def test_a_repair_restores_the_settings_of_an_earlier_command(bench):
     assert bench.generated == [7]
 
 
+@pytest.mark.slow
 def test_a_repair_runs_no_code_that_only_the_folder_names(bench):
     Path("walk.py").write_text(WALK)
     mix_first_chunks(bench, "walk", "--plugin walk.py")
     assert "stored videos of walk. Add the --profile, --plugin" in bench("run --out out --redo mixed", code=2)
 
 
+@pytest.mark.slow
 def test_deleted_first_chunks_are_no_mixture(bench):
     bench(STILL)
     bench.gpu = 1

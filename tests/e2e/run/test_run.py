@@ -74,6 +74,7 @@ def test_run_writes_videos_scores_and_costs(here: Path, capsys: pytest.CaptureFi
     assert info.settings["methods"]["walk"] == {"chunk": 5, "pause": 0.0}
 
 
+@pytest.mark.slow
 def test_a_run_with_default_prompts_points_to_the_full_table(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     table = 'whole_table = "all 50.zip"\n'
     Path("tiny.toml").write_text(table + Path("tiny.toml").read_text().replace('"long50"', '"p.txt"'))
@@ -129,6 +130,7 @@ class Product(Brightness):
 """
 
 
+@pytest.mark.slow
 def test_flops_are_counted_once_per_method_and_tf32_settings_are_safe(here: Path) -> None:
     Path("plugin.py").write_text(PLUGIN + NETWORK)
     torch.backends.cuda.matmul.fp32_precision = "tf32"  # set by the calling program
@@ -165,6 +167,7 @@ def test_the_same_command_again_does_nothing_and_loads_nothing(here: Path) -> No
     assert before == {path: path.stat().st_mtime_ns for path in Path("out").glob("cells/*/*")}
 
 
+@pytest.mark.slow
 def test_the_default_folder_is_found_again(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     words = [w for w in arguments() if w not in ("--out", "out")]
     call(*words)
@@ -182,6 +185,7 @@ def test_parallel_and_serial_runs_give_identical_videos(here: Path) -> None:
     assert scores("a") == scores("b")
 
 
+@pytest.mark.slow
 def test_a_progress_bar_in_a_worker_leaves_nothing_behind(here: Path) -> None:
     Path("bars.py").write_text(BARS)
     words = [*arguments("--executor", "processes", methods="bars"), "--plugin", "bars.py"]
@@ -205,6 +209,7 @@ def hold(seed):
 )
 
 
+@pytest.mark.slow
 def test_a_resumed_run_completes_the_first_prompt_first(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     Path("first.txt").write_text("a red circle\n")
     assert command("--prompts", "first.txt", methods="pan") == 0
@@ -243,6 +248,7 @@ def test_another_metric_is_scored_on_the_finished_videos(here: Path) -> None:
     assert changed == {path: path.stat().st_mtime_ns for path in Path("out").glob("cells/*/*.mkv")}
 
 
+@pytest.mark.slow
 def test_changed_settings_of_a_metric_are_scored_again(here: Path) -> None:
     assert command() == 0
     old = scores("out")
@@ -282,12 +288,14 @@ class Watcher:
 """
 
 
+@pytest.mark.slow
 def test_frames_are_streamed_and_released(here: Path) -> None:
     Path("watcher.py").write_text(KEPT)
     assert command("--plugin", "watcher.py", methods="watcher") == 0
     assert {record.reason for record in Store("out").records()} == {""}
 
 
+@pytest.mark.slow
 def test_files_are_synced_before_renaming_and_videos_before_records(
     here: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -327,6 +335,7 @@ def test_a_new_version_of_a_metric_is_scored_again_on_the_same_videos(here: Path
     assert videos("out") == before
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_another_list_of_prompts_in_the_same_folder_keeps_the_means(here: Path) -> None:
     for texts in ("A\nB\nC\nD\n", "B\nC\nD\nE\n"):
@@ -360,6 +369,7 @@ def test_no_first_chunk_is_generated_if_no_method_needs_it(tmp_path: Path) -> No
     assert not list(Path(out, "starts").glob("*.mkv"))
 
 
+@pytest.mark.slow
 def test_a_first_chunk_longer_than_the_video_is_truncated(here: Path) -> None:
     write_first_chunks(Path(), overrides=["video.num_frames=5"])
     assert call(*arguments("--frames", "5")) == 0
@@ -400,6 +410,7 @@ def test_bad_input_gives_a_one_line_error_and_the_right_exit_code(
     assert "Traceback" not in error
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", [["--help"], ["run", "--help"], ["list", "methods"], ["list", "metrics"]])
 def test_help_and_lists_load_nothing_heavy(words: list[str]) -> None:
     script = (
@@ -412,6 +423,7 @@ def test_help_and_lists_load_nothing_heavy(words: list[str]) -> None:
     assert result.stdout.endswith("[]\n")
 
 
+@pytest.mark.slow
 def test_run_json_is_written_before_the_first_video(here: Path) -> None:
     options = ["--set", "methods.faulty.fault=raises"]
     assert command(*options, methods="faulty") == 1

@@ -23,7 +23,7 @@ CROPPED = (
     "Copy is cropped from 96 × 64 to fit 48 × 48, losing 33% of the picture, and timed at 10 fps instead of 8 fps."
 )
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("without_downloaded_weights")]
+pytestmark = pytest.mark.usefixtures("without_downloaded_weights")
 
 
 @pytest.fixture(autouse=True)
@@ -58,6 +58,7 @@ def decode_clip(num_frames=NUM_FRAMES, color_conversion="exact"):
     return np.concatenate(list(VideoReader(CLIP, color_conversion=color_conversion).frames(num_frames=num_frames)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("profile", "color_conversion"), [("modern", "exact"), ("table1", "fast")])
 def test_both_commands_give_the_same_frames_and_scores(profile, color_conversion):
     ran = bench.run("copy", ["a texture"], profile=write_profile(CLIP, extends=profile), out="ran")
@@ -71,6 +72,7 @@ def test_both_commands_give_the_same_frames_and_scores(profile, color_conversion
     assert values["time_to_failure"] < 6  # The clip freezes, so this is not merely its length.
 
 
+@pytest.mark.slow
 def test_a_folder_keeps_the_color_conversion_of_its_programs(run):
     write_profile(CLIP, extends="table1")
     run("--frames 8")
@@ -82,6 +84,7 @@ def test_a_folder_keeps_the_color_conversion_of_its_programs(run):
     assert np.array_equal(read_stored_frames(), decode_clip(8, "fast"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [STATED, "", "width = 32\nheight = 32"], ids=["stated", "unstated", "misstated"])
 def test_a_conversion_is_named_once_with_options_that_avoid_it(run, settings):
     note = CROPPED
@@ -98,6 +101,7 @@ def test_a_conversion_is_named_once_with_options_that_avoid_it(run, settings):
     assert "Copy is" not in run(f"{options} --dry-run").err
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_the_report_repeats_the_note_also_from_a_bundle(run, capsys):
     write_profile(CLIP, video=SQUARE, settings=STATED)
@@ -116,6 +120,7 @@ def test_the_note_also_appears_for_the_videos_of_earlier_releases(run):
     assert CROPPED in run("").out
 
 
+@pytest.mark.slow
 def test_the_plan_has_one_line_per_conversion_and_none_for_our_own_padding(run):
     log = run("--dry-run", methods="self_forcing,longlive,wan22_ti2v_5b,svd,i2vgen_xl,freenoise", profile="modern").err
     assert re.findall(r"^note: (.*)\. To keep", log, re.MULTILINE) == [
@@ -146,6 +151,7 @@ def test_every_preset_and_pipeline_states_its_frame_rate():
     assert [name for name in grid.methods if not grid.native_formats[name].fps] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("methods", "metrics", "is_noted"),
     [
@@ -161,6 +167,7 @@ def test_the_plan_says_when_lossy_videos_will_not_be_compared(run, methods, metr
     assert log.count("cannot be compared on MAWE: the videos differ in compression") == is_noted
 
 
+@pytest.mark.slow
 def test_the_plan_lists_the_deviations_of_the_report(run):
     write_profile(CLIP, extends="table1")
     planned = re.findall(r"^- (.*)", run("--frames 8 --dry-run", metrics="scuts").err, re.MULTILINE)

@@ -34,6 +34,7 @@ def find_command(text: str) -> list[str]:
     return shlex.split(re.search("To include them: `python -m bench (.*?)`", text)[1])
 
 
+@pytest.mark.slow
 def test_the_settings_of_several_earlier_commands_are_named_in_one_list(capsys):
     run("--prompts 1 --methods pan --set methods.pan.chunk=4 --set methods.pan.speed=0.5")
     run("--prompts 1 --methods pan --set methods.pan.chunk=4")
@@ -42,6 +43,7 @@ def test_the_settings_of_several_earlier_commands_are_named_in_one_list(capsys):
     assert "with other settings (chunk, speed)." in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "finding", "rows"),
     [
@@ -65,6 +67,7 @@ def test_hidden_videos_are_counted_and_can_be_included_without_mixing_settings(o
     assert count_videos("out", all_runs=True) == {f"Rendered truth{label}": count for label, count in rows.items()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", ["", "--prompts 3", "--seeds 0,1", "--redo all", "--metrics scuts"])
 def test_a_command_that_hides_nothing_gets_no_note(options, capsys):
     run()
@@ -73,6 +76,7 @@ def test_a_command_that_hides_nothing_gets_no_note(options, capsys):
     assert not re.search("Not shown|leaves out", capsys.readouterr().err)
 
 
+@pytest.mark.slow
 def test_videos_of_edited_code_are_replaced_and_never_share_a_row_with_the_new_ones(capsys):
     code = "from baselines.truth import Truth\nfrom generators.api import method\n"
     code += "@method(name='ours', title='Ours', paper='', licence='', continues_start=False, reads_start=False)\n"
@@ -85,6 +89,7 @@ def test_videos_of_edited_code_are_replaced_and_never_share_a_row_with_the_new_o
     assert count_videos("out", all_runs=True) == {"Ours": 1, "Ours (earlier run)": 1}
 
 
+@pytest.mark.slow
 def test_videos_of_a_release_without_a_history_join_their_row():
     run()
     info = json.loads(Path("out/run.json").read_text())
@@ -103,6 +108,7 @@ def test_another_metric_adds_a_column_as_long_as_the_videos_have_the_earlier_one
     assert set(load("out", all_runs=True).metric) == {"exposure", "scuts"}
 
 
+@pytest.mark.slow
 def test_a_model_that_is_named_is_shown_although_it_has_another_length():
     run()
     run("--methods still --frames 18 --set first_chunk.num_inference_steps=1 --prompts 1")
@@ -110,6 +116,7 @@ def test_a_model_that_is_named_is_shown_although_it_has_another_length():
     assert count_videos("out", methods="truth") == {"Rendered truth": 2}
 
 
+@pytest.mark.slow
 def test_a_video_that_another_folder_shows_is_not_hidden(capsys):
     run(out="first")
     run()
@@ -119,6 +126,7 @@ def test_a_video_that_another_folder_shows_is_not_hidden(capsys):
     assert "leaves out" not in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_compare_gives_a_command_that_pairs_the_hidden_videos(capsys):
     for out in ("old", "new"):
         run(out=out)

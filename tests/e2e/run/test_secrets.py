@@ -19,8 +19,6 @@ from bench.store.store import Store
 from tests.support.commands import call
 from tests.support.tiny_grid import BRIGHTNESS, PROFILE, arguments, write_inputs
 
-pytestmark = pytest.mark.slow
-
 PLUGIN = """
 import os
 import numpy as np
@@ -135,6 +133,7 @@ def read_write_times(pattern: str) -> dict[Path, int]:
     return {path: path.stat().st_mtime_ns for path in Path("out/cells").rglob(pattern)}
 
 
+@pytest.mark.slow
 def test_no_file_has_a_key_and_the_run_resumes(capfd):
     run("remote,program,served", "--executor", "processes", "--workers", "1")
     written = read_write_times("*.json")
@@ -161,6 +160,7 @@ def test_no_file_has_a_key_and_the_run_resumes(capfd):
         assert quote in Path("out/run.log").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", ["fast_attn", "/opt/models/wan", "temporalconsistency", "TemporalConsistency"])
 def test_ordinary_values_stay_in_errors_titles_and_settings(value):
     plugin = PLUGIN.replace("self.api_key", "self.score_key").replace("api_key: str", "score_key: str")
@@ -178,6 +178,7 @@ def test_ordinary_values_stay_in_errors_titles_and_settings(value):
     assert any("score_key=" in title and Path(value).name in title for title in titles), titles
 
 
+@pytest.mark.slow
 def test_keys_that_an_earlier_release_stored_reach_no_report():
     run("remote")
     store = Store("out")
@@ -213,6 +214,7 @@ def test_a_key_that_a_metric_exports_while_it_scores_reaches_no_record():
     assert find_leaks("out/cells") == []
 
 
+@pytest.mark.slow
 def test_a_key_with_a_known_prefix_reaches_no_bundle_under_an_ordinary_name():
     key = "hf_planted" + "x" * 24
     url = f"https://{key}@example.invalid/model.git"

@@ -22,6 +22,7 @@ def bench(tmp_path, monkeypatch, capsys):
     return QuickRuns(monkeypatch, capsys)
 
 
+@pytest.mark.slow
 def test_the_last_line_has_the_progress_of_all_shards(bench):
     for options in ("", "--metrics exposure", "--redo all"):
         first, last = (bench(f"{STILL} {options} --shard {number}/2").splitlines()[-1] for number in (1, 2))
@@ -33,6 +34,7 @@ def test_the_last_line_has_the_progress_of_all_shards(bench):
     assert not list(Path("out").glob("redo-*"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [f"{RUN} --methods still,pan --prompts 3", "score a b --metrics scuts"])
 def test_pending_videos_are_not_called_incomparable(bench, command):
     for number in range(6):
@@ -56,6 +58,7 @@ def test_only_the_marks_of_the_same_command_are_called_interruptions(bench):
     assert "1 video comes last, because another command has begun it" in bench(STILL)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("final_shards", [["1/1"], ["2/3", "3/3"], ["1/2", "2/2"]])
 def test_an_unfinished_redo_is_noticed_and_resumed_with_any_shards(bench, final_shards):
     bench(STILL)
@@ -73,6 +76,7 @@ def test_an_unfinished_redo_is_noticed_and_resumed_with_any_shards(bench, final_
     assert not list(Path("out").glob("redo-*"))
 
 
+@pytest.mark.slow
 def test_a_redo_that_was_never_interrupted_is_not_resumed(bench):
     for shard, count in (("1/3", 2), ("1/3", 2), ("1/1", 6)):
         bench(f"{STILL} --redo all --shard {shard}")
@@ -93,6 +97,7 @@ def test_the_unfinished_redo_of_an_earlier_release_is_noticed(bench):
     assert "--redo" not in bench(STILL)
 
 
+@pytest.mark.slow
 def test_a_command_restores_its_metric_in_an_overwritten_run_json(bench, monkeypatch):
     bench(STILL)
     earlier = Path("out/run.json").read_bytes()
@@ -120,6 +125,7 @@ def test_invalid_shard_is_rejected(text: str) -> None:
         parse_shard(text)
 
 
+@pytest.mark.slow
 def test_shards_fill_one_folder_together(run_grid) -> None:
     assert read_counts(run_grid("--shard", "1/2").out) == {"ok": 3}
     assert len(Store("out").info().cells) == 6

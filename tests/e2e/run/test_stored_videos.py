@@ -60,12 +60,14 @@ def list_rows(*folders: str) -> dict[str, int]:
     return scores[scores.value.notna() & (scores.metric == "brightness")].groupby("method").size().to_dict()
 
 
+@pytest.mark.slow
 def test_limits_are_not_part_of_a_key():
     run("--out", "a")
     run("--out", "b", timeout=10, logs="copies")
     assert Store("a").info().cells == Store("b").info().cells
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("out", [(), ("--out", "out")], ids=["default folder", "named folder"])
 @pytest.mark.parametrize("timeout", [10, "inf"])
 def test_videos_of_an_earlier_release_survive_every_change_of_the_limits(out, timeout, capsys):
@@ -78,6 +80,7 @@ def test_videos_of_an_earlier_release_survive_every_change_of_the_limits(out, ti
     assert "generated again" not in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_videos_of_two_earlier_limits_complete_each_other():
     with earlier_release():
         run("--out", "out", timeout=10, failing="second")
@@ -108,6 +111,7 @@ def test_a_folder_of_weights_keeps_the_default_folder():
     assert list(Path("results").iterdir()) == [folder]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [{}, {"env.COLOR": "aaaaaaaaaaaa"}], ids=["plain", "with env"])
 @pytest.mark.parametrize("shards", [("1/2", "2/2"), ("1/1", "1/1")], ids=["shards", "repetition"])
 def test_folders_of_two_releases_merge_into_one_row(shards, settings):

@@ -55,6 +55,7 @@ def rewrite_records(folder, change):
         store.save(change(record))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shards", [("", "", ""), ("1/2", "1/2", "2/2")], ids=["runs", "shards"])
 @pytest.mark.usefixtures("large_files")
 def test_each_checkpoint_gets_its_own_row(shards, capsys):
@@ -66,6 +67,7 @@ def test_each_checkpoint_gets_its_own_row(shards, capsys):
     assert bench.load("a", "b", "c").query("method == 'ours_b' and metric == 'level'").shape[0] == 2
 
 
+@pytest.mark.slow
 def test_parts_with_other_seeds_merge_only_with_the_same_checkpoint():
     for out, level, seed in (("a", 100, 0), ("b", 100, 1), ("c", 200, 2)):
         train(level)
@@ -89,6 +91,7 @@ def test_copies_of_a_checkpoint_on_two_machines_merge(is_absolute, tmp_path, mon
     assert sources.describe_versions() == []
 
 
+@pytest.mark.slow
 def test_records_without_fingerprints_merge_as_before():
     generate("a")
     train(200)
@@ -97,6 +100,7 @@ def test_records_without_fingerprints_merge_as_before():
     assert load_means("a", "b") == {"ours": 100}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_a_bundle_keeps_the_versions_apart_without_local_paths(tmp_path):
     for out, level in (("a", 100), ("b", 200)):
@@ -109,6 +113,7 @@ def test_a_bundle_keeps_the_versions_apart_without_local_paths(tmp_path):
         assert not [name for name in bundle.namelist() if b"private" in bundle.read(name)]
 
 
+@pytest.mark.slow
 def test_a_resumed_folder_that_mixes_checkpoints_says_so(capsys):
     generate("out", shard="1/2")
     train(200)
@@ -121,6 +126,7 @@ def test_a_resumed_folder_that_mixes_checkpoints_says_so(capsys):
     assert any(warning in note for note in bench.compare("out", "new").notes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", [".", "../weights"])
 def test_a_checkpoint_that_the_code_names_is_watched(folder, monkeypatch, capsys):
     write({"project/model.py": define_method("ours", f"level = int((HERE / '{folder}/best.pt').read_text())")})
@@ -131,6 +137,7 @@ def test_a_checkpoint_that_the_code_names_is_watched(folder, monkeypatch, capsys
     assert "best.pt changed after ours generated 2 videos" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_safetensors_file_that_the_code_names_is_watched():
     write({"model.py": define_method("ours", "level = 100 + Path('model.safetensors').stat().st_size")})
     for out, size in (("a", 10), ("b", 20)):
@@ -159,6 +166,7 @@ def save_checkpoints(level):
     Path("ckpt/last.pt").symlink_to(f"../logs/step{level}.pt")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", LOADERS)
 def test_a_checkpoint_that_only_the_running_code_reveals_is_watched(way, monkeypatch, capsys):
     file, expression = LOADERS[way]
@@ -184,6 +192,7 @@ def test_a_checkpoint_that_only_the_running_code_reveals_is_watched(way, monkeyp
     assert "warning" not in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_other_videos_from_the_same_files_are_not_dropped_in_silence(monkeypatch, capsys):
     write({"model.py": define_method("ours", "import os; level = int(os.environ['LEVEL'])")})
     for out, level in (("a", "100"), ("b", "200")):
@@ -193,6 +202,7 @@ def test_other_videos_from_the_same_files_are_not_dropped_in_silence(monkeypatch
     assert "ours has different videos in a and b" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_files_that_a_plugin_writes_are_no_part_of_it(capsys):
     body = "Path(self.cache).write_text(request.prompt); Path(self.cache).read_text(); level = 100"
     write({"model.py": define_method("ours", body, fields="cache: str = 'cache.pt'"), "cache.pt": "old"})
@@ -221,6 +231,7 @@ METRICS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", METRICS)
 def test_a_changed_metric_scores_again_and_older_scores_are_not_compared(file, capsys):
     content, plugin = METRICS[file]
@@ -237,6 +248,7 @@ def test_a_changed_metric_scores_again_and_older_scores_are_not_compared(file, c
     assert "warning" not in messages
 
 
+@pytest.mark.slow
 def test_scores_of_an_earlier_release_are_kept_and_compared_by_time(capsys):
     content, plugin = "OFFSET = {}", define_metric("levels += OFFSET", "from formula import OFFSET")
     write({"scoring/level.py": plugin, "scoring/formula.py": content.format(1)})
@@ -252,6 +264,7 @@ def test_scores_of_an_earlier_release_are_kept_and_compared_by_time(capsys):
     assert "formula.py changed after an earlier release computed level" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_score_of_the_replaced_video_is_not_kept():
     write({"scoring/level.py": define_metric("assert levels[0] < 150")})
     generate("out")
@@ -259,6 +272,7 @@ def test_a_score_of_the_replaced_video_is_not_kept():
     assert set(generate("out", redo="all").query("metric == 'level'")["status"]) == {"failed"}
 
 
+@pytest.mark.slow
 def test_a_moved_project_is_unchanged_and_still_watched(tmp_path, monkeypatch, capsys):
     body = "sys.path.insert(0, str(HERE / 'src')); from sampler import LEVEL as level"
     write({"old/model.py": define_method("ours", body), "old/src/sampler.py": "LEVEL = 100"})

@@ -4,10 +4,13 @@ from functools import partial
 from pathlib import Path
 
 import numpy as np
+import pytest
 
 import bench
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
+
+pytestmark = pytest.mark.slow
 
 
 def test_an_added_metric_gets_the_same_settings_as_in_a_new_folder(tmp_path, monkeypatch):

@@ -7,8 +7,9 @@ import pytest
 import bench
 from tests.e2e.score.scoring import score
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
+
 @pytest.mark.usefixtures("here")
 def test_two_reports_of_a_bundle_are_identical():
     score("a.mkv", "b.mkv", metrics="exposure,scuts")

@@ -84,6 +84,7 @@ def prompts(name: str, *lines: object) -> str:
     return name
 
 
+@pytest.mark.slow
 def test_new_scoring_prompt_or_frame_rate_recomputes_dependent_metrics(workdir: Path) -> None:
     long = prompts("long.txt", "a cat at great length\na dog at great length\n")
     first = score("a.mkv", "b.mkv", "--prompts", long)
@@ -113,6 +114,7 @@ def test_dry_run_shows_all_prompts(workdir: Path, capsys: pytest.CaptureFixture[
     assert [line[-1].strip() for line in shown[:3]] == ["scoring prompt", "0", "a cat"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_corrected_prompt_list_recomputes_only_the_changed_prompt(workdir: Path) -> None:
     first = score("a.mkv", "b.mkv", "--prompts", prompts("p.txt", "a cta\na dog\n"))
@@ -124,6 +126,7 @@ def test_corrected_prompt_list_recomputes_only_the_changed_prompt(workdir: Path)
     assert "a cta" not in Path("results/scores/report/index.html").read_text()
 
 
+@pytest.mark.slow
 def test_external_videos_are_scored_with_the_active_prompt(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     lists = prompts(
         "p.jsonl", {"prompts": ["rain", "sun"]}, "\n", {"prompt": [{"at": 0, "text": "a"}, {"at": "1s", "text": "b"}]}
@@ -136,6 +139,7 @@ def test_external_videos_are_scored_with_the_active_prompt(workdir: Path, capsys
     assert result["a.mkv"].scores["words"].text == "rain\n[8] sun"
 
 
+@pytest.mark.slow
 def test_manifest_cell_may_list_several_prompts(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The list may be JSON, or formatted as pandas writes a column of lists."""
     Path("m.csv").write_text("""path;prompts\na.mkv;"[""rain"", ""sun""]"\nb.mkv;['a', 'b']\n""")
@@ -149,6 +153,7 @@ def test_manifest_cell_may_list_several_prompts(workdir: Path, capsys: pytest.Ca
     assert "prompts change every 10s; set another interval with --switch-every" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_manifest_sets_frame_rates_and_scoring_prompts(workdir: Path) -> None:
     Path("m.csv").write_text("video;caption;score_prompt;fps\na.mkv;a long text;a text;24000/1001\nb.mkv;another;;\n")
     result: Any = score("--manifest", "m.csv")
@@ -157,6 +162,7 @@ def test_manifest_sets_frame_rates_and_scoring_prompts(workdir: Path) -> None:
     assert (result["b.mkv"].scores["both"].text, result["b.mkv"].fps) == ("another", 8.0)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_report_shows_the_generation_and_scoring_prompts(workdir: Path) -> None:
     score(

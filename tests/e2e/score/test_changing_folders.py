@@ -35,6 +35,7 @@ def list_models():
     return set(gather([Store("results/scores")]).info.methods)
 
 
+@pytest.mark.slow
 def test_a_renamed_folder_replaces_its_model_and_keeps_its_scores():
     replace_stored_score(get_brightness(score(write_folder("ours"), write_folder("base")))[0], -1.0)
     for old, new in itertools.pairwise(["ours", "second", "third", "ours"]):
@@ -56,6 +57,7 @@ def test_the_reference_and_saved_imports_follow_a_renamed_folder():
     assert sources.imported.means == {"teacher": {"color": 0.5}}
 
 
+@pytest.mark.slow
 def test_a_copied_folder_is_named_as_a_duplicate(capsys):
     score(write_folder("ours"))
     score(shutil.copytree("ours", "copy"))
@@ -63,6 +65,7 @@ def test_a_copied_folder_is_named_as_a_duplicate(capsys):
     assert list_models() == {"ours", "copy"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("commands", ["123", "1 2 3", "3 1 2", "12 3 1", "2 13", "1 12 123"])
 def test_names_do_not_depend_on_the_order_of_the_commands(commands):
     folders = {step: write_folder(f"run/checkpoint-{step}/samples") for step in "123"}
@@ -73,18 +76,21 @@ def test_names_do_not_depend_on_the_order_of_the_commands(commands):
     assert list_models() == set(expected)
 
 
+@pytest.mark.slow
 def test_a_second_training_run_extends_the_names():
     for folder in ("a/1000/samples", "a/2000/samples", "b/1000/samples"):
         score(write_folder(folder))
     assert set(load_model_titles().values()) == {"a/1000", "a/2000", "b/1000"}
 
 
+@pytest.mark.slow
 def test_a_chosen_name_is_never_changed():
     score(write_folder("a/samples"), "--method", "samples")
     score(write_folder("b/samples"))
     assert load_model_titles()["samples"] == "samples"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_an_overwritten_video_is_named_by_report_and_score(capsys):
     score(write_folder("ours"))

@@ -58,6 +58,7 @@ def test_the_conversions_have_separate_cached_features(video: Path) -> None:
     assert VideoReader(video, color_conversion="fast").cache_key("abc") != "abc"
 
 
+@pytest.mark.slow
 def test_a_protocol_selects_the_conversion_and_scores_record_it(video: Path) -> None:
     scores = score("model", "--profile", "table1", "--out", "results/scores")
     assert get_brightness(scores) == [pytest.approx(decode_with_pyav(video).mean())]
@@ -75,6 +76,7 @@ def test_the_python_function_follows_the_profile(video: Path) -> None:
     assert compute_flickering(profile="vbench", color_conversion="exact") == compute_flickering() != fast
 
 
+@pytest.mark.slow
 def test_a_folder_of_an_earlier_release_stays_exact_until_the_setting_is_passed(
     video: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -92,6 +94,7 @@ def test_a_folder_of_an_earlier_release_stays_exact_until_the_setting_is_passed(
     assert get_brightness(score("model", f"--set={COLOR_CONVERSION}=exact")) == [exact]
 
 
+@pytest.mark.slow
 def test_only_external_videos_with_another_conversion_are_not_ranked(video: Path) -> None:
     score("model")
     score("other", FAST)

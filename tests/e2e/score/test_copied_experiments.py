@@ -39,6 +39,7 @@ def list_projects(project):
     return [Path(record.source).parts[-3] for record in Store(f"{project}/results").records()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("transfer", "unchanged"), [(shutil.move, 1), (shutil.move, 10), (shutil.copytree, 10), (shutil.copytree, None)]
 )
@@ -65,6 +66,7 @@ def test_a_record_does_not_follow_to_another_video_of_the_same_size(capsys):
     assert f"changed since scoring: {video.resolve()}" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_videos_may_arrive_after_the_move_is_stored():
     score_levels("exp1", write_gray_videos("exp1/base", [5]))
     Path("exp1/base").rename("in transit")
@@ -74,6 +76,7 @@ def test_videos_may_arrive_after_the_move_is_stored():
     assert list_projects("exp2") == ["exp2", "exp2"]
 
 
+@pytest.mark.slow
 def test_a_move_survives_an_interruption_between_the_records_and_run_json():
     branch([1, 2], [1, 2])
     score_levels("exp2", "exp2/ours")
@@ -120,6 +123,7 @@ def test_two_versions_have_the_same_rows_and_keys_in_any_order_and_in_a_bundle()
     assert rows == load_rows("exp2/results", "exp1/results") == load_rows("exp2/results", "both.zip")
 
 
+@pytest.mark.slow
 def test_a_copy_with_additional_videos_is_the_same_version():
     branch([1, 2], [1, 2, 3])
     score_levels("exp2", "exp2/ours")
@@ -188,6 +192,7 @@ def test_an_added_file_that_shifts_the_seeds_is_no_new_version():
     assert gather([Store("before"), Store("after")]).info.methods == ("ours",)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 @pytest.mark.parametrize(
     "command", ["compare one/out two/out", "report two/out", "score --metrics exposure --out two/out"]

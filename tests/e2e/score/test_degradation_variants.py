@@ -76,6 +76,7 @@ def test_only_fetch_makes_dinov2_the_default(tmp_path, score_into):
     assert variants_in(tmp_path / "training") == {TEXTURE}
 
 
+@pytest.mark.slow
 def test_run_follows_score_in_a_new_folder_only(tmp_path, monkeypatch):
     def run_into(folder, **options):
         scores = run("copy", ["a texture"], profile=profile, out=folder, frames=16, **options)
@@ -98,6 +99,7 @@ def test_siglip_is_downloaded_only_on_request():
     assert [find_weights(entry) is not None for entry in WEIGHTS] == [True, False]
 
 
+@pytest.mark.slow
 def test_dinov2_adds_subject_drift_to_the_default_metrics_of_a_new_folder(score_into):
     def has_subject_drift(folder):
         return {"subject_drift" in video.scores for video in Store(folder).records()}
@@ -111,6 +113,7 @@ def test_dinov2_adds_subject_drift_to_the_default_metrics_of_a_new_folder(score_
     assert [video.scores["subject_drift"].status for video in videos] == ["ok", "ok"]
 
 
+@pytest.mark.slow
 def test_score_and_report_advise_the_download_only_while_the_fallback_is_in_use(tmp_path, score_into, capsys):
     def count_advice(folder, *options):
         capsys.readouterr()
@@ -151,6 +154,7 @@ def test_siglip_stays_the_default_of_users_who_fetched_it(score_into):
     assert variants_in(score_into("dinov2")) == {DINOV2}
 
 
+@pytest.mark.slow
 def test_a_folder_keeps_its_variant(score_into):
     score_into("bundled")
     assert call("fetch", "degradation") == 0
@@ -180,6 +184,7 @@ def test_an_explicit_model_applies_to_both_metrics(score_into):
     assert call("fetch", "degradation", "--set", "metrics.degradation.model=hub:other/model") == 2
 
 
+@pytest.mark.slow
 def test_tables_use_and_name_the_variant_that_all_videos_have(score_into):
     bundled = score_into("bundled")
     assert call("fetch", "degradation") == 0
@@ -203,6 +208,7 @@ def test_tables_use_and_name_the_variant_that_all_videos_have(score_into):
     assert compare(f"{fetched}:model", f"{fetched}:model").rows[0].title == "Degradation (DINOv2)"
 
 
+@pytest.mark.slow
 def test_a_plugin_named_degradation_keeps_its_own_settings(tmp_path):
     plugin = tmp_path / "plugin.py"
     plugin.write_text(

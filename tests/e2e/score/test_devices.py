@@ -122,6 +122,7 @@ def test_more_gpus_than_the_machine_has_are_refused(monkeypatch, capsys):
     assert not Path("results").exists()
 
 
+@pytest.mark.slow
 def test_a_share_of_a_gpu_does_not_carry_over_to_the_next_command(monkeypatch):
     report_gpus(monkeypatch, [24])
     score("clips", "--device", "cuda")
@@ -130,6 +131,7 @@ def test_a_share_of_a_gpu_does_not_carry_over_to_the_next_command(monkeypatch):
     assert work.grid.profile.run.gpus_per_worker == 0
 
 
+@pytest.mark.slow
 def test_each_worker_sees_only_its_gpu(monkeypatch):
     report_gpus(monkeypatch, [0.5, 24, 24])
     results = score("clips", "--set", "metrics.brightness.device=cuda", "--workers", "2")
@@ -191,6 +193,7 @@ def test_a_dry_run_rejects_a_misspelled_device_and_warns_of_a_missing_one(monkey
     assert "warning: cannot use the device cuda" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_another_device_keeps_the_finished_scores(monkeypatch, capsys):
     score("clips/0.mkv", "--method", "ours")
     replace_stored_score(100.0, 7.0)
@@ -206,6 +209,7 @@ def test_another_device_keeps_the_finished_scores(monkeypatch, capsys):
     assert load("results/scores").settings_hash.nunique() == 1
 
 
+@pytest.mark.slow
 def test_a_video_whose_metric_failed_is_not_shown_as_ok(capsys):
     score("clips", "--set", "metrics.brightness.limit=1", metrics="brightness,exposure", code=1)
     output = capsys.readouterr()

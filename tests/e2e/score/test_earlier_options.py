@@ -52,6 +52,7 @@ def test_a_corrected_rate_follows_a_move_until_the_file_or_the_option_changes():
     assert read_rates() == [("last", 12), ("last", 12)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", ["", "--rate 8"])
 def test_a_rate_that_an_earlier_release_was_given_stays(options):
     score(f"wan --fps 16 {options}")
@@ -62,6 +63,7 @@ def test_a_rate_that_an_earlier_release_was_given_stays(options):
     assert read_rates() == [("wan", 16), ("wan", 16)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("earlier", "later", "cause", "loses_scores"),
     [
@@ -87,6 +89,7 @@ def test_one_line_says_what_is_replaced(earlier, later, cause, loses_scores):
     assert "of wan again" not in score(f"wan {later}")
 
 
+@pytest.mark.slow
 def test_a_command_that_replaces_nothing_gets_no_note():
     shutil.copy("wan/0.mkv", "wan/1.mkv")
     score("wan --prompts p.txt --chunk 4", metrics="scuts")
@@ -94,6 +97,7 @@ def test_a_command_that_replaces_nothing_gets_no_note():
     assert "If that is not intended" not in score("moved --prompts p.txt --chunk 4") + score("other")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--rate 8", "--size 32x32", "--frames 6", "--frames 99", "--prompts p.txt"])
 def test_a_lapsed_option_is_named_once(option):
     score(f"wan {option}")
@@ -104,6 +108,7 @@ def test_a_lapsed_option_is_named_once(option):
     assert "without the earlier" not in score("wan other")
 
 
+@pytest.mark.slow
 def test_a_score_that_an_earlier_release_lost_to_an_undefined_frame_is_computed_again():
     Path("face.py").write_text(
         "from metrics import PerFrame, metric\n"

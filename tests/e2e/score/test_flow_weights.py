@@ -19,8 +19,6 @@ from metrics.flow.raft import RELEASES
 from metrics.runtime.weights import file_sha256
 from tests.e2e.score.scoring import load_records, score
 
-pytestmark = pytest.mark.slow
-
 SMALL_FLOW = [f"--set=metrics.mawe_fast.{setting}" for setting in ("flow_size=128", "size=128", "pairs=1")]
 
 
@@ -46,6 +44,7 @@ def read_expected_seconds(output: str) -> int:
     return sum(int(number) * 60**power for power, number in enumerate(reversed(match[1].split(":"))))
 
 
+@pytest.mark.slow
 def test_scores_identify_their_weights_by_hash(
     here: Path, checkpoints: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -74,6 +73,7 @@ def test_vbench_metrics_take_the_weights_unless_they_are_those_of_mawe(
     assert list_changed_metrics() == ["mawe", "mawe_fast"]
 
 
+@pytest.mark.slow
 def test_a_dry_run_counts_a_shared_pass_once(
     here: Path, checkpoints: list[str], capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -63,6 +63,7 @@ def test_merged_frames_are_scored_again_once_and_not_from_the_cache(earlier_resu
     assert "scored again" not in CliRunner().invoke(cli, command).output
 
 
+@pytest.mark.slow
 def test_report_warns_about_merged_frames_until_they_are_scored_again(earlier_results, blank_figures):
     def report():
         return CliRunner().invoke(cli, ["report", "old"]).output
@@ -118,6 +119,7 @@ def test_an_assumed_frame_rate_does_not_contradict_a_stated_one(tmp_path):
     assert psnr() == pytest.approx(42.11, abs=0.01)
 
 
+@pytest.mark.slow
 def test_a_second_command_keeps_the_resampled_frame_rate(tmp_path):
     write_images(tmp_path / "a", MOVING)
     for _ in range(2):
@@ -192,6 +194,7 @@ argv = ["cp", "FOLDER/lossless.mp4", "{out}"]
 """
 
 
+@pytest.mark.slow
 def test_run_records_whether_a_program_compressed_its_output(tmp_path, blank_figures):
     write_lossy_mp4(tmp_path / "lossy.mp4")
     write_mp4(tmp_path / "lossless.mp4", MOVING, 8)

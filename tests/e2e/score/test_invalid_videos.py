@@ -71,6 +71,7 @@ def test_folder_with_missing_images_is_reported(here: Path) -> None:
     assert "pictures: the video can no longer be read" in Path("results/scores/report/index.html").read_text()
 
 
+@pytest.mark.slow
 def test_a_video_that_moved_keeps_its_scores_and_one_that_changed_does_not(here: Path) -> None:
     score("a.mkv", "b.mkv")
     replace_stored_score(10.0, 11.0)
@@ -79,6 +80,7 @@ def test_a_video_that_moved_keeps_its_scores_and_one_that_changed_does_not(here:
     assert get_brightness(score("moved.mkv", "b.mkv", "--method", here.name, code=1)) == [11, None]
 
 
+@pytest.mark.slow
 def test_a_truncated_record_is_scored_again_and_keeps_nothing_else(
     here: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -92,6 +94,7 @@ def test_a_truncated_record_is_scored_again_and_keeps_nothing_else(
     assert get_brightness(score("a.mkv", "b.mkv")) == [10, 30]
 
 
+@pytest.mark.slow
 def test_corrupt_frames_are_reported_and_rejected_on_request(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     video = shared_data("inputs", "dmg_flip_base.mp4")
     content = score(str(video))
@@ -105,6 +108,7 @@ def test_corrupt_frames_are_reported_and_rejected_on_request(here: Path, capsys:
     assert "more corrupt frames than the 1 allowed" in content["videos"][0]["reason"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["fifo", "playlist", "socket", "ties", "folder of tga"])
 def test_non_video_files_are_rejected_early_and_the_others_are_scored(here: Path, kind: str) -> None:
     path = Path("no video")
@@ -136,6 +140,7 @@ def test_scoring_works_with_an_unwritable_cache(here: Path, capsys: pytest.Captu
     assert capsys.readouterr().err.count("Feature caching is disabled") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("content", ["", "[]", '{"prompt": 3}', "\x00\x01"])
 def test_unrecognized_record_file_is_rewritten(here: Path, content: str) -> None:
     score("a.mkv")

@@ -59,6 +59,7 @@ def test_videos_without_prompts_are_paired_by_the_rest_of_their_names():
     assert len({prompt_id for _, prompt_id in ids}) == 3
 
 
+@pytest.mark.slow
 def test_the_checkpoints_of_another_folder_do_not_replace_stored_ones():
     write_checkpoints("a", "step_{step}_{n}")
     write_checkpoints("b", "step_{step}_{n}")

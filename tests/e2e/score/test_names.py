@@ -27,6 +27,7 @@ def test_a_folder_named_as_the_output_is_rejected_before_any_work(here: Path) ->
     assert not Path("results").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="macOS rejects file names that are not UTF-8")
 def test_names_that_cannot_be_printed_are_scored_and_escaped(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     name = os.fsdecode(b"caf\xe9\n\x1b[31m.mkv")
@@ -39,6 +40,7 @@ def test_names_that_cannot_be_printed_are_scored_and_escaped(here: Path, capsys:
     assert r"caf\udce9\n\x1b[31m.mkv: ok" in output.err
 
 
+@pytest.mark.slow
 def test_models_are_named_after_folders_never_after_files(here: Path) -> None:
     for folder in ("My Model", "other/deep", "listed"):
         Path(folder).mkdir(parents=True)
@@ -53,6 +55,7 @@ def test_models_are_named_after_folders_never_after_files(here: Path) -> None:
     ]
 
 
+@pytest.mark.slow
 def test_the_command_names_the_model(here: Path) -> None:
     score("a.mkv", "b.mkv", "--method", "ours_v2", "--title", "Ours (v2)")
     assert load_model_titles() == {"ours_v2": "Ours (v2)"}
@@ -60,6 +63,7 @@ def test_the_command_names_the_model(here: Path) -> None:
     assert load_model_titles() == {"ours_v2": "Ours (final)"}
 
 
+@pytest.mark.slow
 def test_name_with_line_breaks_and_control_characters_prints_on_one_line(here: Path) -> None:
     score("a.mkv", "--method", "ours", "--title", "Ours\n(24\u2029fps)")
     assert load_model_titles() == {"ours": "Ours (24 fps)"}
@@ -68,6 +72,7 @@ def test_name_with_line_breaks_and_control_characters_prints_on_one_line(here: P
     assert [record.title for record in Store("other").records()] == [r"Ours \x1b[1m"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_videos_without_prompts_can_be_told_apart_in_the_tables(here: Path) -> None:
     with VideoWriter(Path("c.mkv"), 8.0) as video:
@@ -96,6 +101,7 @@ def test_names_are_only_as_long_as_needed_to_be_unique() -> None:
     assert len(set(_choose_unique_names(["x/b.mp4", "x/b.avi", "x/b.mp4.mkv"]).values())) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["2024-05-01T10:20.mkv", "a cat: the movie.mkv", "file:b.mkv", "http:b.mkv"])
 def test_a_name_is_never_a_url(here: Path, name: str) -> None:
     shutil.copy("a.mkv", name)

@@ -15,7 +15,7 @@ from tests.support.commands import call
 from tests.support.reports import make_report
 from tests.support.tiny_grid import BRIGHTNESS
 
-pytestmark = pytest.mark.usefixtures("blank_figures")
+pytestmark = [pytest.mark.usefixtures("blank_figures"), pytest.mark.slow]
 
 SMALL = """
 extends = "mini"

@@ -53,6 +53,7 @@ def scored(rows: Path, *names: str, **options: object) -> dict[str, list[float |
     return {name: own[own.method == name].value.tolist() for name in own.method.unique()}
 
 
+@pytest.mark.slow
 def test_every_model_is_compared_with_the_reference(rows: Path) -> None:
     result = scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
     assert result["same"] == [IDENTICAL_PSNR] * 2
@@ -60,12 +61,14 @@ def test_every_model_is_compared_with_the_reference(rows: Path) -> None:
     assert np.isnan(result["bf16"]).all()
 
 
+@pytest.mark.slow
 def test_the_reference_is_not_excluded_for_having_no_score(rows: Path) -> None:
     words = [rows / "int4", "--reference", rows / "bf16", "--metrics", "psnr", "--out", rows / "out"]
     call("score", *map(str, [*words, "--json", rows / "scores.json"]))
     assert [model["excluded"] for model in json.loads((rows / "scores.json").read_text())["rows"]] == [0, 0]
 
 
+@pytest.mark.slow
 def test_report_says_how_long_each_model_matches_the_reference(rows: Path, blank_figures: None) -> None:
     scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
     folder = report(rows / "out").parent
@@ -75,6 +78,7 @@ def test_report_says_how_long_each_model_matches_the_reference(rows: Path, blank
     assert table["int4", "psnr"] == pytest.approx(10 * np.log10(255**2 / 2))
 
 
+@pytest.mark.slow
 def test_every_table_labels_its_first_seconds_columns(rows: Path, blank_figures: None) -> None:
     score([rows / "bf16", rows / "int4"], metrics="psnr,ssim,scuts", reference=rows / "bf16", out=rows / "out", fps=8)
     for metrics, shown in (("psnr", True), ("scuts", False)):
@@ -84,6 +88,7 @@ def test_every_table_labels_its_first_seconds_columns(rows: Path, blank_figures:
             assert ("PSNR 0–2 s" in text, "SSIM 0–2 s" in text) == (shown, False), name
 
 
+@pytest.mark.slow
 def test_videos_without_prompts_pair_by_their_names_in_the_report_too(rows: Path, blank_figures: None) -> None:
     scored(rows, "int4", reference=rows / "bf16")
     table_text = (report(rows / "out").parent / "table1.txt").read_text()
@@ -98,6 +103,7 @@ def test_scored_reference_can_be_given_by_model_name(rows: Path) -> None:
         scored(rows, "int4", reference="other")
 
 
+@pytest.mark.slow
 def test_changed_reference_video_is_compared_again(rows: Path) -> None:
     scored(rows, "same", reference=rows / "bf16")
     for image_file in (rows / "bf16" / "fox").iterdir():
@@ -121,6 +127,7 @@ def test_videos_of_another_format_are_rejected_with_the_option_that_helps(
     assert reason in table[table.method == "other"].reason.item()
 
 
+@pytest.mark.slow
 def test_a_method_can_be_the_reference(tmp_path: Path) -> None:
     options = {"prompts": 1, "frames": 18, "metrics": "psnr", "out": tmp_path, "executor": "serial"}
     table = run(methods="still,pan", reference="still", set={"first_chunk.num_inference_steps": 2}, **options)
@@ -163,6 +170,7 @@ def test_a_gate_fails_where_a_video_is_missing_or_of_another_format(rows: Path) 
     assert "the reference is longer" in gate(f"{rows}/out:short", allow_missing=True).failures["psnr"][0]
 
 
+@pytest.mark.slow
 def test_the_terminal_says_what_is_identical_and_why_videos_are_rejected(
     rows: Path, capsys: pytest.CaptureFixture[str], blank_figures: None
 ) -> None:
@@ -180,6 +188,7 @@ def test_the_terminal_says_what_is_identical_and_why_videos_are_rejected(
     assert refused in (report(rows / "out").parent / "table1.txt").read_text()
 
 
+@pytest.mark.slow
 def test_video_shorter_than_a_second_can_diverge(tmp_path: Path, blank_figures: None) -> None:
     video(tmp_path / "bf16" / "fox", frames=12)
     video(tmp_path / "far" / "fox", added=50, frames=12)
@@ -223,6 +232,7 @@ def test_scores_against_a_replaced_reference_are_left_out(rows: Path, blank_figu
     assert call("verify", str(rows / "out")) == 0
 
 
+@pytest.mark.slow
 def test_a_second_report_names_videos_that_have_changed_or_are_gone(rows: Path, blank_figures: None) -> None:
     score([rows / "bf16"], metrics="scuts", out=rows / "out")
     assert "since it was scored" not in report(rows / "out").read_text()
@@ -234,6 +244,7 @@ def test_a_second_report_names_videos_that_have_changed_or_are_gone(rows: Path, 
     assert "boat: the video was moved or deleted" in page
 
 
+@pytest.mark.slow
 def test_identical_frames_give_no_drift(rows: Path, blank_figures: None) -> None:
     scored(rows, "int4", reference=rows / "bf16")
     table = pd.read_csv(report(rows / "out", drift="start_end_15").with_name("table1.csv")).set_index("method")
@@ -241,11 +252,13 @@ def test_identical_frames_give_no_drift(rows: Path, blank_figures: None) -> None
     assert table.loc["int4", "ssim@start_end_15_mean"] > 0
 
 
+@pytest.mark.slow
 def test_a_metric_that_was_named_and_compared_no_pair_fails_the_command(rows: Path) -> None:
     video(rows / "short" / "fox", frames=12)
     assert call("score", f"{rows}/short", "--reference", f"{rows}/bf16", "--metrics", "psnr", "--out", f"{rows}/o") == 1
 
 
+@pytest.mark.slow
 def test_reference_model_can_be_the_old_version_in_a_gate(rows: Path, blank_figures: None) -> None:
     score([rows / "same"], metrics="psnr,scuts", reference=rows / "bf16", out=rows / "out")
     comparison = bench.compare(f"{rows}/out:bf16", f"{rows}/out:same")

@@ -124,6 +124,7 @@ def test_lpips_threads_fit_into_the_memory_budget():
     assert 1 <= threads <= reference_phase.MEMORY_BUDGET / measured_per_thread
 
 
+@pytest.mark.slow
 def test_on_a_cluster_the_workers_compare_and_the_head_loads_no_metric(monkeypatch):
     """A worker process on this machine stands in for the Ray actors."""
 

@@ -53,6 +53,7 @@ def test_a_video_is_hashed_once(here: Path, monkeypatch: pytest.MonkeyPatch, vid
     assert record.content == content_hash(Path(video))
 
 
+@pytest.mark.slow
 def test_plugin_metric_is_scored_unless_other_metrics_are_requested(
     here: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -77,6 +78,7 @@ def test_plugin_metric_is_scored_unless_other_metrics_are_requested(
         assert ("plugin metric brightness is not scored" in captured.err) != scored
 
 
+@pytest.mark.slow
 def test_files_folders_and_globs_are_scored(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     content = score("[ab].mkv", "pictures")
     assert get_brightness(content) == [10, 30, 5]
@@ -93,11 +95,13 @@ def test_files_folders_and_globs_are_scored(here: Path, capsys: pytest.CaptureFi
     assert all(len(record["content"]) == 64 and record["video_bytes"] > 0 for record in load_records())
 
 
+@pytest.mark.slow
 def test_score_that_is_no_longer_requested_does_not_fail_the_command(here: Path) -> None:
     score("a.mkv", "--set", "metrics.brightness.limit=20", metrics="brightness,scuts", code=1)
     score("a.mkv", metrics="scuts")
 
 
+@pytest.mark.slow
 def test_an_edited_metric_scores_again(here: Path) -> None:
     assert get_brightness(score("a.mkv")) == [10]
     Path("plugin.py").write_text(PLUGIN.replace("float(f.mean())", "2 * float(f.mean())"))
@@ -113,6 +117,7 @@ def test_second_command_reuses_stored_scores(here: Path) -> None:
     assert get_brightness(score("a.mkv", "b.mkv", "--set", "metrics.brightness.limit=40")) == [10, 30]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["csv", "jsonl"])
 def test_a_manifest_gives_prompts_and_groups(here: Path, kind: str) -> None:
     rows = [
@@ -141,6 +146,7 @@ def test_a_manifest_gives_prompts_and_groups(here: Path, kind: str) -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "seams"),
     [
@@ -224,6 +230,7 @@ def test_results_are_printed_even_if_the_json_cannot_be_written(
     assert "No space left" in captured.err
 
 
+@pytest.mark.slow
 def test_globs_pair_with_prompts_in_the_order_of_numbers(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     names = [f"clip_{i}.mkv" for i in range(1, 13)]
     for name in names:
@@ -238,6 +245,7 @@ def test_globs_pair_with_prompts_in_the_order_of_numbers(here: Path, capsys: pyt
     assert "clip_10.mkv  prompt 10" in output.out
 
 
+@pytest.mark.slow
 def test_a_dry_run_says_what_would_be_scored_and_changes_nothing(
     here: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -290,6 +298,7 @@ def test_moved_video_is_missing_not_corrupt(here: Path, capsys: pytest.CaptureFi
     assert output.endswith("2 records, 1 videos, 0 first chunks, 1 external videos moved: all intact\n")
 
 
+@pytest.mark.slow
 def test_shards_partition_external_videos(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert get_brightness(score("[ab].mkv", "pictures", "--shard", "1/2")) == [10, 5]
     assert read_counts(capsys.readouterr().out) == {"ok": 2}
@@ -302,6 +311,7 @@ def test_empty_shard_succeeds(here: Path) -> None:
     score("a.mkv", "b.mkv", "--shard", "3/3")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_report_states_and_shows_only_the_frames_that_were_read(here: Path) -> None:
     with av.open("raw.h264", "w", format="h264") as raw:  # a raw stream has no duration metadata
@@ -333,6 +343,7 @@ def decoded(path: Path) -> np.ndarray:
     return np.concatenate(list(read_frames(path)))
 
 
+@pytest.mark.slow
 def test_a_closed_standard_error_does_not_end_a_command(here: Path) -> None:
     options = "--metrics brightness --plugin plugin.py --no-cache"
     command = f"{shlex.quote(sys.executable)} -m bench score a.mkv {options} 2>&-"
@@ -351,6 +362,7 @@ def test_folder_expands_to_its_videos_in_numeric_order(here: Path) -> None:
     assert load_model_titles() == {"made": "made"}
 
 
+@pytest.mark.slow
 def test_extra_columns_are_kept(here: Path) -> None:
     Path("m.csv").write_text("path,author,cfg\na.mkv,Ada,7.5\nb.mkv,,\n")
     score("--manifest", "m.csv")
@@ -386,6 +398,7 @@ def test_a_setting_that_the_flow_option_would_undo_is_rejected(here: Path, capsy
     assert not Path("results/scores/run.json").exists()
 
 
+@pytest.mark.slow
 def test_flow_option_does_not_replace_a_network_that_a_metric_requires(
     here: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -61,6 +61,7 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
     assert table.count(".mkv") == 22
 
 
+@pytest.mark.slow
 def test_a_pipe_gets_every_video_and_then_the_scorecard(capsys):
     score_all()
     videos, models, *_, scorecard = capsys.readouterr().out.split("\n\n")
@@ -71,6 +72,7 @@ def test_a_pipe_gets_every_video_and_then_the_scorecard(capsys):
     assert Path("results/scores/scores-per-video.txt").read_text().count(".mkv") == 22
 
 
+@pytest.mark.slow
 def test_a_terminal_lists_videos_only_with_details(monkeypatch, capsys):
     use_terminal(monkeypatch)
     score("clips/model0")
@@ -79,6 +81,7 @@ def test_a_terminal_lists_videos_only_with_details(monkeypatch, capsys):
     assert capsys.readouterr().out.count(".mkv") == 2
 
 
+@pytest.mark.slow
 def test_the_scorecard_shows_only_the_videos_of_the_command(monkeypatch, capsys):
     use_terminal(monkeypatch)
     score("clips/model0")

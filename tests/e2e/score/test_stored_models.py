@@ -43,6 +43,7 @@ def forget_former_models():
     path.write_text(json.dumps(content))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "new_levels"),
     [(["--method", "baseline"], [1, 2, 9]), (["--method", "baseline"], [1, 2, 3]), ([], [1, 2, 9]), ([], [1, 2])],
@@ -55,6 +56,7 @@ def test_a_deleted_baseline_is_kept(options, new_levels):
     assert load_levels() == {"baseline": [1, 2, 3], "candidate": new_levels}
 
 
+@pytest.mark.slow
 def test_a_folder_of_the_same_name_with_some_of_the_videos_is_another_model():
     score(write_gray_videos("a/samples", [1, 2, 3]))
     shutil.rmtree("a")
@@ -62,6 +64,7 @@ def test_a_folder_of_the_same_name_with_some_of_the_videos_is_another_model():
     assert load_levels() == {"a": [1, 2, 3], "b": [1, 2, 9]}
 
 
+@pytest.mark.slow
 def test_a_replaced_model_returns_when_its_successor_changes():
     """Otherwise a gate whose first candidate was identical would compare every later candidate with itself."""
     score(write_gray_videos("baseline", [1, 2, 3]))
@@ -85,6 +88,7 @@ def test_a_model_that_was_only_told_apart_does_not_return(is_from_0_7):
     assert load_aliases() == {"samples": "a"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("folder", "new_levels", "is_restored"),
     [("baseline", [1, 2, 9], True), ("out", [1, 2, 3], True), ("baseline", [1, 2, 3], False)],
@@ -103,6 +107,7 @@ def test_a_baseline_that_release_0_7_replaced_is_shown_again(folder, new_levels,
         assert load_levels() == expected | {"other_baseline": [7]}
 
 
+@pytest.mark.slow
 def test_a_replaced_model_is_kept_when_other_videos_take_its_name():
     score(write_gray_videos("ours", [1, 2]))
     Path("ours").rename("first")

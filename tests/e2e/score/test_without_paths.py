@@ -49,6 +49,7 @@ def list_scored():
     return [{name for name, score in record.scores.items() if score.status == "ok"} for record in records]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -76,6 +77,7 @@ def test_the_records_equal_those_of_the_original_command(score, monkeypatch, arg
         assert "0 videos to score, 0 to score again" in score(f"{command} --metrics {added} --dry-run")
 
 
+@pytest.mark.slow
 def test_a_rate_that_only_the_record_has_is_kept(score):
     score("a --fps 4 --metrics flickering")
     info = json.loads(Path("out/run.json").read_text())
@@ -85,6 +87,7 @@ def test_a_rate_that_only_the_record_has_is_kept(score):
     assert {(record.fps, record.scores["stagnation"].stated_fps) for record in read_records("out")} == {(4, 4)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("problem", ["is missing", "has changed"])
 def test_an_unavailable_file_is_named_and_keeps_its_scores(score, problem):
     score("a --metrics scuts")
@@ -105,12 +108,14 @@ def test_unfinished_videos_are_reported(score):
     assert "Left out 1 unfinished video" in score("--metrics flickering", code=1)
 
 
+@pytest.mark.slow
 def test_shards_divide_the_videos(score):
     score("a --metrics scuts")
     score("--metrics flickering --shard 2/2")
     assert list_scored() == [{"scuts"}, {"scuts", "flickering"}]
 
 
+@pytest.mark.slow
 def test_a_run_needs_no_plugin_and_keeps_its_videos(score, generated, capsys):
     assert "2 to score again, by up to 2" in score("--metrics flickering --workers 2 --dry-run")
     assert f"\nramp · {generated[0].prompt.id} · seed" in score("--metrics flickering --json scores.json")
@@ -132,6 +137,7 @@ def test_a_corrupt_generated_video_is_not_generated_again(score, generated, is_d
     assert list_scored() == [{"scuts"}, {"scuts", "flickering"}]
 
 
+@pytest.mark.slow
 def test_reference_metrics_ask_for_a_reference(score):
     score("a b --prompts p.txt --metrics scuts")
     assert "--reference. Available: a, b" in score("--metrics psnr", code=2)
@@ -141,12 +147,14 @@ def test_reference_metrics_ask_for_a_reference(score):
     assert read_records("out") == read_records("expected")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--size 32x32", "--prompts p.txt", "--method a", "--redo all"])
 def test_options_that_need_paths_are_not_ignored(score, option):
     score("a --metrics scuts")
     assert "without these options" in score(f"--metrics flickering {option}", code=2)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_a_bundle_is_rejected(score):
     score("a --metrics scuts")
@@ -156,6 +164,7 @@ def test_a_bundle_is_rejected(score):
         assert "a bundle has no videos" in score("--metrics flickering", code=2, out=out)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("paths", "profile"), [("", ""), ("a", ""), ("", "--profile gate")])
 def test_a_new_model_gets_all_metrics_of_the_folder(score, paths, profile):
     score("a --profile gate")
@@ -165,6 +174,7 @@ def test_a_new_model_gets_all_metrics_of_the_folder(score, paths, profile):
     assert first == last > {"mawe"}
 
 
+@pytest.mark.slow
 def test_the_report_of_a_results_folder_is_not_taken_for_a_model(score):
     score("a --metrics scuts")
     shutil.copytree("b", "out/report")
@@ -172,6 +182,7 @@ def test_the_report_of_a_results_folder_is_not_taken_for_a_model(score):
     assert Store("out").info().methods == ("a",)
 
 
+@pytest.mark.slow
 def test_a_reference_folder_with_new_or_changed_files_is_read_again(score):
     score("--reference a --metrics scuts")
     shutil.copy("b/0.mkv", "a/2.mkv")
@@ -181,12 +192,14 @@ def test_a_reference_folder_with_new_or_changed_files_is_read_again(score):
     score("--reference a --metrics flickering")
 
 
+@pytest.mark.slow
 def test_an_empty_list_of_paths_is_still_an_error(score):
     score("a --metrics scuts")
     with pytest.raises(ConfigError, match="no videos to score"):
         bench.score([], metrics="scuts", out="out")
 
 
+@pytest.mark.slow
 def test_the_name_of_a_derived_formula_selects_mawe(score):
     score("a --metrics scuts")
     score("--metrics mawe_appendix --flow dis --set metrics.mawe.size=64")

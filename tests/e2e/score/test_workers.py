@@ -70,10 +70,12 @@ def test_workers_start_only_from_the_minimum_job_size(worthwhile, monkeypatch, c
     assert planned_workers(capsys) == expected
 
 
+@pytest.mark.slow
 def test_a_few_small_videos_start_no_process():
     assert processes(score("clips")) == {os.getpid()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "plugin",
     [
@@ -91,6 +93,7 @@ def test_a_plugin_that_cannot_load_in_a_worker_stays_serial(worthwhile, capfd, p
     assert "Traceback" not in messages
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
@@ -111,11 +114,13 @@ def test_options_determine_the_worker_count(worthwhile, capsys, options, expecte
     assert planned_workers(capsys, *options) == expected
 
 
+@pytest.mark.slow
 def test_worker_count_does_not_carry_over_to_the_next_command(worthwhile, capsys):
     score("clips/0.mkv", "--workers", "1", metrics="scuts")
     assert planned_workers(capsys) == "up to 2 processes on this machine"
 
 
+@pytest.mark.slow
 def test_scores_that_still_lack_weights_start_no_process(worthwhile, capsys):
     missing = ["--set", "metrics.imaging_quality.weights=hub:nobody/nothing"]
     score("clips", "--executor", "serial", *missing, metrics="scuts,imaging_quality", code=1)
@@ -137,12 +142,14 @@ def test_a_slow_metric_without_a_network_gets_workers_too(monkeypatch, capsys):
     assert planned_workers(capsys, "--metrics", "motion_amplitude") == "up to 2 processes on this machine"
 
 
+@pytest.mark.slow
 def test_the_estimate_precedes_the_first_video(monkeypatch, capsys):
     monkeypatch.setattr(time_estimate, "SHORT_JOB_SECONDS", 0)
     score("clips", metrics="scuts")
     assert "note: scoring will take about" in capsys.readouterr().err.partition("[1/4 videos]")[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "library", "threads"),
     [([], "torch", 2), (["--set", "run.threads=1"], "torch", 1), (["--workers", "2"], "cv2", 1)],

@@ -82,6 +82,7 @@ def alexnet(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return file
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["equal", "noisy", "hue", "jump"])
 def test_lpips_matches_the_official_implementation(name: str, alexnet: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("metrics.runtime.weights.file_sha256", lambda path: "7be5be79")
@@ -91,6 +92,7 @@ def test_lpips_matches_the_official_implementation(name: str, alexnet: Path, mon
     assert value == pytest.approx(expected["own_whole"]["lpips"], abs=1e-6)
 
 
+@pytest.mark.slow
 def test_weights_with_the_wrong_hash_are_rejected(alexnet: Path) -> None:
     with pytest.raises(WeightsError, match="is not the official alexnet-owt"):
         Lpips(str(REFERENCE), weights=str(alexnet)).begin("", 8.0)

@@ -35,6 +35,7 @@ def test_the_end_point_error_of_dis_is_below_that_of_no_flow():
     assert result["true flow"] < 0.2 * result["no flow"]
 
 
+@pytest.mark.slow
 def test_toy_raft_is_more_accurate_than_dis():
     assert mean_flow_errors("mini", str(resolve_weights(RAFT)), 4)["all"] < mean_flow_errors("dis", "", 4)["all"]
 
@@ -50,6 +51,7 @@ def test_true_integer_flow_has_no_warp_error():
     assert float(numbers.warp_error[0]) < 0.01
 
 
+@pytest.mark.slow
 def test_hard_cuts_are_found_on_the_right_frame():
     cuts = pd.DataFrame([row for video in range(30) for row in measure_cuts("place", video)]).sum()
     assert cuts.true == 60
@@ -68,12 +70,14 @@ def compute_scores(fault, num_frames=64):
     return scorer.compute(SEAMS)
 
 
+@pytest.mark.slow
 def test_seams_are_seen_by_the_seam_metric_and_not_by_scuts():
     clean, jumping = compute_scores(Fault("seam", 0, 16, 16)), compute_scores(Fault("seam", 2, 16, 16))
     assert jumping["scuts"].value == clean["scuts"].value == 0
     assert jumping["seams"].value > 1.3 * clean["seams"].value
 
 
+@pytest.mark.slow
 def test_freezing_is_seen_by_stillness_and_not_by_the_warp_error():
     clean, frozen = compute_scores(Fault("freeze", 0)), compute_scores(Fault("freeze", 48, 16))
     assert frozen["stillness"].value > 70 > clean["stillness"].value
@@ -81,6 +85,7 @@ def test_freezing_is_seen_by_stillness_and_not_by_the_warp_error():
     assert frozen["mawe"].parts["mean_warp_error"] < 0.5 * clean["mawe"].parts["mean_warp_error"]
 
 
+@pytest.mark.slow
 def test_warp_error_increases_with_flicker():
     rows = sweep_severities({"mawe": METRICS["mawe"]}, 2, kinds=("flicker",))
     errors = [row["value"] for row in rows if row["reading"] == "warp_error"]

@@ -110,6 +110,7 @@ def test_resize_matches_the_official_script(name):
     np.testing.assert_array_equal(resized.numpy(), data["resized_first2"])
 
 
+@pytest.mark.slow
 def test_constant_flow_at_720_including_half_pixels():
     data = load("const_flow_720")
     clips = json.loads((GOLDEN / "clips" / "meta.json").read_text())
@@ -149,6 +150,7 @@ def fill_seeded(seed, expected_sha256):
     return model
 
 
+@pytest.mark.slow
 def test_seeded_raft_large():
     data = load("raft_large_seeded")
     model = fill_seeded(int(data["weights_seed"]), str(data["weights_sha256"]))

@@ -13,6 +13,9 @@ from metrics.vbench.flickering import Flickering
 from tests.conftest import golden
 from tests.parity.clips import clip_path, read_clip
 
+pytestmark = pytest.mark.slow
+
+
 EXPOSURE = json.loads(golden("quality", "exposure.json").read_text(encoding="utf-8"))
 FLICKER = json.loads(golden("quality", "flicker.json").read_text(encoding="utf-8"))
 REPETITION = json.loads(golden("quality", "repetition.json").read_text(encoding="utf-8"))

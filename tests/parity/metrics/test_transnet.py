@@ -68,6 +68,7 @@ def rgb24(path, chunk=7):
             yield np.stack(batch)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CLIPS)
 def test_probabilities_cuts_and_shots(metric, expected, name):
     reference = REFERENCES[name]
@@ -103,6 +104,7 @@ def test_loading_does_not_change_global_state():
     assert not torch.are_deterministic_algorithms_enabled()
 
 
+@pytest.mark.slow
 def test_a_single_frame_has_no_value(metric):
     accumulator = metric.begin("", 10.0)
     accumulator.update(np.zeros((1, 32, 32, 3), np.uint8))
@@ -111,6 +113,7 @@ def test_a_single_frame_has_no_value(metric):
     assert "two" in score.reason
 
 
+@pytest.mark.slow
 def test_frames_come_from_our_video_reader():
     """The reader of the TransNetV2 package would select the largest stream of this file, which has 390 frames."""
     with av.open(str(shared_data("clips", "nasa_13013_multistream.mp4"))) as container:

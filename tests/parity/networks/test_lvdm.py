@@ -54,6 +54,7 @@ def test_videocrafter2(videocrafter: VideoCrafterUNet) -> None:
         golden.check(name, outputs[name])
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_freenoise_windows(videocrafter: VideoCrafterUNet) -> None:
     golden = SeededGolden("freenoise")
@@ -79,6 +80,7 @@ def test_freenoise_noise_rescheduling_is_exact() -> None:
     assert torch.equal(ours, noise["rescheduled"])
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_dynamicrafter() -> None:
     golden = SeededGolden("dynamicrafter")

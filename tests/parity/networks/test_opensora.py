@@ -58,6 +58,7 @@ def test_stdit3_with_conditioning_frames(transformer: STDiT3) -> None:
     assert_near(ours, golden.io["out_x_mask"].transpose(1, 2)[active], golden.limit)
 
 
+@pytest.mark.slow
 def test_temporal_vae_of_every_length() -> None:
     golden = SeededGolden("opensora_vae")
     vae = TemporalVAE(TemporalVAEConfig.from_json(golden.constructor)).eval()

@@ -72,6 +72,7 @@ def vae() -> CausalVAE:
     return network
 
 
+@pytest.mark.slow
 def test_causal_vae_of_every_length(vae: CausalVAE) -> None:
     golden = SeededGolden("opensora_plan_vae")
     lengths = find_numbers(golden.io, r"frames(\d+)\.x$")
@@ -100,6 +101,7 @@ def test_causal_vae_intermediates(vae: CausalVAE) -> None:
         golden.check(name, ours)
 
 
+@pytest.mark.slow
 def test_causal_vae_with_the_legacy_attention(vae: CausalVAE) -> None:
     golden = SeededGolden("opensora_plan_vae")
     attention = {"encoder_attention": "AttnBlock3D", "decoder_attention": "AttnBlock3D"}

@@ -29,8 +29,6 @@ from tests.parity.published.runs import (
 )
 from tests.parity.published.stand_ins import NOISE, NULL_PROMPT, POSTERIOR_STD, TOKENIZER_PADDING, EncodedText
 
-pytestmark = pytest.mark.slow
-
 original = read_original("opensora")
 
 FULL_PROMPT = original.score_format.format(prompt=PROMPT, aes=original.aes)

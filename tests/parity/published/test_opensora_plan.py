@@ -35,8 +35,6 @@ from tests.parity.published.stand_ins import (
     EncodedText,
 )
 
-pytestmark = pytest.mark.slow
-
 original = read_original("opensora_plan")
 
 HEIGHT = 16

@@ -16,8 +16,6 @@ from tests.parity.published.originals import read_original
 from tests.parity.published.runs import PROMPT, SIDE, START_FRAMES, build_small_method, generate_chunk, make_request
 from tests.parity.published.stand_ins import DECODED_PIXEL, TOKENIZER_PADDING, EncodedText
 
-pytestmark = pytest.mark.slow
-
 animatediff = read_original("animatediff")
 open_clip = read_original("open_clip")
 

@@ -25,8 +25,6 @@ from tests.parity.published.runs import (
 )
 from tests.parity.published.stand_ins import TOKENIZER_PADDING, Denoiser, EncodedText
 
-pytestmark = pytest.mark.slow
-
 original = read_original("seine")
 
 PROMPTS = (PROMPT + original.additional_prompt, original.negative_prompt)

@@ -37,8 +37,6 @@ from tests.parity.published.runs import (
 )
 from tests.parity.published.stand_ins import DECODED_COLOR, NOISE, TOKENIZER_PADDING, Denoiser, EncodedText
 
-pytestmark = pytest.mark.slow
-
 original = read_original("streaming_t2v")
 modelscope = read_original("modelscope")
 open_clip = read_original("open_clip")
@@ -141,6 +139,7 @@ def test_autoencoder(method):
     assert_image_autoencoder(method._stage.codec.vae.config, refiner.vae, refiner.vae_norm)
 
 
+@pytest.mark.slow
 def test_unet(method):
     unet = method._stage.network.unet
     context = torch.zeros(1, original.mixed_tokens, original.cross_attention_dim)
@@ -158,6 +157,7 @@ def test_unet(method):
     assert_close(unet.time_proj(torch.tensor([7]))[0], samplers.embed_sinusoids(7, widths[0], refiner.max_period))
 
 
+@pytest.mark.slow
 def test_cam(method):
     network = method._stage.network
     count = original.num_control_input_frames

@@ -32,8 +32,6 @@ from tests.parity.published.runs import (
 )
 from tests.parity.published.stand_ins import Denoiser, EncodedText
 
-pytestmark = pytest.mark.slow
-
 dynamicrafter = read_original("dynamicrafter")
 freenoise = read_original("freenoise")
 open_clip = read_original("open_clip")
@@ -144,6 +142,7 @@ def test_dynamicrafter_conditioning(dynamicrafter_run):
     assert_close(image_tokens[:, 0, 0], pixels.mean(dim=(1, 2, 3)))
 
 
+@pytest.mark.slow
 def test_dynamicrafter_unet(dynamicrafter_run):
     unet, resampler = dynamicrafter_run.parts.unet, dynamicrafter.resampler
     image_tokens = torch.zeros(1, resampler["num_queries"] * resampler["video_length"], resampler["output_dim"])
@@ -203,6 +202,7 @@ def test_freenoise_shuffles_the_noise_of_each_stride_one_window_later(hub, freen
     assert torch.equal(*(part.reshape(-1, freenoise.window_stride).sort().values for part in (earlier, later)))
 
 
+@pytest.mark.slow
 def test_freenoise_unet(freenoise_run):
     assert_unet(freenoise_run.parts.unet, freenoise, [], attention_per_transformer=4)
 

@@ -105,12 +105,14 @@ def test_projection_block_of_the_first_layer(
     golden.check(f"{prefix}.attn2_out", output)
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_predicted_noise(golden: SeededGolden, network: StreamingNetwork, conditioning: Conditioning) -> None:
     eps = network(golden.io["sample"], golden.io["timestep"], conditioning)
     assert_near(eps, golden.io["eps"], golden.config["tolerance"]["predicted_noise"])
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_sharing_the_clip_between_guidance_branches_changes_nothing(
     golden: SeededGolden, network: StreamingNetwork
@@ -143,6 +145,7 @@ def official_scheduler() -> DDIMScheduler:
     )  # fmt: skip
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_one_window_of_the_official_pipeline(golden: SeededGolden, network: StreamingNetwork) -> None:
     """The first text and image embeddings are the unconditional branch, and the first sample is the initial noise."""

@@ -70,6 +70,7 @@ def test_the_formula_on_given_features(case):
     assert actual == pytest.approx(float(arrays[f"{case}__score"]), abs=1e-6)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clip", clips_in("subject.npz", "(.+)__features"))
 def test_subject_consistency(transformers, clip):
     expected = load("subject.npz")
@@ -82,6 +83,7 @@ def test_subject_consistency(transformers, clip):
     np.testing.assert_allclose(scores["it"].series["first"], expected[f"{clip}__sim_first"], atol=1e-5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clip", clips_in("background.npz", "(.+)__features"))
 def test_background_consistency(clip_folder, clip):
     expected = load("background.npz")
@@ -93,6 +95,7 @@ def test_background_consistency(clip_folder, clip):
     np.testing.assert_allclose(scores["it"].series["previous"], expected[f"{clip}__sim_prev"], atol=1e-5)
 
 
+@pytest.mark.slow
 def test_preprocessed_pixels_match_vbench(clip_folder):
     for file, preprocess in (
         ("subject.npz", lambda frames: preprocess_frames(frames, "vbench", "cpu")),

@@ -70,6 +70,7 @@ def aesthetic(tmp_path_factory):
     return AestheticQuality(weights=weights, head=str(file))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clip", clips_in("aesthetic.npz", "(.+)__per_frame"))
 def test_aesthetic_quality(aesthetic, clip):
     expected = load("aesthetic.npz")

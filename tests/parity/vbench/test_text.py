@@ -106,6 +106,7 @@ def test_intermediates(io, viclip):
         assert_near(tokens[0, : len(expected)], expected, LIMITS["rel_l2"], name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clip", CONFIG["clips"])
 def test_overall_consistency(io, weights, clip):
     metric, frames = OverallConsistency(weights), load_frames(clip, io)
@@ -144,6 +145,7 @@ def clip_folder(tmp_path_factory):
     return str(folder)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clip", APPEARANCE["scores"])
 def test_appearance_style(io, styled_io, clip_folder, clip):
     metric, frames = AppearanceStyle(weights=clip_folder), load_frames(clip, io)

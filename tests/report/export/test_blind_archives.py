@@ -81,7 +81,6 @@ def is_zebra(content):
     return colors[0][1] > 100
 
 
-@pytest.mark.slow
 def test_only_the_pixels_tell_the_models_apart(store, capsys):
     folder = write_report(store, options=replace(OPTIONS, bundle=Path("bundle.zip"))).parent
     assert "differ in length" not in capsys.readouterr().err

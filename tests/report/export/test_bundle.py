@@ -142,6 +142,7 @@ def test_rounding_changes_only_the_fractional_values_of_series(store: Store) -> 
     assert rounded == replace(record, scores={"metric": expected})
 
 
+@pytest.mark.slow
 def test_a_bundle_round_trips_the_run(store: Store, tmp_path: Path) -> None:
     write_report(store, options=ReportOptions(bundle=tmp_path / "run.zip"))
     with zipfile.ZipFile(tmp_path / "run.zip") as bundle:
@@ -332,6 +333,7 @@ def test_a_different_answer_with_a_stored_id_gets_a_warning(
         assert ("1 answer has the `id` of a different stored answer" in capsys.readouterr().err) == is_conflict
 
 
+@pytest.mark.slow
 def test_a_report_of_fewer_models_deletes_the_images_of_the_others(store: Store) -> None:
     write_report(store)
     report = store.path / "report"
@@ -342,6 +344,7 @@ def test_a_report_of_fewer_models_deletes_the_images_of_the_others(store: Store)
     assert not (report / "together.png").exists()
 
 
+@pytest.mark.slow
 def test_a_bundle_contains_only_the_files_of_this_report(store: Store, tmp_path: Path) -> None:
     write_report(store, folder=tmp_path / "page")
     own = ("curve-mine.svg", "videos/mine.jpg", "videos/mine.mp4")

@@ -75,6 +75,7 @@ def test_two_labels_never_look_alike():
     assert max(map(len, titles)) <= MAX_TITLE_LENGTH
 
 
+@pytest.mark.slow
 def test_lines_differ_without_color_and_ranked_models_get_the_first_styles():
     videos = [make_video(method, num_frames=4) for method in ("still", *(f"m{index}" for index in range(20)))]
     report = build_report(*videos)

@@ -30,6 +30,7 @@ from tests.support.reports import make_sources
 from tests.support.sample_run import PROMPTS, record, run_info
 
 
+@pytest.mark.slow
 def test_a_report_replaces_links_and_follows_none(store: Store, tmp_path: Path, blank_figures: None) -> None:
     copy, mine = Store(tmp_path / "copy"), tmp_path / "mine"
     shutil.copytree(store.path, copy.path, ignore=shutil.ignore_patterns("report"))

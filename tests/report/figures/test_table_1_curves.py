@@ -70,6 +70,7 @@ def score_by_hand(video, metric, start_seconds, stop_seconds):
     return np.mean([series["warp_error"][pair] / series["motion"][pair] / 9.5 for pair in pairs])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("num_prompts", "num_windows"), [(4, 3), (12, 4), (30, 6)])
 def test_every_drawn_point_is_in_the_csv_file_and_follows_from_the_stored_series(draw, num_prompts, num_windows):
     partial = make_random_videos("partial", num_prompts)
@@ -109,6 +110,7 @@ def test_every_drawn_point_is_in_the_csv_file_and_follows_from_the_stored_series
     assert report.table_1.curves.drifts["whole"] == pytest.approx(clip)
 
 
+@pytest.mark.slow
 def test_the_drift_is_the_change_from_the_first_window_to_the_last():
     table = build_report(make_video("a", clip=(0.9, 0.6)), make_video("b")).table_1
     assert {method: format_drift(curve) for method, curve in table.curves.drifts.items()} == {"a": "-25", "b": "0.0"}
@@ -134,6 +136,7 @@ def test_the_axis_grows_for_an_outlier_just_above_the_intervals(draw):
     assert mawe.get_ylim()[1] > 100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "width"), [("curves-column.pdf", 3.25), ("curves.pdf", 6.875)])
 def test_each_model_is_named_once_in_full_and_no_text_is_small_or_hidden(draw, name, width):
     long_titles = [f"CogVideoX-diffusers-finetuned-{size}b-with-a-long-tail-of-settings" for size in (2, 5)]
@@ -156,6 +159,7 @@ def test_each_model_is_named_once_in_full_and_no_text_is_small_or_hidden(draw, n
     assert all(box.x0 >= 0 and box.x1 <= figure.bbox.x1 and box.y0 >= 0 for box in boxes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("num_models", "highlight", "with_bars"), [(4, "m1", 4), (5, "", 0), (5, "m1", 1)])
 def test_more_than_four_models_have_no_offsets_and_bars_only_if_highlighted(draw, num_models, highlight, with_bars):
     videos = [video for index in range(num_models) for video in make_random_videos(f"m{index}", 3)]
@@ -217,6 +221,7 @@ def test_videos_that_are_shorter_than_a_window_get_a_table_without_drift(draw):
     assert draw(report) is None
 
 
+@pytest.mark.slow
 def test_a_curve_on_the_first_frames_ends_at_the_mean_of_the_table():
     report = build_report(make_video("short", cuts=[852, 912], num_frames=957), make_video("long", num_frames=1437))
     points = report.summary.query("metric == 'scuts' and method == 'short' and reading == 'prefix'")

@@ -53,6 +53,7 @@ def read_frame_numbers(image):
     return np.round(reds / 10).tolist()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("onset", "stills", "clip"),
     [
@@ -98,6 +99,7 @@ def test_a_brief_degradation_follows_the_failures_and_is_not_counted():
     assert [(video.frame, video.is_counted) for video in list_failed_videos(report)] == [(16, True), (4, False)]
 
 
+@pytest.mark.slow
 def test_previews_go_to_borderline_failures_and_then_to_other_failures(tmp_path, monkeypatch):
     clean = [stability_scores()] * 4
     store = write_run(tmp_path, {"a": [*clean[:2], stability_scores(2.0), borderline_scores(5.0)], "b": clean})
@@ -112,6 +114,7 @@ def test_previews_go_to_borderline_failures_and_then_to_other_failures(tmp_path,
     assert write_report(store).with_name("together.png").exists()
 
 
+@pytest.mark.slow
 def test_failures_beyond_the_limit_are_listed_and_all_videos_adds_their_frames(tmp_path, monkeypatch):
     store = write_run(tmp_path, {"a": [stability_scores(4.0), stability_scores(), stability_scores(8.0, "noise")]})
     monkeypatch.setattr(failed_videos, "MAX_EVIDENCE_PER_MODEL", 1)
@@ -151,6 +154,7 @@ def test_an_unexpected_end_of_file_is_not_reported_as_ctrl_c(monkeypatch):
         main(["report", "ours"])
 
 
+@pytest.mark.slow
 def test_a_corrupt_video_loses_only_its_frames(tmp_path):
     store = write_run(tmp_path, {"a": [stability_scores(4.0), stability_scores(8.0)]})
     (tmp_path / "cells/a/a-p1.mkv").write_bytes(b"torn")
@@ -160,6 +164,7 @@ def test_a_corrupt_video_loses_only_its_frames(tmp_path):
     assert page.count("a-p1.mkv: corrupt") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_evidence", [True, False])
 def test_a_bundle_shows_its_stored_evidence_or_takes_it_from_its_previews(tmp_path, has_evidence):
     store = write_run(tmp_path / "run", {"a": [stability_scores(5.0)]})
@@ -173,6 +178,7 @@ def test_a_bundle_shows_its_stored_evidence_or_takes_it_from_its_previews(tmp_pa
     assert read_frame_numbers(image) == pytest.approx([0, 4, 10, 16], abs=1)
 
 
+@pytest.mark.slow
 def test_a_published_bundle_links_to_the_public_videos(tmp_path):
     url = 'https://videos.example/a/"><b>.mp4'
     store = write_run(tmp_path / "run", {"a": [stability_scores(5.0)]}, extra={"public_url": url})

@@ -31,6 +31,7 @@ def render(report):
     return render_page(arrange_for_display(report), {}, Previews(previews, ()), (previews, ""), {})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("own", "other", "verdicts"),
     [

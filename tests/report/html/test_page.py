@@ -30,8 +30,6 @@ from bench.store.store import Store
 from tests.support.reports import make_report
 from tests.support.sample_run import NUM_FRAMES, PROMPTS, record, run_info
 
-pytestmark = pytest.mark.slow
-
 
 def test_missing_results_are_grouped_by_reason() -> None:
     undefined = {"match": StoredScore(None, reason="too short")}
@@ -48,6 +46,7 @@ def test_missing_results_are_grouped_by_reason() -> None:
     assert second == (("alpha", "video", "failed", "no memory"), ["fox"])
 
 
+@pytest.mark.slow
 def test_a_strip_shows_frames_from_first_to_last(report: Path, store: Store) -> None:
     indices = choose_strip_frames(NUM_FRAMES)
     assert indices == (0, 3, 6, 9, 12, 14, 17, 20, 23)
@@ -58,6 +57,7 @@ def test_a_strip_shows_frames_from_first_to_last(report: Path, store: Store) -> 
     assert np.abs(middles - [[10 * index, 40, 90] for index in indices]).max() <= 3
 
 
+@pytest.mark.slow
 def test_the_combined_contact_sheet_shows_all_models_on_the_first_prompt(report: Path) -> None:
     together = np.asarray(Image.open(report / "together.png"), dtype=int)[..., :3]
     first = together[:, MARGIN + TEXT_WIDTH + 48]
@@ -65,6 +65,7 @@ def test_the_combined_contact_sheet_shows_all_models_on_the_first_prompt(report:
     assert np.diff(shown.astype(int)).tolist().count(1) == 3  # alpha, beta and delta
 
 
+@pytest.mark.slow
 def test_headline_table_videos_and_curves_are_visible_without_a_click(report: Path) -> None:
     """A default run may show at most 900 words without a click. This run has four models."""
     page = Links((report / "index.html").read_text().partition("</main>")[0])  # The hidden blind review follows.
@@ -72,11 +73,13 @@ def test_headline_table_videos_and_curves_are_visible_without_a_click(report: Pa
     assert len(page.open_words) < 200
 
 
+@pytest.mark.slow
 def test_curves_show_time_windows_and_the_cumulative_ones_are_a_click_away(report: Path) -> None:
     page = (report / "index.html").read_text()
     assert page.index("window-wobble.svg") < page.index('<details id="cumulative"') < page.index("curve-wobble.svg")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_video_links_are_labeled_lossless_or_original(store: Store, report: Path, tmp_path: Path) -> None:
     assert 'alpha-fox.mkv">lossless</a>' in (report / "index.html").read_text()
@@ -96,6 +99,7 @@ def test_figure_labels_are_not_parsed_as_math_and_have_no_missing_glyphs() -> No
     assert not can_draw("a hieroglyph: \U00013000")
 
 
+@pytest.mark.slow
 def test_the_page_escapes_untrusted_text(report: Path) -> None:
     text = (report / "index.html").read_text()
     assert "<script>alert" not in text
@@ -104,6 +108,7 @@ def test_the_page_escapes_untrusted_text(report: Path) -> None:
     assert "weights &amp; &lt;b&gt;bytes" in text
 
 
+@pytest.mark.slow
 def test_page_is_well_formed_and_every_link_leads_somewhere(report: Path) -> None:
     page = Links((report / "index.html").read_text())
     assert page.open == []
@@ -115,6 +120,7 @@ def test_page_is_well_formed_and_every_link_leads_somewhere(report: Path) -> Non
         assert (report / link).is_file(), link
 
 
+@pytest.mark.slow
 def test_the_page_explains_missing_results(report: Path) -> None:
     text = (report / "index.html").read_text()
     assert "nothing moves" in text
@@ -123,6 +129,7 @@ def test_the_page_explains_missing_results(report: Path) -> None:
     assert "With 3 prompts, no difference can be significant" in text
 
 
+@pytest.mark.slow
 def test_the_report_is_reproducible_and_changes_no_other_file(store: Store, report: Path) -> None:
     before = snapshot(store.path)
     shutil.rmtree(report)
@@ -130,6 +137,7 @@ def test_the_report_is_reproducible_and_changes_no_other_file(store: Store, repo
     assert snapshot(store.path) == before
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_a_corrupt_video_loses_only_its_preview(store: Store, report: Path, tmp_path: Path) -> None:
     copy = Store(tmp_path / "copy")
@@ -141,6 +149,7 @@ def test_a_corrupt_video_loses_only_its_preview(store: Store, report: Path, tmp_
     assert (copy.path / "report" / "table1.csv").read_bytes() == (report / "table1.csv").read_bytes()
 
 
+@pytest.mark.slow
 def test_a_run_without_finished_videos_can_be_reported(tmp_path: Path) -> None:
     store = Store(tmp_path / "empty")
     store.open(replace(run_info(("alpha",), tmp_path / "gone.py")))

@@ -194,6 +194,7 @@ def test_table_on_vbenchs_scale(run):
         read(*run, reading="vbench")
 
 
+@pytest.mark.slow
 def test_a_note_names_motion_metrics_for_columns_that_frozen_videos_win(run):
     info, records = run
     for metrics, words in (

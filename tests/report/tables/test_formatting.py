@@ -23,8 +23,6 @@ from metrics.api import MetricInfo
 from tests.support.scored_runs import BUILT_IN_METRICS, write_scored_run
 from tests.support.table_1 import TERMINAL, build_report, find_row, write_formats
 
-pytestmark = pytest.mark.slow
-
 PLUGIN = MetricInfo("mine", "Mine", "", "higher", "1", is_plugin=True)
 
 FRACTIONS = {
@@ -64,6 +62,7 @@ def assert_printed(number, mean, metric, where):
     assert decimals == 4 if metric in FRACTIONS else decimals >= 2, where
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("metric", [*BUILT_IN_METRICS, PLUGIN.name])
 def test_every_output_prints_the_means_of_scores_csv(metric, tmp_path):
     means = {model: {metric: mean} for model, mean in zip(MODELS, list_close_means(metric), strict=True)}
@@ -97,6 +96,7 @@ def test_every_output_prints_the_means_of_scores_csv(metric, tmp_path):
             assert old != new or comparison.rows[0].verdict not in ("worse", "better")
 
 
+@pytest.mark.slow
 def test_the_scale_of_vbench_has_four_decimals_and_the_gate_has_the_display_title(tmp_path):
     means = {model: {"imaging_quality": 67.81} for model in MODELS[:2]}
     store = write_scored_run(tmp_path, means, source="video.mp4")
@@ -114,6 +114,7 @@ def test_the_scorecard_of_compare_shows_the_digits_of_a_worse_time_or_motion(tmp
         assert re.search(r"42\.93( s)? +42\.91( s)? +worse", format_comparison_text(renamed, screen=TERMINAL)), metric
 
 
+@pytest.mark.slow
 def test_a_joint_winner_of_table_1_is_bold_in_every_table_but_the_data_file_marks_the_exact_best():
     report = build_report({"a": (10.001, 5, 30, 5), "b": (10.003, 6, 20, 6), "c": (20, 7, 10, 7)})
     formats = write_formats(report)
@@ -128,6 +129,7 @@ def get_protocol_settings(name):
     return {"table": profile.table, "published": profile.published}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("num_models", "counts"), [(2, {"alpha": 8}), (3, {"alpha": 8, "beta": 8})])
 def test_a_model_with_fewer_videos_has_a_sign_in_every_table(num_models, counts, tmp_path):
     means = {model: {"flickering": 0.95} for model in MODELS[:num_models]}
@@ -158,6 +160,7 @@ def test_the_last_column_of_protocol_csv_names_the_formula(metrics, formula, tmp
     assert {*table["mawe_formula"]} == {formula}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options", [{"sort": "mawe_appendix"}, {"sort": "clip"}, {"metrics": "mawe_appendix,scuts,clip"}]
 )
@@ -174,6 +177,7 @@ def test_sorting_and_the_three_columns_of_the_paper_keep_the_answer(options, tmp
     assert "MAWE (appendix):" not in outputs["pipe"]
 
 
+@pytest.mark.slow
 def test_a_runner_up_of_table_1_is_not_bold():
     formats = write_formats(build_report({"a": (10, 5, 30, 5), "b": (15, 6, 20, 6), "c": (20, 7, 10, 7)}))
     for name in ("mawe-scuts-clip.tex", "paper-table.tex", "scores.tex"):

@@ -33,6 +33,7 @@ def list_marks(report, column="mawe"):
     return {row.method: row.marks[column] for row in report.rows if column in row.marks}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("values", [[None, 4.0] * 6, [4.0] * 6], ids=["errors", "run on fewer prompts"])
 def test_a_row_with_missing_videos_has_their_count(values):
     formats = write_formats(build_from_values({"partial": values, "whole": STEADY}))
@@ -48,6 +49,7 @@ def test_an_error_is_called_an_error():
         assert find_row(formats[name], "Partial").rstrip().endswith("6 errors"), name
 
 
+@pytest.mark.slow
 def test_pending_videos_are_counted_even_if_all_models_lack_them_but_are_no_finding():
     formats = write_formats(build_from_values({"first": [4.0], "second": [5.0]}, planned=4))
     for name in ("terminal", "page", "mawe-scuts-clip.tex", "scores.tex"):
@@ -55,6 +57,7 @@ def test_pending_videos_are_counted_even_if_all_models_lack_them_but_are_no_find
         assert "pending" not in formats[name]
 
 
+@pytest.mark.slow
 def test_a_model_with_its_own_first_frames_is_marked_and_the_sign_is_explained():
     formats = write_formats(build_from_values({"own": STEADY, "shared": STEADY}))
     for name, sign in (("terminal", "†"), ("page", "†"), ("mawe-scuts-clip.tex", r"\textdagger")):
@@ -65,6 +68,7 @@ def test_a_model_with_its_own_first_frames_is_marked_and_the_sign_is_explained()
     assert "own first frames" in find_row(formats["pipe"], "Own")
 
 
+@pytest.mark.slow
 def test_a_mean_that_one_video_dominates_comes_with_its_median():
     formats = write_formats(build_from_values({"spiky": [8.0] * 11 + [400.0], "steady": STEADY}))
     for name in ("terminal", "pipe", "page", "mawe-scuts-clip.tex", "paper-table.tex", "scores.tex", "table1.md"):
@@ -79,6 +83,7 @@ def test_a_tie_for_the_best_leaves_no_second_best():
     assert list_marks(build_report(means)) == {"a": "best", "b": "best"}
 
 
+@pytest.mark.slow
 def test_a_variant_below_the_rule_takes_no_mark_and_no_lead():
     report = build_report({"variant": (5, 5, 5, 5), "a": (10, 5, 5, 5), "b": (20, 5, 5, 5), "c": (30, 5, 5, 5)})
     report = set_variants_apart(report, VARIANT)
@@ -87,6 +92,7 @@ def test_a_variant_below_the_rule_takes_no_mark_and_no_lead():
     assert "not counting variants" in report.table_1.answer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("others", "are_chosen"), [("a", False), ("ab", True)], ids=["ablation", "user's choice"])
 def test_a_variant_competes_where_no_rule_sets_it_apart(others, are_chosen):
     report = build_report({"variant": (5, 5, 5, 5)} | dict.fromkeys(others, (10, 5, 5, 5)))
@@ -95,6 +101,7 @@ def test_a_variant_competes_where_no_rule_sets_it_apart(others, are_chosen):
     assert "─" not in format_summary(report, TERMINAL)
 
 
+@pytest.mark.slow
 def test_bold_is_the_best_mean_in_every_file():
     """On MAWE, A and the variant share a significant lead."""
     means = {"a": (10, 5.2, 5, 5), "b": (10.1, 5.1, 5, 5), "c": (30, 5.3, 5, 5), "variant": (9.9, 5.0, 5, 5)}
@@ -131,6 +138,7 @@ def test_a_long_name_keeps_its_settings_within_80_columns(more_settings):
     assert max(map(len, text.splitlines())) <= 80
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kinds", "finding", "meaning"),
     [
@@ -157,6 +165,7 @@ def test_errors_stay_beside_a_finding_and_a_long_name():
         assert "2 errors, blur 4/4" in formats[name], name
 
 
+@pytest.mark.slow
 def test_a_screen_without_room_for_the_legend_of_a_fault_drops_the_fault_but_no_error():
     report = build_checked_report({"weak": [stability_scores(2.0)] * 4, "sound": [stability_scores()] * 4})
     weak, sound = report.rows
@@ -166,6 +175,7 @@ def test_a_screen_without_room_for_the_legend_of_a_fault_drops_the_fault_but_no_
     assert lines[4].endswith("2 errors")
 
 
+@pytest.mark.slow
 def test_the_failures_beside_table_1_have_only_the_best_time_in_bold():
     onsets = {"a": [None] * 11 + [6.0], "b": [None] * 11 + [4.0], "c": [2.0] * 12}
     report = build_checked_report({model: list(map(stability_scores, times)) for model, times in onsets.items()})
@@ -174,6 +184,7 @@ def test_the_failures_beside_table_1_have_only_the_best_time_in_bold():
     assert re.findall(r'to failure" class="best">\D*([\d.]+)', page) == ["11.5"]
 
 
+@pytest.mark.slow
 def test_the_legend_does_not_call_a_mean_the_best_beside_a_better_one_that_is_not_ranked():
     assert "of the ranked models" not in write_formats(build_from_values({"a": STEADY, "b": [9.0] * 12}))["terminal"]
     formats = write_formats(build_from_values({"a": STEADY, "b": [9.0] * 12, "few": [1.0] * 2}))
@@ -181,6 +192,7 @@ def test_the_legend_does_not_call_a_mean_the_best_beside_a_better_one_that_is_no
         assert "mean of the ranked models." in " ".join(formats[name].split()), name
 
 
+@pytest.mark.slow
 def test_other_tables_do_not_call_a_mean_the_best_beside_a_trivial_baseline():
     formats = write_formats(build_report({"a": (5, 5, 5, 5), "b": (9, 9, 1, 9), "still": (1, 1, 9, 1)}))
     for name in ("paper-table.tex", "scores.tex", "table1.md"):
@@ -188,18 +200,21 @@ def test_other_tables_do_not_call_a_mean_the_best_beside_a_trivial_baseline():
     assert "mean above the divider." in formats["mawe-scuts-clip.tex"]
 
 
+@pytest.mark.slow
 def test_a_missing_score_is_typeset_as_a_dash():
     report = build_from_values({"lost": [None] * 12, "b": STEADY})
     for name in ("mawe-scuts-clip.tex", "paper-table.tex"):
         assert " & -- & -- & --" in find_row(write_formats(report)[name], "Lost")
 
 
+@pytest.mark.slow
 def test_a_negative_mean_is_typeset_with_a_minus_sign():
     formats = write_formats(build_from_values({"a": [-2.5] * 12, "b": STEADY}))
     assert r"\textbf{$-$2.50}" in formats["mawe-scuts-clip.tex"]
     assert r"\textbf{-2.50}" in formats["table1.tex"], "programs parse this file"
 
 
+@pytest.mark.slow
 def test_a_time_to_failure_beyond_the_stable_time_is_explained():
     report = build_checked_report({"a": [stability_scores()] * 2})
     (row,) = report.rows

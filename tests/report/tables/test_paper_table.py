@@ -29,8 +29,6 @@ from bench.reporting.templates import format_results_markdown
 from metrics.stability.degradation import Degradation
 from tests.support.stable_runs import stability_report, stability_scores
 
-pytestmark = pytest.mark.slow
-
 DOCUMENT = r"""
 \documentclass[twocolumn,10pt]{article}
 \usepackage[textwidth=6.875in,columnsep=0.375in]{geometry}
@@ -70,6 +68,7 @@ def test_plain_table_has_one_number_per_cell():
     assert "12 videos" in read_caption(tex)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex, format_results_latex])
 def test_models_that_cannot_be_told_apart_share_the_lead(format_table):
     onsets = {"a": [9.0, 7.0] * 6, "b": [7.0, 8.0] * 6, "c": [4.0, 5.0] * 6, "d": [2.0, 3.0] * 6}
@@ -105,6 +104,7 @@ def make_partial_contest():
     return stability_report({"late": [stability_scores(9.0)] * 4, "early": [scores, *[undefined] * 3]})
 
 
+@pytest.mark.slow
 def test_plain_table_marks_a_mean_over_fewer_videos():
     tex = format_paper_table(make_partial_contest())
     assert read_rows(tex) == [
@@ -116,6 +116,7 @@ def test_plain_table_marks_a_mean_over_fewer_videos():
     assert "§: Early has a score in 1 of 4 videos for Stagnation." in read_comments(tex)
 
 
+@pytest.mark.slow
 def test_plain_table_names_the_detector_if_a_column_depends_on_it():
     report = make_contest(3)
     assert f"detector: pixels, version {Degradation.info.version}" in read_caption(format_paper_table(report))
@@ -123,6 +124,7 @@ def test_plain_table_names_the_detector_if_a_column_depends_on_it():
     assert "detector" not in read_caption(format_paper_table(only_stagnation))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex])
 @pytest.mark.parametrize("column", ["stable_time", "stagnation"])
 def test_comments_and_captions_explain_only_the_marks_that_occur(format_table, column):
@@ -138,6 +140,7 @@ def test_comments_and_captions_explain_only_the_marks_that_occur(format_table, c
     assert "paired sign-flip test" in comments
 
 
+@pytest.mark.slow
 def test_plain_table_spans_both_columns_only_if_it_must():
     report = make_contest(3)
     assert r"\begin{table}" in format_paper_table(report)
@@ -145,6 +148,7 @@ def test_plain_table_spans_both_columns_only_if_it_must():
     assert r"\begin{table*}" in format_paper_table(replace(report, rows=rows))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("prompts", "winners"), [(3, 0), (12, 2)])
 def test_every_table_agrees_with_the_page_on_a_winner(prompts, winners):
     report = make_contest(prompts)
@@ -155,6 +159,7 @@ def test_every_table_agrees_with_the_page_on_a_winner(prompts, winners):
         assert len(re.findall(r"\\textbf\{\d", format_table(report))) == winners
 
 
+@pytest.mark.slow
 def test_page_has_the_title_and_links_five_files(paper):
     page = (paper / "index.html").read_text()
     assert "<h1>Our &lt;study&gt;</h1>" in page
@@ -178,6 +183,7 @@ def test_table_and_figures_fit_a_column_at_their_natural_size(paper):
         assert re.search(rb"/MediaBox \[ 0 0 234 ", (paper / name).read_bytes())  # 3.25 inches
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("num_models", [3, 5], ids=["one plot", "a panel per model"])
 def test_highlighted_model_has_one_color_for_line_and_band(num_models, tmp_path, monkeypatch):
     figures = []
@@ -203,6 +209,7 @@ def test_bold_title_of_a_panel_stays_inside_the_figure(tmp_path, monkeypatch):
     assert right_panel.get_tightbbox().x1 <= figure.bbox.width
 
 
+@pytest.mark.slow
 def test_filmstrip_shows_the_frames_at_its_time_labels(store, tmp_path, monkeypatch, blank_figures):
     figures = []
     monkeypatch.setattr(filmstrip, "save_pdf", lambda figure, *_, **__: figures.append(figure))

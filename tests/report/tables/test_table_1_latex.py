@@ -78,6 +78,7 @@ def write_legend(**options):
     return write_files(**options)[TABLE_1_FILE].rpartition(r"\end{tabular}")[2]
 
 
+@pytest.mark.slow
 def test_the_legend_says_which_networks_are_toys():
     assert "Toy" not in write_legend()
     assert "Toy models: not comparable" in write_legend(model_weights="mini:svd")

@@ -64,6 +64,7 @@ def test_files_of_one_name_are_told_apart_by_their_folders(tmp_path):
     assert "Newly failing: prompt1/new.mp4 (blur at 3.0 s)" in show(comparison)
 
 
+@pytest.mark.slow
 def test_details_and_pipes_get_the_table_of_all_metrics_before_the_scorecard(tmp_path):
     comparison = compare_onsets(tmp_path, [None] * 8, [3.0] * 8)
     assert "interval" not in " ".join(show(comparison))

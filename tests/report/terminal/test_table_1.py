@@ -40,6 +40,7 @@ def build_mixed_report():
     return set_variants_apart(build_report(means), frozenset({"variant"}))
 
 
+@pytest.mark.slow
 def test_the_terminal_shows_three_columns_unless_the_user_chooses_others():
     report = build_report(TWO_MODELS)
     assert re.search(r"^model +MAWE ↓ +SCuts ↓ +CLIP ↑$", format_summary(report), re.MULTILINE)
@@ -81,6 +82,7 @@ def test_the_terminal_orders_and_marks_the_rows_like_the_paper():
     ]
 
 
+@pytest.mark.slow
 def test_a_pipe_gets_one_table_with_plain_numbers_and_then_the_title_and_the_verdict():
     report = build_mixed_report()
     lines = format_summary(report).splitlines()
@@ -110,6 +112,7 @@ def test_a_requested_metric_becomes_a_column_of_table_1(screen):
     assert re.findall(r"^model.*", text, re.MULTILINE) == ["model  MAWE ↓  SCuts ↓  CLIP ↑  Jump at seams ↓"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("num_models", "num_hidden"), [(9, 0), (10, 0), (11, 1), (13, 3)])
 def test_a_full_screen_keeps_its_warnings_and_leaves_room_for_the_paths(num_models, num_hidden):
     means = {f"model_{index}": (index, index, index, 1) for index in range(num_models)}
@@ -125,6 +128,7 @@ def test_a_full_screen_keeps_its_warnings_and_leaves_room_for_the_paths(num_mode
     assert [line.split()[-1] for line in lines[-3:]] == [f"page/{name}" for name in ("index.html", *files)]
 
 
+@pytest.mark.slow
 def test_a_full_screen_keeps_the_baseline_that_beats_the_models_and_any_row_that_lacks_videos():
     means = {f"model_{index}": (index + 5, index + 5, index, 1) for index in range(11)}
     report = build_report(means | {"still": (0, 0, 99, 1), "naive": (50, 50, 0, 1), "pan": (50, 50, 0, 1)})
@@ -134,6 +138,7 @@ def test_a_full_screen_keeps_the_baseline_that_beats_the_models_and_any_row_that
     assert "── trivial baselines ─" in text
 
 
+@pytest.mark.slow
 def test_a_full_screen_drops_a_variant_before_a_baseline():
     means = {f"model_{index}": (index + 5, index + 5, index, 1) for index in range(13)}
     report = build_report(means | {"variant": (1, 50, 0, 1), "naive": (50, 50, 0, 1)})
@@ -151,6 +156,7 @@ def test_the_latex_table_has_the_same_marks_and_the_wide_tables_point_to_it():
         assert "mawe-scuts-clip.tex" in "".join(files[name].splitlines()[:3])
 
 
+@pytest.mark.slow
 def test_the_page_opens_with_table_1_and_its_curves_and_does_not_repeat_them():
     report = replace(build_mixed_report(), warnings=("A warning.",))
     names = ("curves", "curves-cumulative", "curve-mawe", "window-mawe", "breaks", "window-seams")

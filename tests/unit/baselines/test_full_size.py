@@ -56,6 +56,7 @@ LARGE_IMAGE = {"hidden_size": 1280, "intermediate_size": 5120, "num_attention_he
 T5 = {"d_model": 4096, "d_ff": 10240, "num_layers": 24, "num_heads": 64, "feed_forward_proj": "gated-gelu"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("build", "bytes_per_parameter", "megabytes"),
     [
@@ -176,6 +177,7 @@ def test_weights_table_has_the_parameter_counts_of_modern_denoisers(name: str) -
     assert billions == pytest.approx(listed.parameters["transformer"], rel=0.025)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("network", "settings", "millions"),
     [
@@ -194,6 +196,7 @@ def test_parameter_counts(network: str, settings: dict[str, object], millions: f
     assert sum(parameter.numel() for parameter in built.parameters()) / 1e6 == pytest.approx(millions, abs=0.05)
 
 
+@pytest.mark.slow
 def test_streaming_t2v_component_sizes_match_the_paper() -> None:
     with torch.device("meta"):
         network = StreamingNetwork(NetworkConfig())
@@ -207,6 +210,7 @@ def test_streaming_t2v_component_sizes_match_the_paper() -> None:
     assert sum(p.numel() for p in network.parameters()) / 1e6 == pytest.approx(sum(millions.values()))
 
 
+@pytest.mark.slow
 def test_the_refiner_has_the_size_of_its_base() -> None:
     refiner = pad_rows_when_downsampling(refiner_module())
     assert sum(parameter.numel() for parameter in refiner.parameters()) / 1e6 == pytest.approx(1411.2, abs=0.05)

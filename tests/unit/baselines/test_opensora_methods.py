@@ -194,6 +194,7 @@ def test_opensora_repeats_the_first_frame_once(monkeypatch: pytest.MonkeyPatch) 
     np.testing.assert_array_equal(conditioning_calls[1], chunks[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [
@@ -207,6 +208,7 @@ def test_opensora_settings_change_the_video(opensora_folder: Path, text_folder: 
     assert (reference != np.concatenate(changed)).any()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [
@@ -286,6 +288,7 @@ def test_text_embeddings_are_padded_and_cached(text_folder: Path, monkeypatch: p
     assert method.embed("ab")[0] is short
 
 
+@pytest.mark.slow
 def test_adapters_import_without_torch() -> None:
     modules = "baselines.opensora.method, baselines.opensora_plan.method"
     code = f"import sys, {modules}; print({{'torch', 'diffusers'}} & set(sys.modules))"

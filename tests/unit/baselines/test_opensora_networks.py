@@ -59,6 +59,7 @@ def test_official_checkpoint_keys_and_shapes_match() -> None:
     )
 
 
+@pytest.mark.slow
 def test_pretrained_parameter_counts() -> None:
     with torch.device("meta"):
         stdit3, inpaint = STDiT3(STDiT3Config()), InpaintTransformer()
@@ -149,6 +150,7 @@ def vae() -> OpenSoraVAE:
     ).eval()
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_opensora_vae_encodes_segments_independently(vae: OpenSoraVAE) -> None:
     video = torch.rand(1, 3, 35, 16, 16) * 2 - 1

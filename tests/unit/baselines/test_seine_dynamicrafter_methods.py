@@ -238,6 +238,7 @@ def test_default_chunk_length_and_resolution() -> None:
     assert (xl.height, xl.width, masked.height, masked.width) == (576, 1024, 512, 512)
 
 
+@pytest.mark.slow
 def test_adapters_import_without_torch() -> None:
     modules = "baselines.seine.method, baselines.dynamicrafter_xl.method"
     code = f"import sys, {modules}; print({{'torch', 'diffusers'}} & set(sys.modules))"

@@ -152,6 +152,7 @@ def test_merger_attends_per_position_and_depends_on_frame_order() -> None:
     assert torch.nn.functional.cosine_similarity(self_output, normed, dim=-1).min() > 0.9
 
 
+@pytest.mark.slow
 def test_full_size() -> None:
     """OpenSora has 1,208 million parameters. CAM copies 14 of its 28 block pairs and adds a merger for each."""
     with torch.device("meta"):

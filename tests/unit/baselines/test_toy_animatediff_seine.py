@@ -33,7 +33,6 @@ METHODS = {"sparsectrl": SparseCtrl, "seine": Seine, "freenoise_animatediff": Fr
 
 # diffusers 0.42 hands torch tensors to numpy in its schedulers
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning"),
 ]
 
@@ -166,6 +165,7 @@ def distance(first: Frames, other: Frames) -> float:
     return float(np.abs(first.astype(float) - other).mean())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "new"), [("sparsectrl", 12), ("seine", 15)])
 def test_first_chunk_is_continued(name: str, new: int) -> None:
     method = build_method(name)
@@ -175,6 +175,7 @@ def test_first_chunk_is_continued(name: str, new: int) -> None:
     assert distance(chunks[0][0], circle.frames[-1]) < distance(chunks[0][0], square.frames[-1]) / 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "num_conditioning"), [("sparsectrl", 4), ("seine", 1)])
 def test_only_the_conditioning_frames_are_read(name: str, num_conditioning: int) -> None:
     method = build_method(name, num_inference_steps=2)
@@ -188,6 +189,7 @@ def test_only_the_conditioning_frames_are_read(name: str, num_conditioning: int)
         assert (reference != changed).any() == (offset == num_conditioning)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", METHODS)
 def test_prompt_affects_the_video(name: str) -> None:
     method = build_method(name, num_inference_steps=2)
@@ -198,6 +200,7 @@ def test_prompt_affects_the_video(name: str) -> None:
     assert (circle_video != square_video).any()
 
 
+@pytest.mark.slow
 def test_freenoise_generates_the_background_of_the_prompt() -> None:
     method = build_method("freenoise_animatediff", num_inference_steps=6)
     means = [
@@ -210,6 +213,7 @@ def test_freenoise_generates_the_background_of_the_prompt() -> None:
     assert means[1][2] > means[1][1]  # the sea is bluer than green
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("per_frame_norm", [False, True])
 @pytest.mark.parametrize("name", ["sparsectrl", "freenoise_animatediff"])
 def test_per_frame_norm_reaches_every_motion_module(name: str, per_frame_norm: bool) -> None:

@@ -39,10 +39,7 @@ PLAN_CHANNELS = opensora_plan_training.CONFIG["in_channels"]
 
 TRANSFORMERS = ["opensora", "opensora_plan"]
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning"),
-]
+pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
 
 
 def render_clips(count: int, frames: int) -> Tensor:
@@ -100,6 +97,7 @@ def record_step(task: Any, step: int) -> tuple[RecordingTransformer, StepRandom]
     return recorder, StepRandom.of(task.name, step)
 
 
+@pytest.mark.slow
 def test_conditioning_latents_are_not_noised() -> None:
     task = opensora_training.OpenSoraTask()
     kinds = set()
@@ -133,6 +131,7 @@ def test_opensora_plan_receives_the_masked_video_and_the_folded_mask() -> None:
     assert bool((mask[is_conditioned][0, 0, :4] == 0).all())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", TRANSFORMERS)
 def test_loss_is_deterministic_per_step(name: str) -> None:
     task = TASKS[name]()
@@ -153,6 +152,7 @@ def train_and_list_unchanged(name: str, folder: Path, **recipe: int) -> list[str
     return [key for key, tensor in after.items() if torch.equal(tensor, initial[key].to(tensor))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", TRANSFORMERS)
 def test_every_part_is_trained_and_exported(name: str, tmp_path: Path) -> None:
     fixed = {"transformer.rope.freqs", "transformer.y_embedder.y_embedding"} if name == "opensora" else set()
@@ -184,6 +184,7 @@ def build_opensora_plan(folder: Path, settings: dict[str, Any]) -> OpenSoraPlan:
     )  # fmt: skip
 
 
+@pytest.mark.slow
 def test_the_temporal_autoencoder_is_trained_and_exported(tmp_path: Path) -> None:
     (tmp_path / SHARED_VAE).parent.mkdir()
     (tmp_path / SHARED_VAE).symlink_to(WEIGHTS_DIR / SHARED_VAE)
@@ -206,6 +207,7 @@ def test_the_causal_autoencoder_ignores_only_the_tensors_of_the_training_loss(tm
         load_causal_vae(tmp_path, "cpu", torch.float32)
 
 
+@pytest.mark.slow
 def test_the_causal_autoencoder_is_trained_and_exported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(opensora_plan_training.OpenSoraPlanVaeTask, "batch_shapes", ((1, 2), (5, 1)))
     monkeypatch.setattr(opensora_plan_training.OpenSoraPlanVaeTask, "shape_probabilities", (0.5, 0.5))
@@ -238,6 +240,7 @@ def test_causal_autoencoder_starts_as_the_image_autoencoder() -> None:
     assert 10 * torch.log10(4 / (decoded - frames[:, 0]).square().mean()) > 22
 
 
+@pytest.mark.slow
 def test_bundled_autoencoders_reconstruct_unseen_clips() -> None:
     """The PSNR thresholds are well above the PSNR of a blurred frame."""
     video = to_tensor(render_clips(4, 17)).transpose(1, 2)
@@ -251,6 +254,7 @@ def test_bundled_autoencoders_reconstruct_unseen_clips() -> None:
         assert 10 * torch.log10(4 / (reconstruction - video).square().mean()) > min_psnr
 
 
+@pytest.mark.slow
 def test_latents_are_encoded_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
     rendered = RenderedDataset(render_clips(2, 51), ["a", "b"], render_clips(3, 1)[:, 0], ["c", "d", "e"])
@@ -272,6 +276,7 @@ def test_latents_are_encoded_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         opensora_plan_training.load_latents(tmp_path, tmp_path / "weights")
 
 
+@pytest.mark.slow
 def test_every_caption_fits_the_text_encoder(tmp_path: Path) -> None:
     tokenizer, rng = toy_t5.build_t5_tokenizer(), np.random.default_rng(0)
     longest = 0

@@ -77,6 +77,7 @@ def test_shift_image_is_exact_for_whole_pixels_and_mirrors_at_edges() -> None:
     assert reflect_indices(np.arange(-3, 6), 2).tolist() == [1, 1, 0, 0, 1, 1, 0, 0, 1]
 
 
+@pytest.mark.slow
 def test_method_modules_import_without_heavy_packages() -> None:
     modules = sorted({entry.module for entry in entry_points(group="bench.methods")})
     heavy = ["torch", "diffusers", "transformers", "cv2", "huggingface_hub", "PIL"]

@@ -35,6 +35,7 @@ def store(tmp_path: Path) -> Store:
     return store
 
 
+@pytest.mark.slow
 def test_largest_seeds_round_trip_and_stay_distinct(store: Store) -> None:
     assert [record.seed for record in store.records()] == list(SEEDS)
     assert load(store.path).seed.tolist() == list(SEEDS)

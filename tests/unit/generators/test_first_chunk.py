@@ -55,6 +55,7 @@ def test_the_defaults_are_those_of_the_official_code():
     )  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [{"guidance_scale": 1.0}, {"guidance_scale": 1.5, "negative_prompt": "blur"}])
 def test_the_first_chunk_is_the_output_of_the_pipeline(model, pipeline, settings):
     chunk = replace(model, **settings).draw(REQUEST)
@@ -62,6 +63,7 @@ def test_the_first_chunk_is_the_output_of_the_pipeline(model, pipeline, settings
     np.testing.assert_array_equal(chunk.frames, fit(chunk.base, 24, 48))
 
 
+@pytest.mark.slow
 def test_each_clip_of_a_batch_has_the_seed_of_its_chunk(model, pipeline):
     batches = list(model.clips(REQUEST, [3, 1, 7], batch=2))
     assert [len(batch) for batch in batches] == [2, 1]
@@ -69,6 +71,7 @@ def test_each_clip_of_a_batch_has_the_seed_of_its_chunk(model, pipeline):
         np.testing.assert_allclose(clip, call_pipeline(pipeline, chunk, guidance_scale=9.0), atol=0.51)
 
 
+@pytest.mark.slow
 def test_the_refiner_gets_the_clip_the_seed_and_the_settings(model, monkeypatch):
     calls = []
 

@@ -31,6 +31,7 @@ def assert_windows_equal_the_decoder(path, step):
         np.testing.assert_array_equal(list(video.read(start, 4)), expected[start : start + 4])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "rotation"), [("a.mp4", 0), ("a.mp4", 90), ("a.mkv", 0), ("a.avi", 0), ("a.ts", 0)])
 def test_windows_equal_the_frames_of_the_decoder(tmp_path, name, rotation):
     assert_windows_equal_the_decoder(write_video(tmp_path / name, rotation=rotation), step=5)

@@ -130,6 +130,7 @@ def test_duplicate_metric_names_are_rejected() -> None:
         score_frames(np.zeros((2, 8, 8, 3), np.uint8), 8, metrics=["mawe", Mawe(flow="dis")])
 
 
+@pytest.mark.slow
 def test_arrays_iterators_and_files_give_the_same_score(tmp_path: Path) -> None:
     frames = make_moving_frames(20)
     path = tmp_path / "a.mkv"

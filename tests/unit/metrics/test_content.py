@@ -150,6 +150,7 @@ INTACT = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BROKEN)
 def test_broken_videos_are_found_at_any_length(name):
     frames, kind = BROKEN[name]

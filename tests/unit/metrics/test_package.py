@@ -8,6 +8,7 @@ import pytest
 import metrics
 
 
+@pytest.mark.slow
 def test_metric_classes_import_without_heavy_libraries():
     code = (
         "import sys, metrics, importlib\n"

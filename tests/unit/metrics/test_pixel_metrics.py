@@ -73,6 +73,7 @@ def test_a_loop_is_found_at_its_period():
     assert result.parts["farthest"] > 5
 
 
+@pytest.mark.slow
 def test_a_loop_longer_than_a_minute_is_found():
     noise = np.random.default_rng(1).integers(0, 256, (650, 16, 16, 3), dtype=np.uint8)
     result = compute_scores(np.concatenate([noise, noise]))["repetition"]
@@ -80,6 +81,7 @@ def test_a_loop_longer_than_a_minute_is_found():
     assert result.parts["lag"] == 650
 
 
+@pytest.mark.slow
 def test_slow_fade_is_not_repetition():
     fade = np.arange(240, dtype=np.uint8)[:, None, None, None] * np.ones((1, 16, 16, 3), np.uint8)
     assert compute_scores(fade)["repetition"].value == 0

@@ -93,6 +93,7 @@ def test_scores_do_not_depend_on_chunking(all_metrics, num_frames, cuts):
     assert compute_scores(all_metrics, frames, [c for c in cuts if c < num_frames]) == whole
 
 
+@pytest.mark.slow
 def test_caller_may_reuse_its_frame_buffer(all_metrics):
     frames = make_random_walk(18)
     scorer, buffer = VideoScorer(all_metrics, "a texture", fps=8.0), np.empty_like(frames[:4])
@@ -103,6 +104,7 @@ def test_caller_may_reuse_its_frame_buffer(all_metrics):
     assert scorer.compute((8,)) == compute_scores(all_metrics, frames)
 
 
+@pytest.mark.slow
 def test_metric_gives_the_same_score_alone_and_with_others(all_metrics):
     frames = make_random_walk(10)
     together = compute_scores(all_metrics, frames)
@@ -148,6 +150,7 @@ def test_series_are_json_serializable_and_reproduce_the_score(all_metrics):
         assert all_metrics[name].window(score.series, 0, len(frames)) == score.value, name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["paper", "scuts", "stillness"])
 def test_a_prefix_window_is_the_score_of_the_shorter_video(all_metrics, name):
     one, frames = all_metrics[name], make_random_walk(22)
@@ -251,6 +254,7 @@ def test_truncation_is_detected_if_the_end_token_is_also_padding():
     ]
 
 
+@pytest.mark.slow
 def test_half_precision_towers_stay_close(weights):
     full, half = (ClipScore(weights=str(weights / "clip"), dtype=dtype) for dtype in ("float32", "bfloat16"))
     frames = make_random_walk(4)
@@ -265,6 +269,7 @@ def test_preprocessing_modes_take_wide_frames(weights, mode):
     assert compute_scores({"clip": one}, make_random_walk(2, 50, 90))["clip"].value is not None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("resize_mode", "mode"), [("squash", "squash"), ("longest", "pad"), ("shortest", "crop")])
 def test_preprocessing_defaults_to_the_models_training_setting(weights, tmp_path, resize_mode, mode):
     (tmp_path / "open_clip_model.safetensors").symlink_to(weights / "clip" / "open_clip_model.safetensors")

@@ -58,11 +58,11 @@ def find_undeclared(packages, requirements):
     }
 
 
-@pytest.mark.slow
 def test_every_imported_package_is_declared():
     assert find_undeclared(OWN_PACKAGES, PROJECT["dependencies"] + EXTRAS) == {}
 
 
+@pytest.mark.slow
 def test_the_light_installation_lacks_only_packages_for_networks():
     missing = find_undeclared(("bench", "metrics"), LIGHT + EXTRAS)
     assert {module: file for module, file in missing.items() if module not in NETWORK_PACKAGES} == {}

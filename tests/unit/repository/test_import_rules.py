@@ -12,6 +12,7 @@ from tests.conftest import REPOSITORY
 PACKAGES = ("baselines", "bench", "generators", "metrics")
 
 
+@pytest.mark.slow
 def test_no_import_cycles() -> None:
     graph = grimp.build_graph(*PACKAGES, cache_dir=None)
     circles = []

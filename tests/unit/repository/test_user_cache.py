@@ -11,6 +11,9 @@ import pytest
 
 from tests.conftest import REPOSITORY
 
+pytestmark = pytest.mark.slow
+
+
 INNER_TESTS = """
 import os, subprocess, sys
 from pathlib import Path
@@ -32,7 +35,6 @@ def test_the_next_test_does_not_see_that_fetch():
 """
 
 
-@pytest.mark.slow
 def test_the_developers_marker_is_neither_read_nor_changed(tmp_path: Path) -> None:
     marker = tmp_path / "cache" / "longvideo-bench" / "degradation-siglip"
     weights = tmp_path / "cache" / "torch" / "weights.pth"

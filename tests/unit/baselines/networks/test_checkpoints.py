@@ -27,6 +27,7 @@ def build_on_meta(build: Callable[[], nn.Module]) -> nn.Module:
         return build()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("build", "millions"),
     [
@@ -42,6 +43,7 @@ def test_pretrained_parameter_counts(build: Callable[[], nn.Module], millions: f
     assert round(count / 1e6, 1) == millions
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("build", "convert", "keys_file"),
     [
@@ -79,6 +81,7 @@ def test_seine_mixes_frames_within_a_clip_but_not_across_clips() -> None:
         network(clips[:, :, :3], torch.tensor([5, 5]), text)
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_seine_supports_sequential_offloading() -> None:
     """The harness offloads layer by layer after a second out-of-memory error; idle layers then have no storage."""

@@ -100,6 +100,7 @@ def test_ddim_with_an_optimal_model_recovers_the_standard_deviation(
     assert float(samples.std()) == pytest.approx(DATA_STD, rel=0.06)
 
 
+@pytest.mark.slow
 def test_ddpm_recovers_the_standard_deviation_and_is_deterministic() -> None:
     signals = torch.cumprod(1 - torch.linspace(1e-4, 0.02, 1000, dtype=torch.float64), 0)
 

@@ -18,6 +18,7 @@ def draw_sweep(rng: random.Random) -> list[str]:
     return [f"{rng.choice(['Ours', 'StreamingT2V', '我们的模型'])} ({row})" for row in rows]
 
 
+@pytest.mark.slow
 def test_random_sweeps_stay_distinct_and_true():
     rng = random.Random(0)
     for _ in range(300):

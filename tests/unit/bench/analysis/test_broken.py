@@ -84,6 +84,7 @@ def test_an_unchecked_baseline_excuses_only_identical_files(tmp_path, files, pas
     assert compare(old, write_run(tmp_path / "new", broken=[3], files=files)).passed == passes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("num_broken", [9, 12])
 @pytest.mark.parametrize("new_value", [40.0, 60.0])
 def test_a_broken_video_is_neither_better_nor_worse_than_its_broken_partner(tmp_path, num_broken, new_value):
@@ -93,6 +94,7 @@ def test_a_broken_video_is_neither_better_nor_worse_than_its_broken_partner(tmp_
     assert ("every compared video of both old and new is broken" in repr(comparison)) == (num_broken == 12)
 
 
+@pytest.mark.slow
 @settings(max_examples=40)
 @given(
     values=st.lists(st.floats(-100, 100), min_size=6, max_size=6),
@@ -108,6 +110,7 @@ def test_a_broken_video_never_beats_an_intact_one(values, measured, better):
     assert counted == (max if better == "lower" else min)(values + [measured] * (measured is not None))
 
 
+@pytest.mark.slow
 def test_a_broken_video_has_no_better_drift_than_an_intact_one():
     darkening = (make_pan(0, 12) * np.linspace(1, 0.5, 96)[:, None, None, None]).astype(np.uint8)
     videos = [

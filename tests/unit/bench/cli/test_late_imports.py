@@ -48,7 +48,6 @@ def test_late_torch_import_gets_our_settings(tmp_path: Path) -> None:
     assert first[3:] == [["torch's default dtype"], "torch.float32", True]
 
 
-@pytest.mark.slow
 def test_metrics_without_networks_are_scored_without_torch(tmp_path: Path) -> None:
     with VideoWriter(tmp_path / "a.mkv", 8.0) as video:
         video.write(np.random.default_rng(0).integers(0, 256, (24, 64, 64, 3), np.uint8))

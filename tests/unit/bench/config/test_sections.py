@@ -121,6 +121,7 @@ def test_documented_first_chunk_uses_the_dtype_of_related_models(tmp_path: Path)
         assert spec.first_chunk[name] == sibling[name]
 
 
+@pytest.mark.slow
 def test_check_tests_the_sections_of_a_profile(tmp_path: Path) -> None:
     file = tmp_path / "own.toml"
     file.write_text(f'extends = "mini"\nname = "own"\n[methods.mine]\n{WAN}')

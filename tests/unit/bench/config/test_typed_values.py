@@ -132,6 +132,7 @@ def list_examples(plugin, profile):
             yield name, value
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("parent", ["mini", "paper"])
 def test_every_built_in_setting_gets_the_same_value_by_every_route(parent, catalog):
     rng = random.Random(parent)

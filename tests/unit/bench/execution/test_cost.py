@@ -168,6 +168,7 @@ def test_only_the_first_chunk_is_counted_though_an_inference_mode_outlives_it() 
     assert torch.ones(2, 2).sum() == 4
 
 
+@pytest.mark.slow
 def test_peak_memory_covers_only_the_steps_of_the_method() -> None:
     """Run in a fresh process, because the OS reclaims idle pages from one that holds memory of earlier tests."""
     program = """
@@ -192,6 +193,7 @@ print(first["peak_rss_mb"], meter.finish(0.0)["peak_rss_mb"])
     assert 140 < later < 250
 
 
+@pytest.mark.slow
 def test_worker_reuses_freed_memory() -> None:
     program = """
 import resource, numpy as np

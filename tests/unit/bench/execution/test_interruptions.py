@@ -66,6 +66,7 @@ def test_a_model_whose_loading_is_fatal_costs_the_others_two_restarts():
     assert finished == {task.key for task in tasks[50:]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("number", "scheme", "order"),
     [(signal.SIGTERM, "", [2, 3, 2]), (signal.SIGTERM, "file://", [2, 3, 2]), (signal.SIGINT, "", [2, 2, 3])],

@@ -174,6 +174,7 @@ def test_out_of_memory_while_counting_flops_does_not_enable_offload(file: str, t
     assert [(record.status, record.memory) for record in records(run, spec)] == [("ok", "")] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("together", [False, True])
 def test_a_method_is_unloaded_before_the_next_one_unless_all_fit(file: str, tmp_path: Path, together: bool) -> None:
     _, spec = worker(file, tmp_path, "hungry,counted", "methods.hungry.too_much=''")

@@ -155,6 +155,7 @@ def grid(here):
 # -- errors of the operating system ------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [errno.ESTALE, errno.ENETUNREACH, errno.ENOMEM])
 @pytest.mark.parametrize(("plugin", "function"), [(Still, "generate"), (Exposure, "read")])
 def test_a_system_error_in_a_plugin_is_stored_and_retried(here, plugin, function, number, monkeypatch, capsys):
@@ -336,6 +337,7 @@ statistics.level = 0
 """
 
 
+@pytest.mark.slow
 def test_the_only_method_of_a_python_call_is_retried_in_a_fresh_process(here, capsys, monkeypatch):
     monkeypatch.setattr("statistics.level", 0, raising=False)
     write({"scoring/level.py": define_metric(), "mine.py": PATCHING_METHOD})
@@ -343,6 +345,7 @@ def test_the_only_method_of_a_python_call_is_retried_in_a_fresh_process(here, ca
     assert "continues in a fresh one" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("error", ["ValueError", f"OSError({errno.EIO}, 'last.pt')"])
 def test_a_loader_that_failed_in_a_python_call_does_not_run_there_again(here, error, monkeypatch):
     monkeypatch.setattr("statistics.level", 0, raising=False)

@@ -88,6 +88,7 @@ def test_huge_prompt_is_rejected_but_huge_extra_column_is_read(tmp_path: Path, c
         read_table(table, columns)  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 def test_the_lines_of_a_list_are_not_compared_in_pairs(tmp_path: Path) -> None:
     many = tmp_path / "many.txt"
     many.write_text("".join(f"a cat on roof {number}\n" for number in range(2_000)))
@@ -95,6 +96,7 @@ def test_the_lines_of_a_list_are_not_compared_in_pairs(tmp_path: Path) -> None:
         assert len(load_prompts(str(many)).prompts) == 2_000
 
 
+@pytest.mark.slow
 def test_prompts_that_differ_in_a_number_alone_are_not_compared_with_every_name() -> None:
     prompts = [f"a cat on roof {number} sleeps" for number in range(1_000)]
     with limit_calls(1_000**2):

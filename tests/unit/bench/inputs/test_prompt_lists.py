@@ -163,6 +163,7 @@ def test_published_lists_are_recognized_in_part_and_in_any_order(monkeypatch: py
     assert module.fingerprint_prompt_list(texts[1:]) == prompts_fingerprint(texts[1:])
 
 
+@pytest.mark.slow
 def test_stored_hashes_match_the_published_lists() -> None:
     folder = shared_data("lists")
     names = {

@@ -123,6 +123,7 @@ def test_second_list_provides_scoring_prompts(tmp_path: Path) -> None:
         load_prompts(long, score_prompt=column)
 
 
+@pytest.mark.slow
 def test_real_lists_have_the_documented_prompt_counts() -> None:
     """Every list in the shared folder has the number of prompts that its README states."""
     folder = shared_data("lists")

@@ -50,6 +50,7 @@ def test_resampling_drops_frames_and_never_adds_any(tmp_path: Path) -> None:
     assert sum(map(len, read_frames(slow, wanted=FrameFormat(rate=16, stated_fps=32)))) == 8
 
 
+@pytest.mark.slow
 def test_records_store_the_converted_format(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name, shape in {"ours": (96, 48, 24), "theirs": (32, 40, 10)}.items():
         (tmp_path / name).mkdir()
@@ -87,6 +88,7 @@ def test_invalid_format_options_are_rejected(
     assert sentence in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_corrected_frame_rate_does_not_reuse_cached_frames(tmp_path: Path) -> None:
     film(tmp_path / "a.mkv", 32, 32, fps=16)
 
@@ -104,6 +106,7 @@ def test_videos_without_a_frame_rate_do_not_inherit_the_target_rate() -> None:
     assert message == "--rate 8 (some videos have no frame rate; give it in the fps column of a manifest)"
 
 
+@pytest.mark.slow
 def test_plan_and_report_name_the_same_options(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], blank_figures: None
 ) -> None:
@@ -120,6 +123,7 @@ def test_plan_and_report_name_the_same_options(
     assert "No difference is significant" not in page
 
 
+@pytest.mark.slow
 def test_the_plan_suggests_the_remaining_format_options(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name, (side, fps, frames) in {"ours": (48, 16, 48), "theirs": (32, 8, 20)}.items():
         (tmp_path / name).mkdir()

@@ -58,6 +58,7 @@ def test_a_gpu_that_is_too_small_is_named() -> None:
 PAPER_MODELS = [name for name, section in load_profile("paper").methods.items() if not section.is_preset]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in PAPER_MODELS if name != "streaming_opensora"])
 def test_every_model_of_the_paper_profile_fits_24_gb_but_not_6(name: str) -> None:
     assert not [reason for reason in reasons(name, "paper", Machine((24.0,), 1e6)) if "GPU" in reason]

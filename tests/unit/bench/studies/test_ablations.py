@@ -63,6 +63,7 @@ def in_this_process(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ablations, "subprocess", SimpleNamespace(run=run))
 
 
+@pytest.mark.slow
 def test_the_study_runs_the_command_line(tmp_path: Path) -> None:
     arguments = ("truth", "--prompts", "1", "--frames", "17", "--metrics", "exposure", "--executor", "serial")
     assert ablations.run_and_load(arguments, tmp_path / "run").frames.tolist() == [17]
@@ -78,6 +79,7 @@ def test_stored_study_expands_its_group_of_ablations(monkeypatch: pytest.MonkeyP
     assert "ablations" not in selections
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("in_this_process")
 def test_study_resumes_and_lists_a_variant_as_a_separate_model(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -110,6 +112,7 @@ def test_study_resumes_and_lists_a_variant_as_a_separate_model(
         main([*arguments, "--variant", "other"])
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("in_this_process")
 def test_forgetting_study_stops_naming_the_color_and_writes_only_into_the_given_folders(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

@@ -41,6 +41,7 @@ def noise(seed: int) -> Frames:
     return np.random.default_rng(seed).integers(0, 256, (10, 128, 128, 3), dtype=np.uint8)
 
 
+@pytest.mark.slow
 def test_variants_differ_and_are_cached(refiner: Refiner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     videos = generate_variants(PROMPT, refiner, tmp_path, num_frames=10)
     assert {frames.shape for frames in videos.values()} == {(10, 128, 128, 3)}
@@ -51,6 +52,7 @@ def test_variants_differ_and_are_cached(refiner: Refiner, tmp_path: Path, monkey
     assert np.array_equal(generate_variants(PROMPT, refiner, tmp_path, num_frames=10)["released"], videos["released"])
 
 
+@pytest.mark.slow
 def test_jump_near_a_chunk_boundary_is_detected_in_the_overlap() -> None:
     truth = Clip(parse(PROMPT.text), seed=0).render(0, 12)
     jumping = np.concatenate([truth[:5], 255 - truth[5:]])
@@ -66,6 +68,7 @@ def test_psnr_and_sharpness_match_known_values() -> None:
     assert measure_sharpness(np.repeat(ramp[..., None], 3, axis=3)) == pytest.approx(3)
 
 
+@pytest.mark.slow
 def test_refiner_study_prints_its_tables_and_the_path_of_its_figure(tmp_path: Path, capsys) -> None:
     main([str(tmp_path / "study"), "--scenes", "1", "--frames", "2"])
     printed = capsys.readouterr().out

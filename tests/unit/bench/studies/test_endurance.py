@@ -9,6 +9,8 @@ from bench.errors import BenchError
 from bench.studies.endurance import generate_and_measure
 from bench.studies.refiner import psnr
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def _run_in_this_process(monkeypatch: pytest.MonkeyPatch) -> None:

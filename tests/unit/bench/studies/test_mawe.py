@@ -80,6 +80,7 @@ def test_a_file_of_prompts_without_hashes_is_rejected(tmp_path, content):
         clip_and_scuts.read_prompts(tmp_path / "prompts.csv")
 
 
+@pytest.mark.slow
 def test_the_page_on_validation_states_the_measured_clip_and_scuts():
     videos = select_originals(pd.read_csv(SHIPPED_LABELS)).dropna(subset="published_model")
     scores = pd.read_csv(clip_and_scuts.SHIPPED_ORIGINAL_SCORES, index_col="sha256")

@@ -20,12 +20,14 @@ def classify_rendered_clip(prompt: str, seed: int) -> tuple[str, str]:
     return classify_motion(clip.render(0, FRAMES), flow, scene)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("motion", MOTIONS)
 def test_object_motion_is_classified(motion: str) -> None:
     names = [classify_rendered_clip(f"a striped red square {motion} on grass", seed)[0] for seed in range(8)]
     assert names.count(motion) >= 7
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("camera", CAMERA_MOVES)
 def test_camera_motion_is_classified(camera: str) -> None:
     tail = "" if camera == "stays" else f", the camera {camera}"

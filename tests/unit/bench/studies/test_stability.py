@@ -103,6 +103,7 @@ def test_the_numpy_network_computes_what_was_trained():
     np.testing.assert_allclose(features[-16:], [*damage.mean(axis=0), *damage.std(axis=0)], atol=1e-5)
 
 
+@pytest.mark.slow
 def test_evaluate_scores_any_label_file(tmp_path, capsys):
     write_h264(tmp_path / "clean.mp4", make_pan(0, 10))
     write_h264(tmp_path / "dark.mp4", degrade(make_still(0, 8), "darkening", 2, 3))

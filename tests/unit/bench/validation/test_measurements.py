@@ -1,6 +1,7 @@
 """The validation measurements at a small size, and the cards rendered from them."""
 
 import json
+import re
 import shutil
 from functools import partial
 from itertools import product
@@ -8,10 +9,9 @@ from itertools import product
 import numpy as np
 import pandas as pd
 import pytest
-from click.testing import CliRunner
 
 from bench.analysis.temporal import breaks, subject_change
-from bench.cli import cli
+from bench.validation import Counts, tasks
 from bench.validation.breaks import render_card
 from bench.validation.cuts import CUT_FRAMES, VIDEO_KINDS, measure_cuts, sample_cuts, summarize_cuts
 from bench.validation.figures import save_severity_figures
@@ -30,8 +30,6 @@ from metrics.continuity.scuts import DETECTOR_WINDOW_WIDTH, MIN_SCENE_LEN, Scene
 from metrics.motion.stillness import Stillness
 from tests.conftest import REPOSITORY
 from tests.support.series.responses import classify_curves
-
-pytestmark = pytest.mark.slow
 
 CARDS = REPOSITORY / "docs" / "metric-cards"
 
@@ -214,10 +212,19 @@ def test_output_is_deterministic(tmp_path):
         assert path.read_bytes() == (tmp_path / "b" / path.name).read_bytes(), path.name
 
 
-def test_validate_command_has_quick_option():
-    result = CliRunner().invoke(cli, ["validate", "--help"])
-    assert result.exit_code == 0
-    assert "--quick" in result.output
+def test_validate_measures_a_metric_and_writes_its_card(workdir, run_command, monkeypatch):
+    """The command is reduced to one metric and the fewest videos."""
+    monkeypatch.setattr("bench.validation.QUICK", Counts(1, 0, 2, 1, 1, 0, 1))
+    monkeypatch.setattr("bench.validation.measuring.count_usable_cores", lambda: 1)
+    monkeypatch.setattr(tasks, "create_metrics", lambda **_: {"scuts": SceneCuts()})
+    monkeypatch.setattr(tasks, "find_flow_estimators", lambda: {"dis": ""})
+    monkeypatch.setattr(tasks, "PAN_SPEEDS", (2.0,))
+    assert "--quick" in run_command("validate --help").out
+    run_command("validate --quick --out cards")
+    numbers = json.loads((workdir / "cards/numbers.json").read_text())
+    verdicts = {row["fault"]: row["verdict"] for row in numbers["answers"]}
+    assert verdicts["freeze"] == "blind" != verdicts["cut"]
+    assert re.search("^- Does not detect: .*freeze", (workdir / "cards/scuts.md").read_text(), re.MULTILINE)
 
 
 @pytest.mark.slow

@@ -76,6 +76,7 @@ def test_second_stage_keeps_the_architecture(second_stage, capsys):
     assert "--init determines the architecture" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("disabled", ["--apm-steps=0", "--rehearsal-weight=0"])
 def test_second_stage_needs_shortened_captions(second_stage, disabled, monkeypatch, capsys):
     monkeypatch.setattr(anchor_samples, "SHORT_CAPTION_RATES", dict.fromkeys(anchor_samples.PAST_RATES, 0.0))

@@ -62,6 +62,7 @@ def test_chunks_cover_every_frame_exactly_once(num_frames: int, chunk: int, data
     assert new.tolist() == list(range(num_frames))
 
 
+@pytest.mark.slow
 @settings(max_examples=25)
 @given(
     mode=st.sampled_from(get_args(Blending)), num_frames=st.integers(1, 60), chunk=st.integers(2, 12),

@@ -96,6 +96,7 @@ def test_lvdm_names_are_converted_to_diffusers_names() -> None:
         convert_lvdm_keys(lvdm_state | {"ema.decay": torch.zeros(1), "input_blocks.1.7.x": torch.zeros(1)})
 
 
+@pytest.mark.slow
 def test_the_refiner_is_converted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     original = tiny_unet().state_dict()
     file = write_checkpoint(tmp_path / "refiner.pth", {lvdm_name(key): value for key, value in original.items()})
@@ -105,6 +106,7 @@ def test_the_refiner_is_converted(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     assert all(torch.equal(loaded[key], original[key]) for key in original)
 
 
+@pytest.mark.slow
 def test_a_misshapen_refiner_is_not_written(tmp_path: Path) -> None:
     file = write_checkpoint(
         tmp_path / "refiner.pth", {lvdm_name(key): value for key, value in tiny_unet().state_dict().items()}

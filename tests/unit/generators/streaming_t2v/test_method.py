@@ -178,6 +178,7 @@ def test_stream_resumes_from_a_saved_state(weights: Path) -> None:
     assert torch.equal(torch.cat([w.frames for w in rest]), torch.cat([w.frames for w in windows[1:]]))
 
 
+@pytest.mark.slow
 def test_nothing_is_computed_twice(weights: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     stage = build(weights, num_inference_steps=3)._stage
     calls: dict[str, list[int]] = {}
@@ -212,6 +213,7 @@ def test_nothing_is_computed_twice(weights: Path, monkeypatch: pytest.MonkeyPatc
     assert len(calls["forward"]) == 2 * 3 * 2  # windows x steps x (network, CAM); guidance in one batch
 
 
+@pytest.mark.slow
 def test_without_guidance_there_is_one_branch(weights: Path) -> None:
     """A scale of 1 runs only the conditional branch. A scale just above 1 runs both, with almost the same result."""
     plain, near = (build(weights, guidance_scale=scale)._stage for scale in (1.0, 1.000001))
@@ -343,6 +345,7 @@ def test_larger_video_is_resized_without_a_refiner(weights: Path) -> None:
     assert np.array_equal(large, resize(plain, 32, 32))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("components", [(), ("vae",), ("text_encoder", "tokenizer")])
 def test_refiner_falls_back_on_base_model_components(
     weights: Path, tmp_path: Path, components: tuple[str, ...]
@@ -496,6 +499,7 @@ def test_half_precision_stays_close(weights: Path) -> None:
     assert 0 < np.abs(exact - half).mean() < 5  # 3.1 measured; without guidance it is 9
 
 
+@pytest.mark.slow
 def test_importing_the_method_does_not_import_torch() -> None:
     code = "import sys; import generators.streaming_t2v.method; sys.exit('torch' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0

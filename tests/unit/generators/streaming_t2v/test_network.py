@@ -93,6 +93,7 @@ def test_initial_output_equals_the_base_model_exactly(short_term: ShortTerm, lon
     assert torch.equal(output, unet(latents, timestep, conditioning["text"]).sample)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("short_term", get_args(ShortTerm))
 @torch.no_grad()
 def test_every_conditioning_input_affects_the_output(short_term: ShortTerm) -> None:
@@ -106,6 +107,7 @@ def test_every_conditioning_input_affects_the_output(short_term: ShortTerm) -> N
         assert changed == expected, name
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_non_default_architecture() -> None:
     """Use three levels, non-square latents, several anchor frames and a different window length."""
@@ -135,6 +137,7 @@ def test_cam_encoder_does_not_share_storage_with_the_unet() -> None:
     assert all(torch.equal(value, unet.state_dict()[key]) for key, value in copied.items())
 
 
+@pytest.mark.slow
 def test_save_and_load(tmp_path: Path) -> None:
     network = perturb_parameters(StreamingNetwork(SIZES))
     network.save_pretrained(tmp_path)
@@ -148,6 +151,7 @@ def test_save_and_load(tmp_path: Path) -> None:
         assert torch.equal(loaded(latents, timestep, prepared), network(latents, timestep, prepared))
 
 
+@pytest.mark.slow
 def test_load_error_names_the_mismatched_tensors(tmp_path: Path) -> None:
     StreamingNetwork(SIZES).save_pretrained(tmp_path)
     state = load_file(tmp_path / WEIGHTS_FILE)
@@ -161,6 +165,7 @@ def test_load_error_names_the_mismatched_tensors(tmp_path: Path) -> None:
         assert part in str(error.value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("short_term", get_args(ShortTerm))
 def test_base_model_tensors_are_not_stored_twice(tmp_path: Path, short_term: ShortTerm) -> None:
     base = {key: value.half().float() for key, value in base_model().state_dict().items()}
@@ -196,6 +201,7 @@ def test_missing_or_wrong_base_model_is_rejected(tmp_path: Path) -> None:
         read_network(tmp_path, base=base)
 
 
+@pytest.mark.slow
 def test_only_the_first_ten_names_are_listed(tmp_path: Path) -> None:
     StreamingNetwork(SIZES).save_pretrained(tmp_path)
     save_file({f"extra.{index:02}": torch.zeros(1) for index in range(12)}, tmp_path / WEIGHTS_FILE)

@@ -421,6 +421,7 @@ def test_load_function_resolves_or_rejects_a_name() -> None:
             load_function(name, "--samples")
 
 
+@pytest.mark.slow
 def test_trainable_parameters_of_the_toy_setting() -> None:
     """Only CAM's input convolution is trained in a copied encoder, and only some temporal layers in the base model."""
     trained = {}
@@ -438,6 +439,7 @@ def test_trainable_parameters_of_the_toy_setting() -> None:
     assert [kind for kind, names in trained.items() if "unet.conv_in.weight" in names] == ["concat"]
 
 
+@pytest.mark.slow
 def test_frozen_modules_stay_in_evaluation_mode() -> None:
     network = new_network(SIZES, make_base_model().state_dict())
     set_trainable(network, "memories")

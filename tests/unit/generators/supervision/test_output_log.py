@@ -3,12 +3,15 @@
 import os
 from pathlib import Path
 
+import pytest
+
 from generators.supervision.output_log import MAX_LOG_BYTES, OutputLog, OutputReader
 from generators.supervision.redaction import find_secrets
 
 NOISE = (b"step " * 200 + b"\n") * 1100
 
 
+@pytest.mark.slow
 def test_a_long_log_keeps_its_beginning_its_first_error_and_its_end(tmp_path: Path) -> None:
     path = tmp_path / "logs" / "video.log"
     error = b'Traceback (most recent call last):\n  File "a.py", line 1, in <module>\nKeyError: 7\n'

@@ -51,6 +51,7 @@ def convert_and_read(file: Path, weights_dir: str) -> None:
     assert (convert_once(file, weights_dir, convert_slowly) / "unet" / "config.json").read_bytes() == b"released"
 
 
+@pytest.mark.slow
 def test_only_one_of_several_processes_converts(official_checkpoint: Path, tmp_path: Path) -> None:
     context = multiprocessing.get_context("fork")
     processes = [
@@ -87,6 +88,7 @@ def test_unfinished_conversion_is_not_reused(official_checkpoint: Path, tmp_path
     assert list(folder.parent.glob("[!.]*")) == [folder]
 
 
+@pytest.mark.slow
 def test_failed_refiner_conversion_leaves_nothing_and_can_be_retried(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -14,8 +14,6 @@ from generators.weights import resolve_weights
 from metrics.errors import WeightsError
 from metrics.runtime.weights import load_pretrained
 
-pytestmark = pytest.mark.slow
-
 FLOAT8 = torch.float8_e4m3fn
 NETWORKS = {"text_encoder": CLIPTextModel, "vae": AutoencoderKL}
 SETTINGS = PipelineSettings()

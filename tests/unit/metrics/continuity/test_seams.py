@@ -31,6 +31,7 @@ def score(metric, frames, seams=()):
     return scorer.compute(seams)["it"]
 
 
+@pytest.mark.slow
 def test_seam_contrast_is_high_only_with_a_jump():
     jumping = score(WITHOUT_CLIP, make_pan(48, jump_every=16), seams=(16, 32))
     smooth = score(WITHOUT_CLIP, make_pan(48), seams=(16, 32))
@@ -88,6 +89,7 @@ def test_known_seams_of_real_videos_show_clearly(file, seams, control, tmp_path)
     assert undeclared.parts["guess"] == "boundaries " + ",".join(map(str, seams))
 
 
+@pytest.mark.slow
 def test_stillness_distinguishes_frozen_looping_and_moving_videos():
     still = Stillness(flow="dis", size=96)
     frozen = score(still, make_pan(1).repeat(24, axis=0))

@@ -1,6 +1,6 @@
 """Truncated, corrupted and concatenated files never crash or hang the reader, or pass as complete videos.
 
-`LONGVIDEO_FUZZ=5000 python -m pytest tests/unit/metrics/decoding/test_fuzz.py` tries more than the suite does. Such a
+`LONGVIDEO_FUZZ=5000 pytest -m slow tests/unit/metrics/decoding/test_fuzz.py` tries more than the suite does. Such a
 run also finds damage that no reader can detect: overwritten bytes that still decode, in a format without checksums.
 """
 
@@ -25,6 +25,9 @@ from PIL import Image
 from metrics.decoding import VideoReader
 from metrics.errors import VideoError
 from tests.support.work import limit_calls
+
+pytestmark = pytest.mark.slow
+
 
 EXAMPLES = int(os.environ.get("LONGVIDEO_FUZZ", "300"))
 
@@ -164,7 +167,6 @@ def apply_corruption(data: bytes, step: tuple[Any, ...]) -> bytes:
     return bytes(flipped)
 
 
-@pytest.mark.slow
 @settings(max_examples=EXAMPLES)
 @given(case=corruptions())
 @example(case=("moving.webp", [("zeros", 4224)]))

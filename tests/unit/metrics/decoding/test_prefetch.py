@@ -81,6 +81,7 @@ def threads(request):
     torch.set_num_threads(before)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("threads")
 def test_corrupt_file_gets_the_same_scores_as_without_threads(tmp_path):
     path = write_video(tmp_path / "a.mp4", picture_frames(40), codec="mpeg4", pixels="yuv420p")

@@ -147,6 +147,7 @@ def test_truncated_file_with_a_leading_header_is_rejected(tmp_path):
         assert read_error_reason(corrupt) in ("truncated", "not-a-video")
 
 
+@pytest.mark.slow
 def test_real_files_with_several_streams_or_no_frame_rate():
     multi = shared_data("clips") / "nasa_13013_multistream.mp4"
     assert probe(multi) == Probe(25.0, 180, 320)

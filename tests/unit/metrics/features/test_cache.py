@@ -4,6 +4,7 @@ import os
 from pathlib import Path
 
 import numpy as np
+import pytest
 
 from metrics.features.cache import TALLY_FILE, FeatureCache
 
@@ -14,6 +15,7 @@ def measure_size(folder):
     return sum(path.stat().st_size for path in folder.iterdir() if path.suffix == ".npz")
 
 
+@pytest.mark.slow
 def test_writers_share_the_limit_and_rarely_scan(tmp_path, monkeypatch):
     scans, glob = [], Path.glob
     monkeypatch.setattr(Path, "glob", lambda *arguments: scans.append(1) or glob(*arguments))

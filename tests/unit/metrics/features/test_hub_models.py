@@ -111,6 +111,7 @@ def test_siglip2_gets_its_prompts_in_lowercase(siglip, tmp_path):
     assert ClipScore(model=str(siglip)).resolved() == {"preprocess": "own"}
 
 
+@pytest.mark.slow
 def test_score_reports_truncation_and_the_report_has_curves(siglip, tmp_path, capfd, monkeypatch, blank_figures):
     monkeypatch.setattr(logging.getLogger("transformers"), "handlers", [logging.StreamHandler()])
     folder = shutil.copytree(siglip, tmp_path / "model")
@@ -136,6 +137,7 @@ def read_output(capsys: pytest.CaptureFixture[str], *words: str) -> tuple[object
     return code, captured.out + captured.err
 
 
+@pytest.mark.slow
 def test_fetch_downloads_supported_models_and_rejects_others_early(
     siglip: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -65,6 +65,7 @@ def test_a_target_that_is_not_finite_gives_nan_for_its_cell_only(value):
     assert windows.isnan().any(dim=3).nonzero().tolist() == [[0, 2, 3]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "num_frames"), [((64, 64), 19), ((72, 248), 4)], ids=["batched", "pair by pair"])
 def test_flow_does_not_depend_on_the_number_of_threads(model, monkeypatch, request, size, num_frames):
     monkeypatch.setattr("metrics.runtime.threads.count_cores", lambda: 3)
@@ -80,6 +81,7 @@ def test_flow_does_not_depend_on_the_number_of_threads(model, monkeypatch, reque
     assert torch.equal(flows[0], flows[2])
 
 
+@pytest.mark.slow
 def test_a_shared_first_chunk_is_estimated_once_and_changes_no_value(model, estimated_pairs):
     first, second = (torch.cat([make_frames(16, 0), make_frames(8, seed)]) for seed in (1, 2))
     expected = estimate_flow(RaftFlow(model, updates=1), second)
@@ -99,6 +101,7 @@ def test_frames_that_differ_in_one_value_are_estimated_again(model, estimated_pa
     assert sum(estimated_pairs) == 2 * 15
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "most_pairs"), [((64, 64), 7 + 3 * 8), ((72, 248), 4)])
 def test_a_frozen_segment_is_estimated_once(model, estimated_pairs, size, most_pairs):
     start, frozen, end = make_frames(3, 0, size).split(1)

@@ -70,6 +70,7 @@ def test_half_precision_applies_only_to_the_network():
         assert pairs.flow.dtype == torch.float32
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cuts", [(), (1, 2), (9,), (3, 10, 11)])
 @pytest.mark.parametrize("precision", ["float32", GPU_PATH])
 def test_flow_does_not_depend_on_chunking_or_video_length(cuts, precision):
@@ -90,6 +91,7 @@ def test_a_video_of_one_frame_has_no_pairs():
     assert list(estimator.stream().flush()) == []
 
 
+@pytest.mark.slow
 def test_config_sets_the_number_of_iterations(tmp_path):
     model = make_seeded_raft(lambda: build_raft(RAFT_MINI))
     frames = resize_frames(make_moving_frames(2, 64), 0)
@@ -155,6 +157,7 @@ def test_unsupported_frame_sizes_are_rejected():
         estimate_flow(estimator, torch.zeros(2, 3, 48, 48, dtype=torch.uint8))
 
 
+@pytest.mark.slow
 def test_a_mini_folder_round_trips_through_half_precision(tmp_path):
     model = make_seeded_raft(lambda: build_raft(RAFT_MINI))
     save_raft(model, RAFT_MINI, tmp_path)

@@ -21,6 +21,7 @@ def test_segments_cover_the_video_evenly(length):
     assert all(segment.stop - segment.start <= max(1, 2 * length / 40) for segment in segments)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("period", [4, 8, 12, 15, 16])
 def test_seams_are_sampled_as_often_as_they_occur(period):
     length = 20 * period

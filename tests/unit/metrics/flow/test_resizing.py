@@ -37,6 +37,7 @@ def test_output_matches_earlier_releases(monkeypatch, before, after, opencv):
         assert hashlib.sha256(resized.tobytes()).hexdigest()[:12] == digest
 
 
+@pytest.mark.slow
 def test_output_does_not_depend_on_thread_count():
     before = torch.get_num_threads()
     frames = make_binary_frames((480, 832))[1][:1]

@@ -18,6 +18,7 @@ def convolve_directly(maps, weight):
     return functional.conv2d(maps.permute(2, 0, 1), weight, padding="same").permute(1, 2, 0)
 
 
+@pytest.mark.slow
 @settings(deadline=None)
 @given(
     size=st.tuples(SIDES, SIDES),

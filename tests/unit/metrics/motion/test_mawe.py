@@ -142,6 +142,7 @@ def test_dis_gives_the_same_statistics_with_numpy_and_with_torch(num_frames):
         np.testing.assert_allclose(actual[name], values, rtol=1e-5, err_msg=name, strict=True)
 
 
+@pytest.mark.slow
 def test_the_change_of_the_flow_continues_across_batches():
     feature = FlowStatistics(flow="mini", flow_weights=RAFT, size=0)
     frames = make_noise(11, 64, 64)

@@ -19,6 +19,7 @@ def compute(metric, *chunks):
     return accumulator.compute()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["official", "paper"])
 def test_it_equals_mawe_without_sampling_and_downscaling(mode):
     frames = make_moving_frames(5, 64)

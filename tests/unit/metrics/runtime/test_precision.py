@@ -63,6 +63,7 @@ def test_inherited_settings_stay_inherited():
     assert set(read_precisions()) == {"tf32"}
 
 
+@pytest.mark.slow
 def test_flow_does_not_depend_on_precision_settings():
     torch.manual_seed(0)
     model = build_raft(RAFT_MINI)
@@ -78,6 +79,7 @@ def test_flow_does_not_depend_on_precision_settings():
         assert torch.equal(flow(), expected)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", [set_global_tf32, set_matmul_tf32, set_legacy_precision])
 def test_scoring_works_with_any_precision_setting(program):
     frames = np.random.default_rng(0).integers(0, 256, (6, 64, 64, 3), dtype=np.uint8)

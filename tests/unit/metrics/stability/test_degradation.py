@@ -56,6 +56,7 @@ def test_a_sudden_collapse_is_not_mistaken_for_a_new_scene(grain):
     assert score.parts["onset_seconds"] == 8
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("speed", [1, 4, 12], ids=["slow", "moderate", "fast"])
 def test_a_pan_is_measured_and_a_fault_in_a_fixed_shot_is_not(speed):
     def measure_travel(frames):
@@ -84,6 +85,7 @@ def test_a_fault_is_detected_during_a_pan(kind):
     assert score_frames(Degradation(), degrade(make_pan(0, 12), kind, 4, 8)).value >= 1.5
 
 
+@pytest.mark.slow
 def test_degradation_is_detected_across_many_cuts():
     frames = np.concatenate([make_still(seed, 2) for seed in range(8)])
     assert score_frames(Degradation(PIXELS), frames).value < 0.5
@@ -109,6 +111,7 @@ def test_a_series_of_version_1_keeps_its_onset():
     assert find_onset({"frame": list(range(0, 40, 4)), "severity": severity}) == 20
 
 
+@pytest.mark.slow
 def test_stable_time_is_the_onset_or_the_capped_length():
     clean = make_still(0, 10)
     faulty = degrade(clean, "darkening", 4, 6)
@@ -141,6 +144,7 @@ def test_a_single_frame_has_a_reason_and_no_value(metric):
     assert "needs" in score.reason
 
 
+@pytest.mark.slow
 def test_without_a_frame_rate_nothing_is_reported_in_seconds():
     frames = degrade(make_still(0, 10), "darkening", 4, 6)
     degradation, stable_time, stagnation = (score_frames(metric(), frames, AssumedFps(FPS)) for metric in METRICS)

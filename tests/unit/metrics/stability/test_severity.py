@@ -27,6 +27,7 @@ def assert_prefix_agrees(whole, prefix, seconds):
     assert onsets[0] == onsets[1]
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.floats(0, 3), st.integers(1, 14)), min_size=2, max_size=12), st.data())
 def test_no_severity_curve_has_a_verdict_that_depends_on_its_end(segments, data):
     severity = np.repeat(*zip(*segments, strict=True))
@@ -56,6 +57,7 @@ def black_out(frames, start, stop):
     return frames
 
 
+@pytest.mark.slow
 def test_a_failure_counts_at_any_length_and_its_recovery_is_shown():
     frames = black_out(make_still(0, 60), 5, 11)
     assert [score_frames(StableTime(), frames[:count]).value for count in (96, 480)] == [5, 5]
@@ -63,11 +65,13 @@ def test_a_failure_counts_at_any_length_and_its_recovery_is_shown():
     assert np.flatnonzero(degraded).tolist() == list(range(10, 22))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("start", "stop", "onset"), [(5, 8, None), (9, 16, 9), (14, 16, 14), (15, 16, None)])
 def test_damage_must_last_four_seconds_or_dominate_the_end(start, stop, onset):
     assert score_frames(Degradation(), black_out(make_still(0, 16), start, stop)).parts["onset_seconds"] == onset
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.floats(0, 3), st.integers(1, 10)), min_size=9, max_size=12))
 def test_one_more_sample_moves_the_score_by_at_most_a_seventh_of_the_range(segments):
     severity = np.repeat(*zip(*segments, strict=True))
@@ -180,6 +184,7 @@ def test_damage_that_builds_up_across_switches_is_found(kind):
     assert score_with_switches(frames, 10, 20, 30).parts["onset_seconds"] is not None
 
 
+@pytest.mark.slow
 def test_a_steady_pan_has_the_same_stagnation_at_every_length():
     scene = make_pan(0, 16)
     frames = scene[np.arange(128) // 5]

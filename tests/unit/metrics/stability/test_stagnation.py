@@ -7,6 +7,7 @@ from metrics.stability.stagnation import Stagnation
 from tests.support.synthetic_scenes import SIZE, degrade, make_pan, make_still, score_frames
 
 
+@pytest.mark.slow
 def test_stagnation_starts_where_the_camera_stops_although_noise_moves():
     moving = make_pan(0, 10)
     frames = degrade(np.concatenate([moving, moving[-1:].repeat(80, axis=0)]), "noise", -2, -1, amount=0.5)
@@ -17,6 +18,7 @@ def test_stagnation_starts_where_the_camera_stops_although_noise_moves():
     assert Stagnation().window(score.series, 96, 160) > 95
 
 
+@pytest.mark.slow
 def test_a_small_region_that_changes_steadily_is_progress():
     still = make_still(0, 12)
     filling = still.copy()
@@ -57,6 +59,7 @@ def test_scattered_sparks_and_a_blinking_light_are_no_traveling_subject():
     assert score_frames(Stagnation(), frames).value > 90
 
 
+@pytest.mark.slow
 def test_stagnation_has_an_onset_only_for_a_long_segment_at_the_end():
     moving = make_pan(0, 24)
     short_stop = np.concatenate([moving, moving[-1:].repeat(56, axis=0)])

@@ -40,6 +40,7 @@ def score(frames, prompt=""):
     return accumulator.compute()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("subjects", "value", "onset"),
     [("rrrrrrrrrrrr", 0, None), ("rrrrgggggggg", 1, 4.0), ("rrrrggggggrr", 0, None), ("rrrrggggggggrrrr", 1, 4.0)],
@@ -51,6 +52,7 @@ def test_only_a_lasting_change_counts(subjects, value, onset):
     assert SubjectDrift().window(result.series, 0, len(subjects) * int(FPS)) == value
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("after_switch", "onset"),
     [("gggggggggggg", None), ("rrgggggggggg", None), ("ggggggrrrrrr", None), ("ggggggbbbbbb", 10.0)],
@@ -67,6 +69,7 @@ def test_a_fade_in_is_not_the_reference():
     assert score(frames).value == 0
 
 
+@pytest.mark.slow
 def test_the_series_does_not_depend_on_where_the_video_ends():
     frames = make_video("rrrrrrggggbbbb")
     early = score(frames[:64]).series["distance"]

@@ -118,6 +118,7 @@ def test_static_filter_selects_clips():
     assert actual.parts["unfiltered"] < 0.95 < actual.value
 
 
+@pytest.mark.slow
 def test_each_clip_is_encoded_once_for_all_metrics(monkeypatch):
     frames = make_video()
     metrics = {"flickering": Flickering(clip_seconds=2), "style": AppearanceStyle(weights=CLIP, clip_seconds=2)}

@@ -29,6 +29,7 @@ def score_in_chunks(metric, frames, chunk):
     return scorer.compute()["it"]
 
 
+@pytest.mark.slow
 def test_consistency_does_not_depend_on_chunking():
     rng = np.random.default_rng(0)
     frames = np.concatenate([rng.integers(0, 256, (1, 48, 64, 3), np.uint8).repeat(6, 0) for _ in range(2)])

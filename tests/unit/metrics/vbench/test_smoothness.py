@@ -82,6 +82,7 @@ class CodeRunningPickle:
         return print, ("this file ran code",)
 
 
+@pytest.mark.slow
 def test_invalid_weight_files_are_rejected_without_running_code(tmp_path, capsys):
     cases = {
         "code.pth": ({"state_dict": CodeRunningPickle()}, "cannot be read as weights"),

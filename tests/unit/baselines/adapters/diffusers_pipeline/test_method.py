@@ -198,6 +198,7 @@ def test_mask_is_black_for_conditioning_frames_and_white_for_new_frames(folder: 
     assert {int(np.asarray(frame).min()) for frame in call["video"][13:]} == {128}
 
 
+@pytest.mark.slow
 def test_short_context_is_padded_with_its_first_frame(folder: Folder) -> None:
     adapter = build_adapter(folder, "helios")
     spy = Spy(adapter)
@@ -254,6 +255,7 @@ def test_video_is_deterministic_even_if_the_pipeline_uses_the_global_random_stat
     assert (first != run_adapter(adapter, make_request(36, size=SMALL, seed=1))).any()
 
 
+@pytest.mark.slow
 def test_frame_rate_comes_from_the_setting_or_the_request(folder: Folder) -> None:
     for fps, expected_fps in ((24.0, 24), (0.0, 10)):
         adapter = build_adapter(folder, "ltx_condition", num_frames=17, fps=fps)
@@ -272,6 +274,7 @@ def test_frames_are_padded_to_the_native_resolution(folder: Folder) -> None:
     assert np.asarray(spy.calls[0]["image"])[:, :16].max() == 0  # padded with black
 
 
+@pytest.mark.slow
 def test_silently_changed_output_resolution_is_detected(folder: Folder) -> None:
     adapter = build_adapter(folder, "wan22_ti2v_5b", num_frames=17, height=80, width=80)
     with pytest.raises(ValueError, match="changed the resolution, set size_multiple"):
@@ -318,6 +321,7 @@ def test_text_to_video_pipeline_generates_a_first_chunk(folder: Folder) -> None:
         text_to_video(folder, num_frames=9).draw(make_request())
 
 
+@pytest.mark.slow
 def test_text_to_video_pipeline_generates_every_frame(folder: Folder) -> None:
     adapter = text_to_video(folder)
     assert len(run_adapter(adapter, make_request(20))) == 20

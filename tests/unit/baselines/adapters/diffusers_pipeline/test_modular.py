@@ -14,7 +14,7 @@ from generators.weights import MissingWeightsError
 from tests.support import tiny_modern
 from tests.support.models.adapter_requests import make_request, moving_chunk, run_adapter
 
-pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
+pytestmark = pytest.mark.filterwarnings("ignore")
 
 ECHO = {"pipeline": "EchoModularPipeline", "arguments": {"sigmas": [1.0, 0.0], "max_sequence_length": 32}}
 IMAGE = {"takes": "image", "frame_step": 4, "size_multiple": 16, "drop": 1}
@@ -25,6 +25,7 @@ def echo_folder(tmp_path_factory):
     return tiny_modern.save("echo", tmp_path_factory.mktemp("echo"))
 
 
+@pytest.mark.slow
 def test_echo_follows_the_seed_the_prompt_and_the_last_frame(echo_folder, capfd):
     echo = DiffusersVideo(weights=str(echo_folder), num_frames=9, **ECHO)
     capfd.readouterr()
@@ -41,6 +42,7 @@ def test_echo_follows_the_seed_the_prompt_and_the_last_frame(echo_folder, capfd)
     assert not np.array_equal(run_adapter(echo, request), video[:8])
 
 
+@pytest.mark.slow
 def test_minimax_h3_loads_one_transformer_and_gets_only_lengths_that_it_supports(tmp_path, monkeypatch):
     tiny_modern.save("minimax_h3", tmp_path)
     shutil.rmtree(tmp_path / "transformer_ref")
@@ -69,6 +71,7 @@ def test_cosmos3_returns_one_video_that_starts_with_the_conditioning_frames(tmp_
     assert [np.array_equal(*pair) for pair in zip(first, second, strict=True)] == [True] * 5 + [False] * 4
 
 
+@pytest.mark.slow
 def test_a_modular_pipeline_opens_the_folder_of_its_standard_equivalent(tmp_path):
     tiny_modern.save("helios", tmp_path)
     arguments = {"num_inference_steps": 1, "max_sequence_length": 32}

@@ -164,6 +164,7 @@ def test_program_in_another_virtual_environment_reads_a_config_file(tmp_path: Pa
     assert set(video[:, :, :, 1].flat) == {len('say "hello"')}
 
 
+@pytest.mark.slow
 def test_native_resolution_and_length_in_latents(tmp_path: Path) -> None:
     source_code = "from pathlib import Path; import sys; sys.path.insert(0, {root!r}); import numpy as np\n"
     source_code += "from generators.video_files import write_clip\n"
@@ -191,6 +192,7 @@ def test_errors_describe_the_failure_and_quote_the_output(
         run(Command(argv=[sys.executable, write_program(tmp_path, source)], **settings))
 
 
+@pytest.mark.slow
 def test_too_few_frames_raise_an_error(tmp_path: Path) -> None:
     method = flags_command(tmp_path, drop=5)
     method.argv[method.argv.index("{num_frames}")] = "20"

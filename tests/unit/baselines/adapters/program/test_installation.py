@@ -115,6 +115,7 @@ def test_a_result_that_matches_single_frames_is_told_to_name_their_folder(patter
     assert 'matches 9 images, but only the newest match is read: name their folder, as in result = "out"' in output
 
 
+@pytest.mark.slow
 def test_a_profile_with_its_own_checkpoint_and_base_model_still_runs(clone):
     (clone / CHECKPOINT).rename(clone / "tuned.pt")
     (clone / BASE_MODEL / "config.json").unlink()

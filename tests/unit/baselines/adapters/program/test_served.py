@@ -124,6 +124,7 @@ def test_loading_counts_toward_the_first_video_without_a_ready_message(tmp_path:
     assert first.times.seconds > 0.3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("prompt", "problem", "next_video"),
     [
@@ -147,6 +148,7 @@ def test_failure_affects_only_its_own_video(tmp_path: Path, prompt: str, problem
     assert video_number(generate(method)) == next_video
 
 
+@pytest.mark.slow
 def test_program_that_exits_after_each_video_is_restarted(tmp_path: Path) -> None:
     method = toy_command(tmp_path)
     assert [video_number(generate(method, "once")) for _ in range(3)] == [1, 1, 1]
@@ -246,6 +248,7 @@ def test_driver_script_in_the_guide_keeps_self_forcing_loaded(tmp_path: Path) ->
     assert len(list(tmp_path.glob("*.log"))) == 1, "it was started once"
 
 
+@pytest.mark.slow
 def test_prompt_changes_are_sent_to_a_program_that_follows_them(tmp_path: Path) -> None:
     changes = (TextChange(2, "a boat"), TextChange(12, "a storm"))
     generate(toy_command(tmp_path, follows_prompts=True), changes=changes)

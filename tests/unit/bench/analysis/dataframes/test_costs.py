@@ -40,6 +40,7 @@ def test_times_that_include_loading_are_labeled(known: dict[str, float | None], 
     assert names == ["A (2/3 videos, with loading)", "A (2/3 videos)"]
 
 
+@pytest.mark.slow
 def test_costs_get_one_table_per_hardware(tmp_path: Path) -> None:
     times = (ChunkTime(2.0, 8), ChunkTime(4.0, 8), ChunkTime(5.0, 8))
     fast, slow = {"device": "cuda:0 (NVIDIA H100)"}, {"device": "cpu", "processor": "AMD EPYC"}

@@ -40,6 +40,7 @@ def change_row(report, method, **changes):
     return replace(report, rows=tuple(replace(row, **changes) if row.method == method else row for row in report.rows))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("means", "num_prompts", "answer"),
     [
@@ -70,6 +71,7 @@ def test_the_answer_names_the_best_mean_rank(means, num_prompts, answer):
     assert build_report(means, num_prompts).table_1.answer == answer
 
 
+@pytest.mark.slow
 def test_every_format_has_the_same_answer_once_although_latex_renames_toy_models():
     report = change_row(build_report(TWO_MODELS), "seine", is_toy=True)
     formats = write_formats(report)
@@ -127,12 +129,14 @@ def test_a_model_that_hardly_moves_wins_with_a_caveat():
     )
 
 
+@pytest.mark.slow
 def test_models_that_do_not_compete_are_not_mentioned_if_the_leader_is_better():
     videos = make_scored_videos("a", GOOD) + make_scored_videos("b", POOR)
     videos += make_scored_videos("frozen", POOR, flag="frozen")
     assert build_from_videos(videos).table_1.answer.endswith(f"1st in CLIP), {SURVIVES}.")
 
 
+@pytest.mark.slow
 def test_a_lead_from_failing_on_the_hard_prompts_does_not_survive():
     videos = make_scored_videos("a", GOOD, range(20)) + make_scored_videos("b", GOOD, range(20))
     videos += make_scored_videos("b", POOR, range(20, 40))
@@ -189,6 +193,7 @@ def make_random_videos(rng):
     return videos
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(15))
 def test_no_competitor_betters_a_leader_in_every_column_and_no_order_changes_the_answer(seed):
     rng = np.random.default_rng(seed)
@@ -208,6 +213,7 @@ def test_no_competitor_betters_a_leader_in_every_column_and_no_order_changes_the
         assert not any((other < losses[leader]).all() for other in losses.values())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("num_videos", "counts", "is_named"),
     [
@@ -226,6 +232,7 @@ def test_stagnation_is_named_only_if_it_is_remarkable(num_videos, counts, is_nam
     assert (f"But A has {counts[0]}/{num_videos} stagnant videos." in answer) == is_named
 
 
+@pytest.mark.slow
 def test_the_order_of_the_prompts_does_not_decide_a_borderline_lead():
     rng = np.random.default_rng(0)
     noise = rng.normal(size=30)

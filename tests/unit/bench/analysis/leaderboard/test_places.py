@@ -17,6 +17,7 @@ from bench.reporting.tables.paper_table import format_table_1_latex
 from bench.reporting.terminal.summary import format_summary
 from tests.support.stable_runs import stability_scores
 from tests.support.table_1 import TERMINAL, build_from_videos, make_scored_video
+from tests.support.tiers import slow_except
 
 RANKED_COLUMNS = {"appendix MAWE": (0, 1), "SCuts": (2, 1), "CLIP": (3, -1)}
 """The position of each column that the sentence ranks, and the factor that makes lower better."""
@@ -105,7 +106,7 @@ def is_remarkable(stagnant, name, rivals):
     return share > 0.5 or surplus + 1e-9 >= max(0.25, 2 / len(stagnant[name]))
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", slow_except(range(20), 0, 1, 2, 3))
 def test_the_sentence_follows_from_the_printed_table(seed):
     report, stagnant = make_random_run(np.random.default_rng(seed))
     for read in (read_screen, read_page, read_latex):

@@ -66,6 +66,7 @@ def make_random_run(seed, *, is_uniform):
     return build_report(*videos, continuing=("a", "b") if seed % 2 else ())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_windows_of_equally_long_videos_add_up_to_the_mean_of_the_table(seed):
     report = make_random_run(seed, is_uniform=True)
@@ -87,6 +88,7 @@ def test_the_windows_of_equally_long_videos_add_up_to_the_mean_of_the_table(seed
         assert {*curve["videos"]} == {in_table.n}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_one_window_over_the_whole_video_equals_the_table(seed):
     report = make_random_run(seed, is_uniform=False)
@@ -105,6 +107,7 @@ def test_one_window_over_the_whole_video_equals_the_table(seed):
             assert point["videos"] == in_table.n
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_every_frame_pair_and_cut_of_any_video_counts_in_exactly_one_window(seed):
     videos = [video for video in make_random_run(seed, is_uniform=False).results.records if video.scores]
@@ -131,6 +134,7 @@ def select_curve(report, method, metric):
     return points[(points["method"] == method) & (points["metric"] == metric)]
 
 
+@pytest.mark.slow
 def test_a_pair_and_a_cut_belong_to_the_window_of_their_later_frame():
     errors = np.zeros(NUM_FRAMES - 1)
     errors[79] = 80 * COEFFICIENT  # from frame 79 to frame 80
@@ -139,6 +143,7 @@ def test_a_pair_and_a_cut_belong_to_the_window_of_their_later_frame():
     assert select_curve(report, "a", "scuts")["mean"].tolist() == pytest.approx([7.5, 0, 7.5])
 
 
+@pytest.mark.slow
 def test_a_video_that_ends_within_a_window_does_not_change_a_steady_rate_of_cuts():
     videos = []
     for prompt, num_frames in zip(PROMPTS, (240, 200, 180), strict=True):
@@ -148,12 +153,14 @@ def test_a_video_that_ends_within_a_window_does_not_change_a_steady_rate_of_cuts
     assert curve["mean"].tolist() == pytest.approx([30, 30, 30])
 
 
+@pytest.mark.slow
 def test_a_curve_ends_with_the_longest_video_of_its_model():
     report = build_report(make_video("a"), make_video("b", num_frames=170), make_video("c", num_frames=130))
     stops = {method: select_curve(report, method, "mawe")["stop_seconds"].tolist() for method in "abc"}
     assert stops == {"a": [8, 16, 24], "b": [8, 17], "c": [8, 13]}
 
 
+@pytest.mark.slow
 def test_the_shared_first_chunk_is_a_window_of_its_own_and_no_part_of_the_drift():
     steady = [0.9] * 16 + [0.5] * (NUM_FRAMES - 16)
     videos = [make_video("steady", clip=steady, seams=(16, 32)), make_video("falling", clip=(0.9, 0.6))]
@@ -165,6 +172,7 @@ def test_the_shared_first_chunk_is_a_window_of_its_own_and_no_part_of_the_drift(
     assert drifts == {"steady": "0.0", "falling": "-23"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("num_frames", "seams"), [(16, ()), (20, (16,))])
 def test_videos_that_end_soon_after_the_first_chunk_have_curves_but_no_drift(num_frames, seams):
     report = build_report(make_video("a", clip=(0.9, 0.6), num_frames=num_frames, seams=seams), continuing=["a"])
@@ -191,12 +199,14 @@ def make_flaky_videos(black_frames=NUM_FRAMES):
     return [*videos, make_video("flaky", error=0.0, num_frames=black_frames, broken="blank")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("black_frames", [NUM_FRAMES, 2 * NUM_FRAMES, 5 * NUM_FRAMES])
 def test_a_broken_video_does_not_improve_a_curve(black_frames):
     means = select_curve(build_report(*make_flaky_videos(black_frames)), "flaky", "mawe")["mean"]
     assert {*means.round(9)} == {2.5}
 
 
+@pytest.mark.slow
 def test_a_broken_video_improves_no_other_mean_over_time_but_keeps_its_own_values():
     report = build_report(*make_flaky_videos(), make_video("black", error=0.0, broken="blank"))
     summaries = tabulate_summaries(report)
@@ -234,6 +244,7 @@ def test_the_values_of_one_video_over_time_cover_all_its_pairs():
     assert np.average(curve["value"], weights=[15, 16, 25]) == pytest.approx(score.value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cut", [78, 79, 80, 81])
 def test_a_cut_lies_in_the_window_of_its_frame_in_every_output(cut):
     video = make_video("a", cuts=[cut], fps=8.0)

@@ -162,6 +162,7 @@ def test_published_rows(name):
     assert mismatches == SLIPS.get(name, set())
 
 
+@pytest.mark.slow
 def test_published_rows_against_the_reference_sheet():
     sheet = json.loads(shared_data("reference", "protocols.json").read_text("utf-8"))["protocols"]
     equivalent_names = {

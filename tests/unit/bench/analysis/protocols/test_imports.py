@@ -103,6 +103,7 @@ def test_vbenchs_scale_keeps_fractions(store, tmp_path):
     assert means(result, "dynamic_degree@vbench") == {"ours": 0.5}
 
 
+@pytest.mark.slow
 def test_two_imported_models_are_compared(tmp_path):
     store = write_run(tmp_path / "run", {"sgf": {}, "rule": {}}, [str(number) for number in range(32)])
     files = []
@@ -175,6 +176,7 @@ def test_a_named_model_gets_its_own_ratings(store, tmp_path):
         gather([store], imports=[f"ours={file}"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("generated", [False, True])
 @pytest.mark.parametrize(("profile", "dynamic"), [("vbench-long", 0.5), ("longlive-30s", 0.5), ("vbench", 1.0)])
 def test_an_export_that_is_imported_gives_the_same_table(tmp_path, profile, dynamic, generated):

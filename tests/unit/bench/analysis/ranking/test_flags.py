@@ -40,6 +40,7 @@ def test_a_model_with_missing_videos_is_flagged() -> None:
     assert not find_row(data, "a").flags
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "word"),
     [

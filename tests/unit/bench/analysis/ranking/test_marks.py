@@ -160,6 +160,7 @@ def test_table_1_of_pretrained_models_with_all_videos_has_no_caveats():
     assert (table.is_toy, table.subtitle, table.shows_video_counts) == (False, f"({table.scope})", False)
 
 
+@pytest.mark.slow
 def test_table_1_has_models_above_the_rule_and_names_toys_that_have_videos():
     report = build_report({"still": (1, 1, 1, 1), **TWO_MODELS}, num_prompts=2)
     table = report.table_1
@@ -173,6 +174,7 @@ def test_table_1_has_models_above_the_rule_and_names_toys_that_have_videos():
     assert not replace(report, rows=(replace(toy, is_toy=True, ok=0), *others)).table_1.scope.startswith("toy")
 
 
+@pytest.mark.slow
 def test_a_drift_needs_two_windows():
     videos = [make_video(method, num_frames=num_frames) for method, num_frames in (("a", 240), ("b", 240), ("c", 80))]
     curves = build_curves_report(*videos, make_video("d", num_frames=40)).table_1.curves.drifts

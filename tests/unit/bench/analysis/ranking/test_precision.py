@@ -29,6 +29,7 @@ def build_with_own_metric(means, metric=MINE):
     return replace(make_report(info, records), has_column_order=True)
 
 
+@pytest.mark.slow
 def test_close_means_differ_in_every_table():
     report = build_with_own_metric({"a": 0.99812, "b": 0.99814})
     formats = write_formats(report)
@@ -39,10 +40,12 @@ def test_close_means_differ_in_every_table():
     assert "0.99822" in format_video_table(report.results.records, [MINE])
 
 
+@pytest.mark.slow
 def test_the_ends_of_an_interval_differ():
     assert "0.9980 [0.9979, 0.9981]" in write_formats(build_with_own_metric({"a": 0.998}))["table1.md"]
 
 
+@pytest.mark.slow
 def test_a_built_in_metric_gets_no_digits_for_unmarked_means():
     report = build_with_own_metric({"a": 0.99812, "b": 0.99814, "c": 2.0, "d": 3.0}, replace(MINE, is_plugin=False))
     assert "0.998" not in write_formats(report)["pipe"]

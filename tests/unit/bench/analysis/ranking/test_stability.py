@@ -30,8 +30,6 @@ from tests.support.reports import make_report, make_sources
 from tests.support.sample_run import NUM_FRAMES, read_csv, write_video
 from tests.support.stable_runs import stability_report, stability_run, stability_scores
 
-pytestmark = pytest.mark.slow
-
 HOLDS, STAGNATES = stability_scores(), stability_scores(stagnation=4.0)
 VIDEOS = {
     "blurry": [stability_scores(onset) for onset in (2.0, 3.0, 4.0, 9.0)],
@@ -322,6 +320,7 @@ def test_the_page_states_a_note_on_all_models_once_and_shows_curves_per_window_f
     assert "window-degradation.svg" in visible
 
 
+@pytest.mark.slow
 def test_a_metric_without_any_score_is_named_below_the_table_instead_of_filling_a_column(tmp_path, blank_figures):
     info, records = stability_run({"a": [HOLDS]})
     store = Store(tmp_path / "run")

@@ -52,6 +52,7 @@ def test_all_models_are_ranked_on_all_columns_if_their_durations_are_close(seed)
             assert row.scores[column.name].n == 7
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("metrics", [("quality",), ("stable_time", "degradation", "stagnation")])
 @pytest.mark.parametrize("seed", range(4))
 def test_no_model_is_called_best_beside_a_model_that_is_left_out(seed, metrics):

@@ -71,6 +71,7 @@ def mixed_lengths():
     return info, [record if record.method == "short" else replace(record, num_frames=80) for record in records]
 
 
+@pytest.mark.slow
 def test_models_of_different_lengths_become_comparable_and_later_failures_do_not_count():
     info, records = mixed_lengths()
     assert "--frames 24" in report_on(info, records, None).caveats[0]
@@ -127,6 +128,7 @@ def equal_videos_at(*shapes):
     return info, [replace(r, num_frames=by_method[r.method][0], fps=by_method[r.method][1]) for r in records]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("length", [{"frames": 192}, {"seconds": 8}])
 def test_videos_of_different_frame_rates_keep_the_same_duration(length):
     report = report_on(*equal_videos_at((192, 16.0), (288, 24.0)), **length)

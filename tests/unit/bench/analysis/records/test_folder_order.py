@@ -108,6 +108,7 @@ def test_the_tables_are_equal_for_versions_and_shards():
     assert build_tables("late2", "late1", "early") == forward
 
 
+@pytest.mark.slow
 def test_each_video_has_one_key_in_any_order():
     orders = [open_folders(*names).records for names in permutations(ONSETS)]
     keys, *others = ({record.key: record.video_sha256 for record in records} for records in orders)
@@ -121,6 +122,7 @@ def test_summarize_has_the_reviewed_time_of_every_version():
     assert summary["n"][summary["metric"] == REVIEWED_METRIC].tolist() == [5, 5]
 
 
+@pytest.mark.slow
 def test_an_answer_stays_with_the_content_of_its_videos():
     keys = [record.key for record in open_folders("late", "early").records]
     file = write_judgements("judged.json", zip(keys[5:], keys[:5], strict=True))

@@ -70,6 +70,7 @@ def test_a_model_that_is_not_comparable_on_mawe_has_no_place_under_either_formul
     assert report.table_1.answer.startswith("Lively leads. It has the best mean rank")
 
 
+@pytest.mark.slow
 def test_the_second_formula_only_adds_rows_and_final_columns_to_the_data_files():
     both = build_from_videos(make_videos())
     one = build_from_videos([change_mawe(video, parts={}) for video in make_videos()])
@@ -95,6 +96,7 @@ def test_table1_csv_names_the_formulas_and_keeps_the_marks_of_the_exact_means():
     assert remarks == "best CLIP; second-best MAWE; 1st in MAWE (appendix) and SCuts; MAWE (appendix) 8.00"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("mode", "source"), [("official", "authors' script"), ("paper", "paper's appendix")])
 def test_every_table_with_a_plain_header_names_its_formula(mode, source):
     report = build_from_videos([change_mawe(video, settings={"mode": mode}) for video in make_videos()])
@@ -120,6 +122,7 @@ def test_the_appendix_penalizes_a_broken_video_and_counts_one_that_the_script_ca
     assert table.models[0].scores[table.formulas[APPENDIX].name].mean == 50
 
 
+@pytest.mark.slow
 def test_a_full_screen_and_the_caption_name_every_static_baseline_that_beats_the_models():
     videos = make_scored_videos("still", (99.0, 1.0, 0.0, 1.0), range(2), flag="frozen")
     videos += make_scored_videos("pan", (1.0, 1.0, 0.0, 1.0), range(2))

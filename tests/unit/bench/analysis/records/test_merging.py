@@ -23,6 +23,7 @@ PROGRESS = [
 """The states of one video, from the least to the most finished."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("best", range(1, len(PROGRESS)))
 def test_the_most_finished_state_wins(best, tmp_path):
     info = stores.info("run", ["ours"], prompts=stores.PROMPTS[:1])

@@ -41,6 +41,7 @@ def rows_by_title(data: Report) -> dict[str, TableRow]:
     return {row.title: row for row in data.rows}
 
 
+@pytest.mark.slow
 def test_a_folder_shows_the_models_of_all_commands(tmp_path: Path) -> None:
     store = run(tmp_path / "a", info("a", ["pan"]), {"pan": 1.0})
     run(tmp_path / "a", info("a", ["still", "svd"]), {"still": 2.0, "svd": 4.0})
@@ -64,6 +65,7 @@ def test_two_selected_models_are_tested_as_a_single_pair(tmp_path: Path) -> None
     assert alone.comparisons["p_holm"].tolist() == [0.25]
 
 
+@pytest.mark.slow
 def test_a_model_without_shared_prompts_changes_no_verdict(tmp_path: Path) -> None:
     speed = replace(WOBBLE, name="speed", title="Speed")
     others = [Prompt(f"other-{prompt.id}", f"another {prompt.text}") for prompt in PROMPTS]
@@ -90,6 +92,7 @@ def test_a_formerly_ranked_metric_is_now_diagnostic(tmp_path: Path) -> None:
     assert [row.marks for row in build_report(store).rows] == [{"wobble": "second"}, {"wobble": "best"}]
 
 
+@pytest.mark.slow
 def test_titles_from_earlier_releases_are_sanitized(tmp_path: Path) -> None:
     store = run(tmp_path / "a", info("a", ["ours"]), {"ours": 1.0}, title="Ours\n(24\u2029fps)\x1b[1m")
     assert {row.title for row in build_report(store).rows} == {r"Ours (24 fps)\x1b[1m"}
@@ -342,6 +345,7 @@ def test_videos_of_unknown_prompts_pair_with_none_and_have_intervals(shown: Stor
     assert [row.unranked for row in data.rows] == ["no shared prompts"] * 2
 
 
+@pytest.mark.slow
 def test_the_page_shows_external_videos_from_their_original_location(shown: Store, tmp_path: Path) -> None:
     text = write_report(shown).read_text()
     assert f'href="{(tmp_path / "one 40.mkv").as_uri()}"' in text
@@ -349,6 +353,7 @@ def test_the_page_shows_external_videos_from_their_original_location(shown: Stor
     assert not (shown.path / "report" / "together.png").exists()
 
 
+@pytest.mark.slow
 def test_moved_or_changed_external_videos_are_named(shown: Store, tmp_path: Path) -> None:
     (tmp_path / "one 40.mkv").rename(tmp_path / "elsewhere.mkv")
     write_flat_video(tmp_path / "two 80.mkv", 7)
@@ -358,6 +363,7 @@ def test_moved_or_changed_external_videos_are_named(shown: Store, tmp_path: Path
     assert {row.title: row.scores["wobble"].mean for row in build_report(shown).rows} == {"One": 80.0, "Two": 80.0}
 
 
+@pytest.mark.slow
 def test_a_combined_report_is_written_to_the_output_folder(shown: Store, tmp_path: Path) -> None:
     made = run(tmp_path / "b", info("b", ["svd"]), {})
     for prompt in PROMPTS:
@@ -372,6 +378,7 @@ def test_a_combined_report_is_written_to_the_output_folder(shown: Store, tmp_pat
     assert not (made.path / "report").exists()
 
 
+@pytest.mark.slow
 def test_a_bundle_of_several_folders_round_trips(tmp_path: Path) -> None:
     stores = [run(tmp_path / name, info(name, [method]), {}) for name, method in (("a", "svd"), ("b", "pan"))]
     for store, method in zip(stores, ("svd", "pan"), strict=True):

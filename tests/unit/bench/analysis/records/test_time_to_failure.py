@@ -95,6 +95,7 @@ def test_the_most_frequent_cause_is_the_main_finding():
     assert (row.failed_text, row.finding_text) == ("3/3", "freeze 2/3")
 
 
+@pytest.mark.slow
 def test_hiding_the_column_does_not_hide_a_failure():
     sources = make_sources(*stability_run({"a": [FREEZES] * 2, "b": [CLEAN] * 2}))
     report = build_full_report(sources, ReportOptions(metrics="stable_time"))

@@ -37,6 +37,7 @@ def compared_names(comparison):
     return comparison.table["metric"].tolist()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("prompts", [6, 8])
 def test_few_prompts_leave_out_no_metric(tmp_path, prompts):
     old, new = (write_run(tmp_path / name, (*SIX, *ADDED), prompts) for name in ("old", "new"))
@@ -72,6 +73,7 @@ def test_a_plugin_metric_with_the_name_of_an_added_one_is_never_left_out(tmp_pat
     assert "not scored" in compare(old, new).failures["degradation"][0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unscored", [(), ADDED[1:]], ids=["old folder", "old row in an updated folder"])
 def test_a_version_without_the_added_metrics_does_not_fail_the_gate(tmp_path, unscored):
     old = write_run(tmp_path / "old", SIX, prompts=12, unscored=unscored)
@@ -164,6 +166,7 @@ def test_a_default_metric_that_both_versions_skipped_is_only_a_note(tmp_path, ca
     assert "Prompt following was not checked" in output.partition("PASSES: ")[2]
 
 
+@pytest.mark.slow
 def test_a_skipped_metric_fails_if_it_was_requested_or_one_version_has_it(tmp_path):
     skipped = write_run_without_weights(tmp_path / "skipped")
     assert "clip" in compare(skipped, skipped, "metric_0,clip").failures

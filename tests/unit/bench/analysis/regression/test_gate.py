@@ -64,6 +64,7 @@ def old(tmp_path: Path) -> Path:
     return write_scored_run(tmp_path / "old", {"ours": (10 + SPREAD).tolist()})
 
 
+@pytest.mark.slow
 def test_a_loss_fails_the_gate_and_a_gain_passes(old: Path, tmp_path: Path) -> None:
     worse = write_scored_run(tmp_path / "worse", {"ours": (12 + SPREAD[::-1]).tolist()})
     comparison = compare(old, worse)
@@ -89,6 +90,7 @@ def test_models_of_one_run_are_selected_after_a_colon(tmp_path: Path) -> None:
             compare(*words)
 
 
+@pytest.mark.slow
 def test_a_missing_video_cannot_improve_the_mean(old: Path, tmp_path: Path) -> None:
     new = write_scored_run(tmp_path / "new", {"ours": (10 + SPREAD).tolist()}, lost=int(np.argmax(SPREAD)))
     comparison = compare(old, new)
@@ -136,6 +138,7 @@ def test_static_videos_never_count_as_better(old: Path, tmp_path: Path) -> None:
         assert ("all 12 videos are frozen" in " ".join(comparison.notes)) == (name == "frozen")
 
 
+@pytest.mark.slow
 def test_the_verdict_surrounds_the_table_and_each_reason_appears_once(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -209,6 +212,7 @@ def test_the_text_does_not_count_a_pair_without_scores(tmp_path: Path, num_video
     assert f"of videos from {prompts}" in list_comparison_notes(comparison)[-1]
 
 
+@pytest.mark.slow
 def test_an_undecided_difference_gets_the_number_of_prompts_that_would_decide_it(old: Path, tmp_path: Path) -> None:
     new = write_scored_run(tmp_path / "new", {"ours": (10.4 + 2 * SPREAD).tolist()})
     comparison = compare(old, new)
@@ -218,6 +222,7 @@ def test_an_undecided_difference_gets_the_number_of_prompts_that_would_decide_it
     assert compare(old, old).rows[0].prompts_needed is None
 
 
+@pytest.mark.slow
 def test_a_relative_margin_of_a_zero_mean_does_not_fail_an_equal_run(tmp_path: Path) -> None:
     old = write_scored_run(tmp_path / "old", {"ours": [0.0] * 12})
     comparison = compare(old, old, margin="wobble=5%")
@@ -296,6 +301,7 @@ def test_an_invalid_margin_is_rejected(old: Path, words: str) -> None:
         compare(old, old, margin=words)
 
 
+@pytest.mark.slow
 def test_scores_with_other_settings_or_lengths_are_not_compared(old: Path, tmp_path: Path) -> None:
     values = {"ours": (9 + SPREAD).tolist()}
     comparison = compare(old, write_scored_run(tmp_path / "scaled", values, scale=2.0))
@@ -323,6 +329,7 @@ def test_external_seeds_are_paired_as_in_a_report(old: Path, tmp_path: Path) -> 
     assert comparison.notes[0] == f"{external}: seed 42 is paired with seed 0."
 
 
+@pytest.mark.slow
 def test_a_metric_without_a_margin_says_why_it_was_not_compared(
     old: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -372,6 +379,7 @@ def test_control_characters_are_escaped_in_every_format(old: Path, tmp_path: Pat
     assert r"red\\ud800 \| \*new\*" in format_comparison_markdown(comparison)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("series", "metric"), [("noise", "noise"), ("edge_width", "blur")])
 def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Path, series: str, metric: str) -> None:
     runs = []
@@ -398,6 +406,7 @@ def test_a_note_warns_if_only_some_videos_have_noise_scores(old: Path, tmp_path:
     assert "Noise and blur are not compared" in compare(old, store.path).notes[0]
 
 
+@pytest.mark.slow
 def test_the_detectable_difference_has_80_percent_power() -> None:
     rng = np.random.default_rng(0)
     prompts, times, tests = 16, 300, 4

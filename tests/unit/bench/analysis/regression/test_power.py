@@ -62,6 +62,7 @@ def test_degradation_is_significant_where_holm_is_not(degraded, videos):
     assert degradation.test.low > 0
 
 
+@pytest.mark.slow
 def test_a_collapse_fails_although_another_video_recovers(tmp_path, capsys):
     scores = [PairedScores(DEGRADATION, np.array([1.0] * 7 + [3.0]), np.array([1.8] * 7 + [0.0]))]
     versions = write_versions(tmp_path, scores)

@@ -18,8 +18,6 @@ from tests.support.reports import make_report
 from tests.support.sample_run import FPS, record
 from tests.support.stable_runs import stability_run, stability_scores
 
-pytestmark = pytest.mark.slow
-
 NAMES = ("Ant", "Bee", "Cat", "Dog", "Eel", "Fox")
 PLAIN_METRICS = tuple(MetricInfo(name, name.title(), "px", "lower", "1") for name in ("wobble", "judder", "sway"))
 
@@ -108,6 +106,7 @@ def test_the_scorecard_matches_the_data(run):
         assert shortest <= float(row.time_text.split()[-2]) <= longest
 
 
+@pytest.mark.slow
 @settings(max_examples=20, deadline=None, derandomize=True)
 @given(st.lists(st.lists(st.integers(0, 3), min_size=3, max_size=3), min_size=2, max_size=5), st.sampled_from([3, 11]))
 def test_the_verdict_on_other_metrics_claims_only_true_wins(levels, prompts):

@@ -31,6 +31,7 @@ def report_on(videos, seconds):
     return make_report(info, [replace(record, num_frames=round(seconds * FPS)) for record in records])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seconds", "has_motion", "failed", "word"),
     [(12, True, 0, "nearly static"), (5, True, 0, "nearly static"), (12, False, 8, "frozen"), (3, False, 0, "frozen")],
@@ -48,6 +49,7 @@ def test_a_quiet_scene_is_not_called_frozen_and_does_not_win(seconds, has_motion
     assert not row.model.leads
 
 
+@pytest.mark.slow
 def test_a_model_that_holds_up_with_one_quiet_scene_has_no_frozen_video():
     quiet = score_scene(12, has_motion=True)
     lively = quiet | {"stillness": replace(quiet["stillness"], parts={})}

@@ -130,6 +130,7 @@ def test_previews_that_were_selected_for_their_failures_are_not_offered(study):
     assert (len(unreadable.prompts), unreadable.num_unplayable) == (1, 1)
 
 
+@pytest.mark.slow
 def test_a_prompt_counts_once_one_reviewer_has_seen_all_its_models_and_seeds(study):
     study.records += with_own_content([replace(study.records[0], key="alpha-again", seed=1)])
     study.info = replace(study.info, seeds=(0, 1))
@@ -184,6 +185,7 @@ def test_answers_follow_the_content_of_a_video(study):
     assert study.cells() == {"ours": ("1/1", "2.0 s"), "beta": ("0/1", "≥ 12.0 s")}
 
 
+@pytest.mark.slow
 def test_an_answer_covers_only_the_frames_that_the_reviewer_saw(study):
     study.add({"alpha-p0": 2.0, "beta-p0": None}, frames=6)
     assert study.cells() == {}
@@ -192,6 +194,7 @@ def test_an_answer_covers_only_the_frames_that_the_reviewer_saw(study):
     assert study.cells(seconds=1.5)["alpha"] == ("0/1", "≥ 1.5 s")
 
 
+@pytest.mark.slow
 def test_a_failure_after_the_common_duration_is_no_disagreement(tmp_path):
     study = Study(tmp_path, {"alpha": [stability_scores(num_frames=22)], "beta": [stability_scores(11.5)]})
     study.records[0] = replace(study.records[0], num_frames=22)
@@ -208,6 +211,7 @@ def test_short_videos_without_a_failure_do_not_lose_to_long_ones(tmp_path):
     assert not any(row.leads for row in study.report().review.rows.values())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("models", [("alpha", "beta"), ("alpha", "beta", "gamma")])
 def test_the_review_gets_the_same_test_and_changes_no_automatic_result(tmp_path, models):
     onsets = [2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0]

@@ -22,8 +22,6 @@ from tests.support.reports import CLIP, MAWE, make_report, make_sources, report_
 from tests.support.sample_run import FPS, NUM_FRAMES
 from tests.support.stable_runs import stability_report, stability_run, stability_scores
 
-pytestmark = pytest.mark.slow
-
 HOLDS = stability_scores()
 STAGNATES = stability_scores(stagnation=4.0)
 EARLY = stability_scores(2.0)
@@ -141,6 +139,7 @@ def test_the_paper_table_has_the_motion_of_the_scorecard_which_ignores_broken_vi
     assert r"Motion: 1$\times$ is the average model." in source
 
 
+@pytest.mark.slow
 def test_a_note_says_what_a_leader_lacks():
     slow = {"slow": [with_motion(HOLDS, 1.0)] * 8, "fast": [with_motion(LATE, 4.0)] * 8}
     assert stability_report(slow).scorecard.notes[0] == "Slow has 75% less motion than Fast."
@@ -193,6 +192,7 @@ def test_details_precede_the_scorecard_and_have_every_note():
     assert "Stagnation ↓" not in format_summary(report, TERMINAL)
 
 
+@pytest.mark.slow
 def test_a_metric_that_the_user_names_is_shown_without_details():
     sources = make_sources(*stability_run({"a": [HOLDS] * 2, "b": [EARLY] * 2}))
     report = build_full_report(sources, ReportOptions(metrics="time_to_failure,stagnation"))
@@ -224,6 +224,7 @@ def test_the_verdict_names_significant_differences_instead_of_best_means() -> No
     assert report.scorecard.verdict.startswith("Old is significantly best on Exposure change (")
 
 
+@pytest.mark.slow
 def test_metrics_with_the_same_result_share_a_sentence() -> None:
     data = report_from_scores({"a": [1.0 + i % 2 for i in range(12)], "b": [3.0 + i % 3 for i in range(12)]})
     far = {"a": [1.0 + 0.1 * (i % 2) for i in range(12)], "b": [90.0 + i % 3 for i in range(12)]}

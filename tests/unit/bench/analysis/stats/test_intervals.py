@@ -39,6 +39,7 @@ def test_values_and_clusters_must_pair_up() -> None:
         summarize([1.0, 2.0], ["a"])
 
 
+@pytest.mark.slow
 @example([0.0, 0.0, 1.3146280467501637e-110])
 @given(st.lists(finite, min_size=1, max_size=20))
 def test_mean_is_unweighted_and_interval_stays_within_the_data(values: list[float]) -> None:
@@ -62,6 +63,7 @@ def test_interval_is_deterministic_and_depends_on_the_seed() -> None:
     assert first != bootstrap_interval(values, range(12), seed=4)
 
 
+@pytest.mark.slow
 def test_interval_has_nominal_coverage() -> None:
     rng = np.random.default_rng(0)
     covered = 0

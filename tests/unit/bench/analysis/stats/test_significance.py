@@ -68,6 +68,7 @@ def test_one_shared_prompt_is_inconclusive() -> None:
     assert (test.difference, test.p_holm, test.low, test.high) == (2.0, 1.0, None, None)
 
 
+@pytest.mark.slow
 def test_intervals_agree_with_their_p_values() -> None:
     """Both use the same sign flips, at each test's corrected significance level."""
     rng, outcomes = np.random.default_rng(0), set()
@@ -82,6 +83,7 @@ def test_intervals_agree_with_their_p_values() -> None:
     assert outcomes == {True, False}
 
 
+@pytest.mark.slow
 def test_the_interval_of_a_difference_has_nominal_coverage() -> None:
     values = np.random.default_rng(1).normal(1.0, 1.0, size=(200, 20))
     actual = [paired_tests(row[None], np.zeros((1, 20)), range(20))[0] for row in values]

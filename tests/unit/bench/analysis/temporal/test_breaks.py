@@ -37,6 +37,7 @@ def kinds(found: Sequence[Break]) -> dict[str, int]:
     return {one.kind: one.frame for one in reversed(found)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "kind", "frame"),
     [
@@ -74,6 +75,7 @@ def test_a_gradual_subject_change_is_found_at_its_onset() -> None:
     assert "identity" not in kinds(detect_toy_breaks(clean, "a square"))
 
 
+@pytest.mark.slow
 def test_motion_in_a_short_video_is_not_a_drift() -> None:
     """Within three seconds, a single zoom can change the contrast as much as an artifact would."""
     scene = parse("a blue square standing still and a red cross spinning on snow, the camera zooms in and out")
@@ -136,6 +138,7 @@ def test_prompt_drift_at_seams_is_found_at_its_onset(lost: float) -> None:
     assert breaks.get("text") == (pytest.approx(176, abs=32) if lost else None)
 
 
+@pytest.mark.slow
 def test_a_weak_drift_is_found_despite_camera_motion() -> None:
     scene = parse("a red circle sliding left and right at sea, the camera pans left")
     clean, brighter = (

@@ -50,6 +50,7 @@ def list_alarms(frames, fps=FPS):
     return sorted((event.kind, event.frame) for event in find_alarms([frames], fps))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fps", [8.0, 30.0])
 def test_every_edit_is_found_once_and_in_time(fps):
     assert list_alarms(make_video(fps), fps) == []
@@ -58,6 +59,7 @@ def test_every_edit_is_found_once_and_in_time(fps):
         assert times == [pytest.approx(ONSET_SECONDS, abs=1)], edit.name
 
 
+@pytest.mark.slow
 def test_each_edit_is_the_cause_of_the_first_failure():
     causes = {"loop": "reset", "repeat": "loop", "reversal": "reversal", "moving_still": "moving_still"}
     for edit in edit_video(make_video(), FPS):
@@ -66,6 +68,7 @@ def test_each_edit_is_the_cause_of_the_first_failure():
         assert score_failures(find_failures(video)).parts["cause"] == causes[edit.kind], edit.name
 
 
+@pytest.mark.slow
 def test_series_and_onsets_depend_neither_on_later_frames_nor_on_chunks():
     for edit in edit_video(make_video(), FPS):
         whole = score_chunks([edit.frames], FPS)
@@ -119,6 +122,7 @@ def test_a_loop_of_any_period_is_one_replay(period, monkeypatch):
     assert (replay.lag, replay.stop, replay.is_reversed) == (period, 1500, False)
 
 
+@pytest.mark.slow
 def test_a_noisy_still_is_found_unless_something_in_it_moves():
     frames = np.stack([move(make_texture(0, 96), 1.3, 0.0015 * frame) for frame in range(80)])
     frames = np.clip(frames + np.random.default_rng(0).normal(0, 4, frames.shape), 0, 255).astype(np.uint8)

@@ -25,8 +25,6 @@ from metrics.aggregation.drift import PREFIX_LENGTHS
 from tests.support.reports import make_report
 from tests.support.sample_run import NUM_FRAMES, PLUGIN, PROMPTS, read_csv, record, run_info
 
-pytestmark = pytest.mark.slow
-
 
 def test_seam_profile_averages_each_seam_over_videos() -> None:
     def seamed(prompt: Prompt, contrasts: list[float | None]) -> Record:
@@ -39,6 +37,7 @@ def test_seam_profile_averages_each_seam_over_videos() -> None:
     assert profile[["start", "mean", "n", "undefined"]].to_numpy().tolist() == [[8, 3.0, 2, 0], [16, 5.0, 1, 1]]
 
 
+@pytest.mark.slow
 def test_a_drift_report_keeps_the_curves_of_its_metrics(store: Store, tmp_path: Path) -> None:
     text = write_report(store, folder=tmp_path, options=ReportOptions(drift="start_end_15")).read_text()
     assert "Wobble, start_end_15" in text
@@ -48,6 +47,7 @@ def test_a_drift_report_keeps_the_curves_of_its_metrics(store: Store, tmp_path: 
         write_report(store, folder=tmp_path, options=ReportOptions(drift="start_end_15", scale="vbench"))
 
 
+@pytest.mark.slow
 def test_curves_match_the_window_scores_of_the_metrics(report: Path) -> None:
     lines = read_csv(report / "curves.csv")
     beta = {int(line["frames"]): line for line in lines if (line["metric"], line["method"]) == ("wobble", "beta")}
@@ -58,6 +58,7 @@ def test_curves_match_the_window_scores_of_the_metrics(report: Path) -> None:
     assert {line["undefined"] for line in alpha} == {"1"}
 
 
+@pytest.mark.slow
 def test_the_worst_window_of_a_model_names_its_video(report: Path) -> None:
     worst = {(line["metric"], line["method"]): line for line in read_csv(report / "worst.csv")}
     last = worst["wobble", "beta"]  # it rises to the end
@@ -66,6 +67,7 @@ def test_the_worst_window_of_a_model_names_its_video(report: Path) -> None:
     assert last["prompt_text"] in [prompt.text for prompt in PROMPTS]
 
 
+@pytest.mark.slow
 def test_means_over_time_report_how_many_videos_they_include(report: Path) -> None:
     text = (report / "breaks.svg").read_text()
     assert "<!-- Alpha (2 of 3) -->" in text
@@ -85,6 +87,7 @@ def test_curves_begin_with_the_first_eighth_of_the_shortest_video() -> None:
     assert prefix_lengths(43, 240)[:9] == (5, 11, 16, 22, 27, 32, 38, 43, 120)
 
 
+@pytest.mark.slow
 def test_an_unreadable_series_affects_only_that_metrics_curves(store: Store, tmp_path: Path) -> None:
     plugin = tmp_path / "plugin.py"
     plugin.write_text(PLUGIN.replace('series["values"]', 'series["renamed" if self.scale == 2.0 else "values"]'))
@@ -107,6 +110,7 @@ def test_points_over_fewer_videos_are_hollow_and_the_legend_counts_them(data: Re
     assert [text.get_text() for text in plot.figure.legends[0].get_texts()] == ["Beta (2 of 3)"]
 
 
+@pytest.mark.slow
 def test_a_metric_without_a_curve_does_not_hide_other_curves(data: Report, tmp_path: Path) -> None:
     columns = tuple(replace(data.columns[0], name=name) for name in ("match_long", "match"))
     place = {"method": "alpha", "reading": "prefix", "start": 0, "low": np.nan, "high": np.nan}

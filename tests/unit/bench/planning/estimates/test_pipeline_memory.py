@@ -20,7 +20,7 @@ from bench.store.records import Failure
 from generators.weights.gpu_memory import MARGIN_GB
 from tests.support.fake_gpus import report_gpus
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("without_downloaded_weights")]
+pytestmark = pytest.mark.usefixtures("without_downloaded_weights")
 
 
 class Trace(NamedTuple):
@@ -122,6 +122,7 @@ def test_decoding_follows_the_size_and_precision(name, changes, traced_gb):
     assert memory.smallest_gb - MARGIN_GB == pytest.approx(traced_gb, abs=0.2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("gpu_gb", [GPU_24, GPU_80])
 def test_the_plan_and_doctor_agree_with_the_traces(bench, gpu_gb, request):
     plan = bench(gpu_gb, f"{PLAN} modern")
@@ -171,6 +172,7 @@ def test_the_margin_alone_rules_out_no_model_of_the_paper(bench, gpu_gb, outcome
     assert VERDICTS[outcome] in bench(gpu_gb, f"{DOCTOR} freenoise")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("setting", "value", "problem"),
     [
