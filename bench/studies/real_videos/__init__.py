@@ -6,7 +6,7 @@ A repeated command downloads only the files that are missing.
 
 Example:
     $ python -m bench.studies.real_videos DATA
-    $ LONGVIDEO_TEST_DATA=DATA pytest tests/parity/metrics
+    $ LONGVIDEO_TEST_DATA=DATA pytest -m "not by_hand" tests/parity/metrics
     $ python -m bench.studies.real_videos DATA --split test
     $ python -m bench.studies.stability evaluate DATA/real
 """

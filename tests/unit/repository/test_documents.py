@@ -19,6 +19,7 @@ PAGES = [
     REPOSITORY / "CONTRIBUTING.md",
     REPOSITORY / "baselines/README.md",
     REPOSITORY / "prompts/README.md",
+    REPOSITORY / "tests/README.md",
     *sorted(REPOSITORY.glob("docs/**/*.md")),
 ]
 CODE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
@@ -122,3 +123,9 @@ def test_changelog_and_citation_state_the_current_version() -> None:
         re.findall(r"^## (\S+)", (REPOSITORY / "CHANGELOG.md").read_text(encoding="utf-8"), re.MULTILINE)[0] == version
     )
     assert f"\nversion: {version}\n" in (REPOSITORY / "CITATION.cff").read_text(encoding="utf-8")
+
+
+def test_the_map_of_the_tests_has_every_package_of_the_harness() -> None:
+    text = (REPOSITORY / "tests/README.md").read_text(encoding="utf-8")
+    packages = {file.parent.name for file in REPOSITORY.glob("bench/*/__init__.py")} - {"_compat"}
+    assert [name for name in packages if f"`bench/{name}`" not in text] == []
