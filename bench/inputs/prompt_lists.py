@@ -287,7 +287,7 @@ def _read_caption_folder(folder: Path) -> list[Row]:
             break
     rows = []
     paths = list(map(Path, natural_order(files).names))
-    for file, schedule in zip(paths, read_caption_files(paths), strict=True):
+    for file, schedule in zip(paths, read_caption_files(paths, needs_prompts=True), strict=True):
         name = file.stem if file.parent == folder else file.parent.name
         if schedule and schedule[0].generator is Generator.LONGLIVE_2:
             name = file.name.removesuffix(LONGLIVE_SUFFIX)
@@ -408,10 +408,11 @@ def find_caption_file(video: Path) -> Path | None:
     return next(filter(os.path.isfile, map(video.with_name, names)), None)  # Path.is_file raises for long names.
 
 
-def read_caption_files(files: Sequence[Path]) -> list[Schedule]:
+def read_caption_files(files: Sequence[Path], *, needs_prompts: bool = False) -> list[Schedule]:
     """Return the prompts in the caption file of each video, and log the parts that are removed or not used.
 
-    Settings of no video, or of several, give no prompts.
+    Settings of no video, or of several, give no prompts. With `needs_prompts`, a text stays whole if cleaning it
+    would leave nothing.
 
     Raises:
         ConfigError: a text file is unreadable or too long for a prompt, or a generator's file is invalid.
@@ -420,7 +421,7 @@ def read_caption_files(files: Sequence[Path]) -> list[Schedule]:
     problems_by_file = {}
     removed_by_file = {}
     for file in files:
-        schedule, problems, removed = _read_caption_file(file)
+        schedule, problems, removed = _read_caption_file(file, needs_prompt=needs_prompts)
         schedules.append(schedule)
         if problems:
             problems_by_file[escape_text(str(file))] = problems
@@ -435,7 +436,7 @@ def read_caption_files(files: Sequence[Path]) -> list[Schedule]:
     return schedules
 
 
-def _read_caption_file(file: Path) -> tuple[Schedule, list[str], list[str]]:
+def _read_caption_file(file: Path, *, needs_prompt: bool) -> tuple[Schedule, list[str], list[str]]:
     """Return a caption file's prompts, a sentence on each part that is not used, and the kinds of removed markup."""
     if schedule := read_generator_file(file, one_video=True):
         return schedule, [], []
@@ -451,7 +452,12 @@ def _read_caption_file(file: Path) -> tuple[Schedule, list[str], list[str]]:
         if schedule:
             return schedule, problems, []
     else:
-        text, removed = parse_caption(text)
+        prompt, removed = parse_caption(text)
+        if needs_prompt and removed and not prompt:
+            log_message(f"warning: {name} has only {join_words(removed)}, so its whole text is used. Add the prompt")
+            removed = []
+        else:
+            text = prompt
     return parse_schedule({"prompt": " ".join(text.split())}, name), [], removed
 
 

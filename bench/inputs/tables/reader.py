@@ -162,10 +162,10 @@ class _TableReader:
             return self._read_values([(1, DOCUMENT_PARSERS[extension](text, self.name))])
         is_plain_text = extension in PLAIN_TEXT_EXTENSIONS
         if is_plain_text and self.schema.is_prompt_list:
-            text, removed = strip_sections(text)
-            if removed:
+            prompts, removed = strip_sections(text)
+            if removed and prompts.strip():  # If nothing remains, the headings are the titles of an ordinary list.
                 self.guesses.append(f"without {join_words(removed)}")
-                return Table(self._read_prompt_lines(text))
+                return Table(self._read_prompt_lines(prompts))
         if extension not in DEFAULT_SEPARATORS or (is_plain_text and _JSON_START.match(text)):
             return self._read_values(file_formats.parse_json(text, self.name), extension in JSON_LINES_EXTENSIONS)
         may_have_prompt_per_line = self.schema.is_prompt_list and (is_plain_text or _PYTHON_LIST_ITEMS.fullmatch(text))

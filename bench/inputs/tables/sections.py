@@ -29,8 +29,8 @@ def strip_sections(text: str) -> tuple[str, list[str]]:
     """
     lines = [line.strip(PADDING_CHARS) for line in re.split(r"\r\n?|\n", text)]
     headings = {index: match for index, line in enumerate(lines) if (match := HEADING.fullmatch(line))}
-    if len(headings) < 2 and not any(heading["unused"] for heading in headings.values()):
-        return text, []  # A lone `[Prompt]` may be the title of a list.
+    if len(headings) < 2 and not any("negative" in heading[0].lower() for heading in headings.values()):
+        return text, []  # A lone `[Prompt]` or `[Refined Prompt]` may be the title of a list.
     removed = ["titles"]
     ends = [*list(headings)[1:], len(lines)]
     for (start, heading), end in zip(headings.items(), ends, strict=True):

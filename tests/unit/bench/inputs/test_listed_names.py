@@ -536,6 +536,8 @@ def test_caption_ends_at_its_negative_prompt_with_a_note(workdir: Path, capsys: 
         "1. A fox runs.\n2. It stops.\n---\n- Snow falls.",
         "A fox runs.\n[Pan left]\nA sign shows two texts:\nstop | go",
         "#sunset at sea",
+        "#sunset at sea,\nwith gulls\n; no boats\n#cinematic #4k",
+        "Text: SALE in neon.\nSteps: 300, all mossy.\nA monk climbs.",
         '{"subject": "a fox", "camera": "static"}',
     ],
 )
@@ -547,3 +549,19 @@ def test_plain_caption_stays_whole(workdir: Path, capsys: pytest.CaptureFixture[
 def test_lone_prompt_heading_is_the_title_of_a_list(workdir: Path) -> None:
     Path("list.txt").write_text("[Prompt]\na red fox\na gray fox\n")
     assert [entry.text for entry in read_prompts("list.txt")] == ["a red fox", "a gray fox"]
+
+
+@pytest.mark.parametrize("titles", ["[Refined Prompt]", "[Negative Prompt]\n[animals]"])
+def test_sections_do_not_empty_a_list(workdir: Path, titles: str) -> None:
+    Path("list.txt").write_text(f"{titles}\na fox\na cat\n")
+    assert [entry.text for entry in read_prompts("list.txt")] == ["a fox", "a cat"]
+
+
+def test_lone_refined_prompt_is_the_caption(workdir: Path) -> None:
+    assert read_as_caption("[Refined Prompt]\na fox") == "a fox"
+
+
+def test_caption_folder_with_a_lone_negative_prompt_warns(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert read_as_caption("Negative prompt: blur") == ""
+    assert [entry.text for entry in read_prompts(str(workdir))] == ["Negative prompt: blur"]
+    assert "has only negative prompts" in capsys.readouterr().err
