@@ -516,3 +516,18 @@ def test_a_shared_id_does_not_delete_the_other_answers_of_a_file(
         answers = [{"id": f"{number:0{digits}}", "a": "one-fox", "b": "two-fox", "answer": "a"} for number in numbers]
         main(["judge", str(write_export(tmp_path / "answers.json", *answers)), "--out", str(store.path)])
     assert len(load_saved_judgements(gather([store]))[0]) == total
+
+
+@pytest.mark.usefixtures("without_report")
+def test_an_edited_table_counts_once_and_its_deleted_rows_can_be_withdrawn(
+    store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    table = tmp_path / "j.csv"
+    rows = ["id,a,b,answer", "1,one-fox,two-fox,a", ",one-fox,two-fox,a", "2,one-fox,two-fox,b", ",one-fox,two-fox,b"]
+    for lines in (rows, rows[:3]):
+        table.write_text("\n".join(lines))
+        main(["judge", str(table), "--out", str(store.path)])
+        assert len(load_saved_judgements(gather([store]))[0]) == 4
+    stored_copy = capsys.readouterr().err.partition("`judge --remove`: ")[2].splitlines()[0]
+    main(["judge", "--remove", stored_copy, "--out", str(store.path)])
+    assert [judgement.answer for judgement in load_saved_judgements(gather([store]))[0]] == ["a", "a"]
