@@ -40,7 +40,7 @@ def note_replacements(grid: Grid, store: Store, redo: str) -> Iterator[str]:
         note = f"scoring {count_noun(len(titles), 'video')} of {abbreviate(list(dict.fromkeys(titles)))} again {cause}."
         if lost := lost_by_cause[cause]:
             note += f" The stored scores for {join_words(sorted(lost))} leave the table."
-        advice = "If that is not intended, repeat the earlier command. To only add a metric, omit the paths"
+        advice = "If that is not intended, pass the earlier options or prompts. To only add a metric, omit the paths"
         yield escape_text(f"{note} {advice}")
 
 
@@ -83,7 +83,7 @@ def _compare_labels(record: Record, cell: Cell, grid: Grid) -> Iterator[str]:
     if earlier.text and not current.text:
         yield "without the earlier prompts (--prompts)"
     elif earlier.text and earlier.texts != current.texts:
-        yield "with other prompts (--prompts)"
+        yield "with other prompts"  # They may come from a list, a manifest, caption files or metadata.
     elif earlier.text and _list_switches(earlier) != _list_switches(current):
         yield "with other times or cuts for the prompt switches (--prompts, --switch-every)"
     if (earlier.score_prompt, earlier.style) != (current.score_prompt, current.style):
