@@ -578,7 +578,7 @@ def _to_strings(values: Files) -> list[str]:
                 "class in a file, in a notebook with `%%writefile mine.py`. Then pass the name in its decorator, and "
                 'plugins="mine.py"'
             )
-    return [str(item) for item in items]
+    return [item if isinstance(item, str) else str(item) for item in items]  # `str` gives an enum member's name.
 
 
 def _split_names(names: Names) -> list[str]:

@@ -1,6 +1,8 @@
 """Scores in a notebook: DataFrames, curves, plots and readable results."""
 
+import enum
 import gc
+import os
 import pickle
 import subprocess
 import sys
@@ -17,6 +19,7 @@ from matplotlib.figure import Figure
 import bench
 import metrics
 from bench.cli import cli
+from bench.config.environment import file_backend, use_file_backend
 from bench.errors import ConfigError
 from bench.store.ffv1 import VideoWriter
 from tests.support import tiny_grid
@@ -165,7 +168,23 @@ def test_commands_ignore_the_backend_of_a_notebook(large_model, workdir):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("backend", "used"), [("svg", "svg"), (MISSING_BACKEND, "agg")])
+@pytest.mark.parametrize(("backend", "used"), [("template", "template"), (MISSING_BACKEND, "agg")])
 def test_functions_keep_the_backend_of_their_caller(large_model, workdir, backend, used):
     assert run_python(backend, "-c", API_CALL).split() == [backend, used]
     assert (workdir / "out/first-pass.png").is_file()
+
+
+@pytest.mark.parametrize(("backend", "inherited"), [("pgf", "pgf"), ("SVG", "SVG"), (KERNEL_BACKEND, "agg")])
+def test_programs_inherit_a_backend_that_draws_into_files(monkeypatch, backend, inherited):
+    monkeypatch.setenv("MPLBACKEND", backend)
+    with file_backend():
+        assert os.environ["MPLBACKEND"] == inherited
+    use_file_backend()
+    assert os.environ["MPLBACKEND"] == inherited
+
+
+def test_names_may_be_members_of_an_enum(workdir):
+    names = enum.Enum("Names", {"METRIC": "scuts", "MODEL": "ours"}, type=str)
+    np.save("a.npy", PAN[:4])
+    bench.score("a.npy", method="ours", metrics=[names.METRIC], fps=FPS, out="out")
+    assert bench.load("out", methods=[names.MODEL]).metric.tolist() == ["scuts"]
