@@ -53,7 +53,7 @@ class Mute(Exception):
 def test_any_plugin_exception_is_wrapped_in_one_error_type(raised: BaseException, words: str) -> None:
     with pytest.raises(MethodFailure) as caught, wrap_errors(MethodFailure, "x"):
         raise raised
-    assert re.fullmatch(rf"{re.escape(words)} \(test_plugin_isolation\.py, line \d+\)", str(caught.value))
+    assert re.fullmatch(rf"{re.escape(words)} \(test_isolation\.py, line \d+\)", str(caught.value))
     str(caught.value).encode()
 
 
