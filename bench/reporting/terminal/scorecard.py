@@ -53,7 +53,7 @@ def format_scorecard(
     for review_lines, count in layouts:
         notes = [*review_lines, *shown_notes[:count]]
         if has_details_option:
-            notes.append(_point_to_details(len(scorecard.all_notes) - count))
+            notes.append(_point_to_details(len(scorecard.all_notes) - count, table))
         cards.append(format_card(scorecard.verdict, table, notes, screen, legend))
     return next((card for card in cards if screen.has_room(card, RESERVED_LINES)), cards[0])
 
@@ -117,9 +117,11 @@ def align_right(table: Table) -> Table:
     return list(zip(names, *columns, strict=True))
 
 
-def _point_to_details(num_hidden_notes: int) -> str:
+def _point_to_details(num_hidden_notes: int, table: Table) -> str:
+    has_omissions = any(row[-1].endswith(OMISSION_SIGN) for row in table)
+    subject = f"More scores, findings ({OMISSION_SIGN.strip()})" if has_omissions else "More scores"
     notes = f" and {count_noun(num_hidden_notes, 'more note')}" if num_hidden_notes else ""
-    return f"More scores{notes}: --details"
+    return f"{subject}{notes}: --details"
 
 
 def _fit_findings(row: ScorecardRow, width: int | None) -> str:

@@ -302,6 +302,7 @@ def test_a_cell_shows_that_it_omits_findings_and_the_details_name_them(width, ce
     row = replace(scorecard.rows[0], findings=findings, brief_finding="reset 2/2", other_events=("pauses",))
     scorecard, screen = replace(scorecard, rows=(row,)), replace(TERMINAL, width=width)
     assert f"  {cell}\n" in format_scorecard(scorecard, screen)
+    assert ("findings (…)" in format_scorecard(scorecard, screen)) == cell.endswith("…")
     assert "pauses" in format_scorecard(scorecard, replace(screen, details=True))
 
 
