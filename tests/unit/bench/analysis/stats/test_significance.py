@@ -60,7 +60,7 @@ def test_paired_tests_are_antisymmetric() -> None:
 
 def test_paired_tests_without_shared_videos_have_no_p() -> None:
     (test,) = paired_tests(np.array([[1.0, np.nan]]), np.array([[np.nan, 1.0]]), ["a", "b"])
-    assert (test.p, test.n) == (None, 0)
+    assert (test.p, test.n, test.exact) == (None, 0, True)
 
 
 def test_one_shared_prompt_is_inconclusive() -> None:

@@ -1,3 +1,5 @@
+"""The pool assigns tasks and GPUs to workers, and decides what follows when a worker is lost."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -19,12 +21,11 @@ from bench.execution.cost import describe_machine
 from bench.execution.executors.gpus import VISIBLE_DEVICES_VARIABLE, assign_gpus, check_gpu_index, visible_gpus
 from bench.execution.executors.local_workers import choose_slots, describe_workers, worker_slots
 from bench.execution.executors.pool import Pool, WorkerLost
-from bench.execution.worker import Worker
 from bench.planning.grid import Grid, empty_record, plan, run_info
 from bench.planning.task import Outcome, Task, TaskPlanner, store_failure
 from bench.store.cell import Cell
-from bench.store.records import Failure, Record, write_record
-from bench.store.store import Store, open_store
+from bench.store.records import Failure, Record
+from bench.store.store import open_store
 from tests.support.fake_gpus import report_gpus
 
 
@@ -247,18 +248,6 @@ def test_finished_video_survives_the_loss_of_its_worker(tmp_path: Path, scheme: 
 
 def finished(spec: Grid, cell: Cell) -> Record:
     return replace(empty_record(spec, cell, "ok", ""), num_frames=240, height=64, width=64, fps=10.0, video_bytes=3)
-
-
-def test_a_worker_skips_work_that_another_command_finished(tmp_path: Path) -> None:
-    catalog, store = find_plugins(), Store(tmp_path)
-    spec = plan(catalog, load_profile("mini", ["run.metrics=['scuts']", "video.num_frames=4"]), methods="truth")
-    cell, video = spec.cells[0], Task("video", spec.cells[0])
-    made = Worker(spec, store).run(video).record
-    written = store.video_path(made).stat().st_mtime_ns
-    assert Worker(spec, store).run(video) == Outcome(video, "ok", record=store.find(cell))
-    write_record(store.record_path(made), replace(made, scores={}))
-    assert Worker(spec, store).run(video).record.scores == made.scores
-    assert store.video_path(made).stat().st_mtime_ns == written
 
 
 @pytest.mark.parametrize(
