@@ -4,11 +4,13 @@ from collections.abc import Sequence
 from pathlib import PurePath
 
 from bench._system.console import join_words
+from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.titles import display_title
 from bench.config.catalog import Catalog, find_plugins, is_from_plugin_file, is_trusted_plugin
 from bench.errors import PluginError
 from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo
+from metrics.cards import load_cards
 
 
 def load_report_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[str, ...]]:
@@ -19,7 +21,7 @@ def load_report_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, t
     given_names = {PurePath(file).name for file in named}
     others = [file for file in info.plugins if PurePath(file).name not in given_names]
     trusted = [file for file in others if is_trusted_plugin(file)]
-    plugin_metrics = list(filter(is_from_plugin_file, info.metrics))
+    plugin_metrics = [metric for metric in info.metrics if _may_need_plugin_file(metric, info)]
     try:
         catalog = find_plugins([*named, *trusted])
     except PluginError as error:
@@ -37,7 +39,17 @@ def load_report_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, t
     )
 
 
+def _may_need_plugin_file(metric: MetricInfo, info: RunInfo) -> bool:
+    """Return whether a metric may come from a plugin file. The first release stored no hash that would show it."""
+    if is_from_plugin_file(metric):
+        return True
+    is_ours = metric.name in load_cards() or is_derived_formula(metric)
+    return not info.release and not is_ours
+
+
 def _is_available(metric: MetricInfo, catalog: Catalog) -> bool:
-    """Return whether a catalog has a plugin file's metric. A built-in metric of the same name does not count."""
+    """Return whether a catalog has a metric of a run. A built-in metric does not replace a plugin of the same name."""
     plugin = catalog.metrics.get(metric.name)
-    return plugin is not None and is_from_plugin_file(plugin.info)
+    if plugin is None:
+        return False
+    return is_from_plugin_file(plugin.info) or not is_from_plugin_file(metric)

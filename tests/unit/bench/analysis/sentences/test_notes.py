@@ -147,9 +147,18 @@ def test_every_table_names_a_skipped_check_for_stills_once(num_frames, has_still
         assert warning in text, name
 
 
-@pytest.mark.parametrize(("version", "num_notes"), [("1", 0), ("1+0123abcd", 1)])
-def test_only_a_metric_from_a_plugin_file_justifies_the_advice_to_load_it(version, num_notes):
+@pytest.mark.parametrize(
+    ("name", "version", "release", "num_notes"),
+    [
+        ("mine", "1", "0.16.0", 0),
+        ("mine", "1+0123abcd", "0.16.0", 1),
+        ("mine", "1", "", 1),
+        ("mawe_appendix", "1", "", 0),
+        ("time_to_failure", "1", "", 0),
+    ],
+)
+def test_only_a_metric_from_a_plugin_file_justifies_the_advice_to_load_it(name, version, release, num_notes):
     info = build_from_videos(make_scored_videos("a", (1.0, 1.0, 0.0, 30.0), range(1))).info
-    metric = replace(info.metrics[0], name="not_in_the_catalog", version=version)
-    _, notes = load_report_catalog(replace(info, metrics=(metric,), plugins=("mine.py",)), ())
+    metric = replace(info.metrics[0], name=name, version=version)
+    _, notes = load_report_catalog(replace(info, metrics=(metric,), plugins=("mine.py",), release=release), ())
     assert len(notes) == num_notes
