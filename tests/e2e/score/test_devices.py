@@ -215,4 +215,4 @@ def test_a_video_whose_metric_failed_is_not_shown_as_ok(capsys):
     output = capsys.readouterr()
     assert output.err.count(".mkv: error in brightness, ") == 2
     assert ": ok" not in output.err
-    assert read_counts(output.out) == {"ok": 0, "incomplete": 2}
+    assert read_counts(output.out) == {"ok": 0, "incomplete": 2, "scores failed": 2}
