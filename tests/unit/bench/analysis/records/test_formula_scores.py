@@ -133,7 +133,7 @@ def test_a_full_screen_and_the_caption_name_every_static_baseline_that_beats_the
     assert len(formats["terminal"].splitlines()) <= 20
     assert {*re.findall(r"(?m)^(Pan|Still) +\d", formats["terminal"])} == {"Pan", "Still"}
     assert sentence in " ".join(formats["terminal"].split())
-    assert sentence in find_row(formats["mawe-scuts-clip.tex"], r"\caption")
+    assert sentence in re.search(r"(?m)^\\caption.*", formats["mawe-scuts-clip.tex"])[0]
 
 
 def make_video_with_series():
