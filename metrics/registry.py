@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import lru_cache
+from functools import cache, lru_cache
 from importlib import import_module
 from importlib.metadata import EntryPoint, EntryPoints, distributions, entry_points
 from pathlib import Path
@@ -106,7 +106,7 @@ def _scan_entry_points(folders: tuple[tuple[str, int], ...]) -> Callable[..., En
 
     `folders` is only the cache key: installing a package changes its folder.
     """
-    return entry_points().select
+    return cache(entry_points().select)
 
 
 def _read_modification_time(folder: str) -> int:
