@@ -186,7 +186,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     has_pending = any(map(results.count_pending, info.methods))
     flags = collect_flags(info.methods, records, results.method_infos, has_pending=has_pending)
     readings = {column_reading(column.name) for column in columns}
-    means = index_summaries(results.summary_with(readings), readings)
+    means = index_summaries(results.summary_with(readings), readings) if columns else {}
     other_duration = find_mismatched_models(records, "duration")
     has_shared_start = any(record.start for record in records)
     rows = []
