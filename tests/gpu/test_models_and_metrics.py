@@ -83,11 +83,17 @@ def test_offloading_changes_the_frames_only_by_rounding(name: str) -> None:
     assert np.abs(offloaded.astype(int) - expected).max() <= 1
 
 
+@pytest.fixture(scope="module")
+def preset_videos() -> dict[str, np.ndarray]:
+    """The videos by tiny pipeline and settings. Two sizes of a model often differ only in their real weights."""
+    return {}
+
+
 @pytest.mark.parametrize(
     ("name", "offload"), [(name, offload) for name in TINY for offload in list_reachable_offloads(name)]
 )
 def test_diffusers_preset_generates_on_a_gpu(
-    name: str, offload: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    name: str, offload: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, preset_videos: dict[str, np.ndarray]
 ) -> None:
     # AnyFlow's attention goes through PyTorch's compiler, which does not support the simulated GPU.
     monkeypatch.setattr("torch.nn.attention.flex_attention._FLEX_ATTENTION_DISABLE_COMPILE_DEBUG", True)
@@ -100,8 +106,11 @@ def test_diffusers_preset_generates_on_a_gpu(
     settings["compile"] = preset["compile"] and torch.cuda.is_available()
     method = construct(DiffusersVideo, settings, name)
     request, start = Request("a red ball", 0, 20, 64, 64, 10.0), sample_first_chunk(VideoSettings(20, 64, 64, 10.0))
-    with real_or_simulated_gpu(), tiny_modern.stub_safety_checker(getattr(diffusers, method.pipeline)):
-        video = np.concatenate(list(method.generate(request, start)))
+    key = repr((TINY[name], settings)).replace(str(tmp_path), "")
+    if key not in preset_videos:
+        with real_or_simulated_gpu(), tiny_modern.stub_safety_checker(getattr(diffusers, method.pipeline)):
+            preset_videos[key] = np.concatenate(list(method.generate(request, start)))
+    video = preset_videos[key]
     assert video.shape == (4, 64, 64, 3)
     assert video.std() > 0
 
