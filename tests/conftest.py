@@ -18,6 +18,7 @@ import sys
 import tempfile
 from collections.abc import Generator
 from pathlib import Path
+from types import SimpleNamespace
 
 import cv2
 import hypothesis  # must precede `gc.freeze()`: on import it looks up referrers, which misses frozen objects
@@ -141,6 +142,14 @@ def _default_torch_precision() -> None:
         backend.fp32_precision = "none"  # torch's default, which "highest" does not restore
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _quick_seeding() -> None:
+    """Keep `torch.manual_seed` from formatting pytest's deep stack, which it saves in case a GPU fails to start."""
+    for name in ("torch.cuda", "torch.xpu"):
+        if name in sys.modules:
+            sys.modules[name].traceback = SimpleNamespace(format_stack=list)
+
+
 @pytest.fixture(autouse=True)
 def _forget_earlier_fetch(pytestconfig: pytest.Config) -> None:
     """Keep a test that runs `fetch degradation` from changing the default variant of later tests."""
@@ -171,6 +180,31 @@ def run_command(capsys: pytest.CaptureFixture[str]) -> CommandRunner:
     return CommandRunner(capsys)
 
 
+@pytest.fixture(scope="session")
+def fork_client():
+    from tests.support.fork_server import start_server
+
+    with start_server() as client:
+        yield client
+
+
+@pytest.fixture
+def shared_imports(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let commands in this process fork their workers and methods. `tests/support/fork_server.py` has the limits."""
+    if sys.platform == "linux":
+        request.getfixturevalue("fork_client").install(monkeypatch.setattr)
+
+
+@pytest.fixture(scope="module")
+def shared_image_features() -> Generator[None, None, None]:
+    """Measure equal frames only once per test file."""
+    from tests.support.memoizing import memoize_image_features
+
+    with pytest.MonkeyPatch.context() as patch:
+        memoize_image_features(patch)
+        yield
+
+
 @pytest.fixture
 def no_retry_delays(monkeypatch: pytest.MonkeyPatch) -> None:
     """Retry failed storage operations without waiting."""
@@ -199,13 +233,23 @@ def blank_figures(monkeypatch: pytest.MonkeyPatch, laid_out_figures: set[str]) -
     The layout raises the errors and warnings of a real drawing. It runs once per figure, for the PDF. Many tests
     report the same results, so a figure that has passed is not laid out again.
     """
+    from matplotlib.layout_engine import ConstrainedLayoutEngine
+
+    lay_out = ConstrainedLayoutEngine.execute
+    postponed = {}
+
+    def postpone_layout(engine, figure):
+        postponed[figure] = engine
 
     def save_blank(figure, path, **options):
         if options.get("format") == "pdf" and (fingerprint := _fingerprint_figure(figure)) not in laid_out_figures:
+            if figure in postponed:
+                lay_out(postponed.pop(figure), figure)
             figure.draw_without_rendering()
             laid_out_figures.add(fingerprint)
         path.write_text("<svg/>")
 
+    monkeypatch.setattr(ConstrainedLayoutEngine, "execute", postpone_layout)
     monkeypatch.setattr("matplotlib.figure.Figure.savefig", save_blank)
 
 

@@ -10,7 +10,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 import traceback
 from contextlib import contextmanager, redirect_stdout, suppress
 from functools import cache
@@ -24,6 +23,7 @@ from bench.config.provenance import collect_provenance
 from bench.execution import method_process
 from bench.execution.executors import processes
 from bench.failures.causes import find_cause
+from tests.support.fork_server import Child
 
 PRELOADED = (
     *(
@@ -68,12 +68,11 @@ def warm_up(dry_run_words):
     gc.freeze()
 
 
-class Forked:
-    """Calls a function in a child process. It has the part of the interface of `subprocess.Popen` that is needed."""
+class Forked(Child):
+    """Calls a function in a child process."""
 
     def __init__(self, function):
-        self.returncode = None
-        self.pid = os.fork()
+        super().__init__(os.fork())
         if self.pid == 0:
             code = 1
             try:
@@ -86,24 +85,6 @@ class Forked:
                 traceback.print_exc()
             finally:
                 os._exit(code)
-
-    def poll(self):
-        if self.returncode is None:
-            pid, status = os.waitpid(self.pid, os.WNOHANG)
-            self.returncode = os.waitstatus_to_exitcode(status) if pid else None
-        return self.returncode
-
-    def wait(self, timeout=600):
-        deadline = time.monotonic() + timeout
-        while self.poll() is None:
-            if time.monotonic() > deadline:
-                raise subprocess.TimeoutExpired("forked", timeout)
-            time.sleep(0.005)
-        return self.returncode
-
-    def kill(self):
-        if self.poll() is None:
-            os.kill(self.pid, signal.SIGKILL)
 
 
 @contextmanager

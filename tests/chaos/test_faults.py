@@ -24,7 +24,7 @@ from tests.chaos.snapshots import leftover_files, snapshot_results
 from tests.support.commands import call
 from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, environment, write_first_chunks, write_inputs
 
-pytestmark = [pytest.mark.chaos, pytest.mark.slow]
+pytestmark = [pytest.mark.chaos, pytest.mark.slow, pytest.mark.usefixtures("shared_imports")]
 
 FAILURE_INTERVAL = 10
 """One in this many file system calls in the folder fails."""

@@ -17,7 +17,7 @@ from tests.chaos.snapshots import leftover_files, snapshot_results
 from tests.support.commands import call, read_counts
 from tests.support.tiny_grid import arguments, environment, write_first_chunks, write_inputs
 
-pytestmark = [pytest.mark.chaos, pytest.mark.slow]
+pytestmark = [pytest.mark.chaos, pytest.mark.slow, pytest.mark.usefixtures("shared_imports")]
 
 
 def start(folder: Path, command: list[str]) -> subprocess.Popen[str]:

@@ -14,6 +14,9 @@ from bench.config.profile import load_profile
 from bench.errors import PluginError
 from bench.execution.check import check_plugins
 
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
+
 ROOT = Path(__file__).resolve().parents[2]
 
 IMPORTS = """

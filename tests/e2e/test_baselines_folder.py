@@ -25,6 +25,9 @@ from bench.studies.speed import moving_texture
 from generators.api import InitialChunk
 from tests.conftest import REPOSITORY
 
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
+
 GUIDE = REPOSITORY / "docs/guides/add-a-method.md"
 EXAMPLE = re.search(r"```python\n(.*?)```", GUIDE.read_text("utf-8"), re.DOTALL)[1]
 SETTINGS = ["video.num_frames=20", "video.height=32", "video.width=32", "run.metrics=['flickering']"]

@@ -16,7 +16,10 @@ from metrics.api import AssumedFps
 from metrics.failures.rules import FAILURE_KINDS
 from tests.support import useless_videos as videos
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*broken from the start")
+pytestmark = [
+    pytest.mark.filterwarnings("ignore:.*broken from the start"),
+    pytest.mark.usefixtures("shared_image_features"),
+]
 
 NAME = "time_to_failure"
 FPS = videos.FPS

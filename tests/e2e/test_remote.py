@@ -22,6 +22,9 @@ from generators.api import InitialChunk
 from tests.support import stores
 from tests.support.commands import ClosingLine, call, read_closing_line
 
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
+
 GRID = ["--methods", "still,pan", "--prompts", "1", "--frames", "20", "--set", "run.metrics=['scuts']"]
 GRID += ["--set", "video.height=32", "--set", "video.width=32"]
 

@@ -26,7 +26,7 @@ from tests.support import useless_videos as videos
 from tests.support.reports import make_sources
 from tests.support.stores import info, record
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("shared_image_features")]
 
 REAL_VIDEOS = (
     "forcingkv/longlive/ll02.mp4",

@@ -16,7 +16,7 @@ from bench.store.store import Store
 from tests.support.commands import call
 from tests.support.tiny_grid import PROFILE, arguments, write_inputs
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("shared_imports")]
 
 WORD = "temporalconsistency"
 SET_WORD = ("--set", f"metrics.dim.score_key={WORD}")

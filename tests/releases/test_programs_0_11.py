@@ -17,6 +17,9 @@ from generators.training_data.captions import find_captioned_videos
 from tests.support.command_lines import bench
 from tests.support.repositories import define_method, get_means, run, write
 
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
+
 SCRIPT = """
 echo "saved to $RUN_DIR with $API_KEY"
 for number in 0 1; do printf 'P6 2 2 255 aaaaaazzzzzz' > "$1/$number.ppm"; done

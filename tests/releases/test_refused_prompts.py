@@ -7,7 +7,7 @@ import pytest
 import bench
 from tests.support.repositories import SETTINGS, define_method, define_metric, write
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("shared_imports")]
 
 
 @pytest.mark.parametrize("num_refused", [3, 7])

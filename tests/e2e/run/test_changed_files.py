@@ -239,7 +239,8 @@ def test_a_users_helper_in_baselines_is_local_but_built_in_code_is_not(tmp_path,
 def test_changed_weights_of_the_first_chunk_need_another_folder():
     shutil.copytree(resolve_weights("mini:text_to_video"), "first")
     command = (
-        COMMAND.replace("mine", "still") + " --set first_chunk.weights=first --set first_chunk.num_inference_steps=1"
+        COMMAND.replace("--plugin my_method.py --methods mine", "--methods still")
+        + " --set first_chunk.weights=first --set first_chunk.num_inference_steps=1"
     )
     assert "changed after" not in run(command)
     with Path("first/unet/config.json").open("a") as file:

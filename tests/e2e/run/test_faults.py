@@ -12,6 +12,8 @@ from tests.e2e.run.faulty import command
 from tests.support.commands import call, read_counts
 from tests.support.tiny_grid import arguments, videos
 
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
 
 @pytest.mark.parametrize(
     ("fault", "words"),

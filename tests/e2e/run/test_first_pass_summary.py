@@ -19,6 +19,9 @@ from generators.api import InitialChunk
 from tests.support.commands import call
 from tests.support.tiny_grid import BRIGHTNESS, PROFILE, arguments, write_inputs
 
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
+
 LARGE_PROFILE = (
     PROFILE.replace("together = true", "together = false")
     .replace("num_frames = 21\nheight = 16\nwidth = 24", "num_frames = 40\nheight = 64\nwidth = 64")
@@ -61,6 +64,7 @@ def inputs(here):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
 def test_each_fault_is_named_in_the_first_pass_and_reaches_the_bundle(inputs, here, capsys):
     assert call(*arguments(methods="incomplete,killed,noisy,black,still")) == 1
     first_pass = capsys.readouterr().err.partition("First pass")[2].partition("videos]")[0]

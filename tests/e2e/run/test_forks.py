@@ -63,6 +63,7 @@ def write_forks(layout="neighbor"):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.usefixtures("shared_imports")
 def test_a_fork_runs_its_own_code_and_an_edit_takes_effect(layout, capsys):
     file = write_forks(layout)
     assert get_means(run("base,fork", *PLUGINS)) == LEVELS
@@ -88,6 +89,7 @@ def test_a_fork_comes_before_the_baseline_in_the_working_directory_and_on_the_pa
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_two_methods_of_one_file_use_the_repositories_that_their_settings_name():
     body = "sys.path.insert(0, self.repository); from sampler import LEVEL as level"
     write_forks()
@@ -98,6 +100,7 @@ def test_two_methods_of_one_file_use_the_repositories_that_their_settings_name()
 
 @pytest.mark.slow
 @pytest.mark.parametrize("statement", ["import wrapper", "from lab import wrapper", "import by_name as wrapper"])
+@pytest.mark.usefixtures("shared_imports")
 def test_a_shared_module_is_bound_to_each_fork(statement):
     write_forks()
     write(dict.fromkeys(("wrapper.py", "lab/wrapper.py"), "from sampler import LEVEL") | {"lab/__init__.py": ""})
@@ -107,6 +110,7 @@ def test_a_shared_module_is_bound_to_each_fork(statement):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_a_shared_module_runs_once_if_it_is_the_same_for_all(capsys):
     write({"registry.py": "print('registering', file=__import__('sys').stderr)"})
     write({f"{name}/plugin.py": define_method(name, "level = 100", "import registry") for name in LEVELS})
@@ -146,6 +150,7 @@ def test_relative_imports_in_a_package(package):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_repositories_in_the_baselines_folder(monkeypatch):
     write_forks("inside generate")
     monkeypatch.setattr(baselines, "__path__", [*baselines.__path__, str(Path("clone/baselines").absolute())])
@@ -200,6 +205,7 @@ def test_each_fork_gets_its_own_copy_of_a_library(capsys):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_a_fork_that_lacks_a_module_is_told_where_it_gets_it(capsys):
     write_forks()
     Path("base/sampler.py").rename("base/only_here.py")
@@ -226,6 +232,7 @@ def test_a_module_that_caches_a_checkpoint_loads_the_new_one():
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_check_runs_each_plugin_with_its_modules():
     write_forks("inside generate")
     write({"base/sampler.py": ""})

@@ -13,7 +13,7 @@ from generators.frames import resize
 from tests.support.copying_program import write_clip, write_profile
 
 pytestmark = [
-    pytest.mark.usefixtures("without_downloaded_weights"),
+    pytest.mark.usefixtures("without_downloaded_weights", "shared_imports"),
     pytest.mark.usefixtures("workdir"),
 ]
 

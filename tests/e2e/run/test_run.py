@@ -31,6 +31,9 @@ from tests.e2e.run.faulty import PLUGIN, command, scores
 from tests.support.commands import ClosingLine, call, read_closing_line
 from tests.support.tiny_grid import BRIGHTNESS, arguments, environment, videos, write_first_chunks
 
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
+
 BARS = '''
 from dataclasses import dataclass
 from generators.api import method

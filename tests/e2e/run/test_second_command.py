@@ -36,10 +36,11 @@ def find_command(text: str) -> list[str]:
 
 @pytest.mark.slow
 def test_the_settings_of_several_earlier_commands_are_named_in_one_list(capsys):
-    run("--prompts 1 --methods pan --set methods.pan.chunk=4 --set methods.pan.speed=0.5")
-    run("--prompts 1 --methods pan --set methods.pan.chunk=4")
+    pan = "--prompts 1 --methods pan --set first_chunk.num_inference_steps=1"
+    run(f"{pan} --set methods.pan.chunk=4 --set methods.pan.speed=0.5")
+    run(f"{pan} --set methods.pan.chunk=4")
     capsys.readouterr()
-    run("--prompts 1 --methods pan")
+    run(pan)
     assert "with other settings (chunk, speed)." in capsys.readouterr().err
 
 

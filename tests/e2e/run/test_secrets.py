@@ -19,6 +19,9 @@ from bench.store.store import Store
 from tests.support.commands import call
 from tests.support.tiny_grid import BRIGHTNESS, PROFILE, arguments, write_inputs
 
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
+
 PLUGIN = """
 import os
 import numpy as np

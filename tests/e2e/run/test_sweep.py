@@ -11,7 +11,7 @@ from bench.errors import ConfigError, PluginError
 from bench.planning.grid import plan
 from tests.support.commands import call
 
-pytestmark = pytest.mark.usefixtures("workdir")
+pytestmark = pytest.mark.usefixtures("workdir", "shared_imports")
 
 
 SMALL = (

@@ -21,6 +21,9 @@ from bench.store.store import Store
 from tests.support.commands import call
 from tests.support.repositories import define_method, define_metric, get_means, run, write
 
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
+
 MODEL = define_method("ours", "level = int(Path(self.checkpoint).read_text())", fields="checkpoint: str = 'last.ckpt'")
 
 

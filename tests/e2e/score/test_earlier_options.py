@@ -12,6 +12,8 @@ from bench.store.store import Store
 from tests.support.command_lines import bench
 from tests.support.video_files import picture_frames, write_video
 
+pytestmark = pytest.mark.usefixtures("shared_image_features")
+
 
 @pytest.fixture(autouse=True)
 def videos(tmp_path, monkeypatch):

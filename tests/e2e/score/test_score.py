@@ -33,6 +33,8 @@ from tests.e2e.score.scoring import (
 )
 from tests.support.commands import ClosingLine, read_closing_line, read_counts
 
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
 
 @pytest.mark.parametrize("video", ["a.mkv", "pictures"])
 def test_a_video_is_hashed_once(here: Path, monkeypatch: pytest.MonkeyPatch, video: str) -> None:

@@ -22,7 +22,7 @@ from tests.support.repositories import define_method, define_metric, get_means, 
 from tests.support.stores import SCORES_FOLDER
 from tests.support.video_files import write_gray_videos
 
-pytestmark = pytest.mark.usefixtures("here")
+pytestmark = pytest.mark.usefixtures("here", "shared_imports")
 
 
 def load_levels():

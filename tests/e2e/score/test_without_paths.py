@@ -13,6 +13,8 @@ from bench.store.store import Store
 from tests.e2e.score.scoring import RAMP, RUN
 from tests.support.video_files import picture_frames, write_video
 
+pytestmark = pytest.mark.usefixtures("shared_image_features")
+
 
 @pytest.fixture(autouse=True)
 def videos(tmp_path, monkeypatch):
@@ -168,7 +170,7 @@ def test_a_bundle_is_rejected(score):
 @pytest.mark.parametrize(("paths", "profile"), [("", ""), ("a", ""), ("", "--profile gate")])
 def test_a_new_model_gets_all_metrics_of_the_folder(score, paths, profile):
     score("a --profile gate")
-    score(f"{paths} --metrics mawe --flow dis")
+    score(f"{paths} --metrics mawe --flow dis --set metrics.mawe.size=64")
     score(f"b {profile}")
     first, *_, last = list_scored()
     assert first == last > {"mawe"}

@@ -31,7 +31,10 @@ SLOW = re.compile(r"bench (fetch|run|doctor)\b|results/(toy|table1|published)|ra
 
 PROMPTS = [prompt.text for prompt in load_prompts("mini").prompts[:12]]
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("blank_figures", "without_downloaded_weights")]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.usefixtures("blank_figures", "without_downloaded_weights", "shared_image_features"),
+]
 
 
 @pytest.fixture(autouse=True)

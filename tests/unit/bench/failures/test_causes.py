@@ -176,6 +176,7 @@ def test_a_system_error_in_a_plugin_is_stored_and_retried(here, plugin, function
 
 @pytest.mark.slow
 @pytest.mark.parametrize("place", ["{}", "    def __post_init__(self):\n        {}"], ids=["import", "init"])
+@pytest.mark.usefixtures("shared_imports")
 def test_a_system_error_while_a_method_is_loaded_is_stored(here, place):
     in_own_process = f"if __import__('os').getpid() != {os.getpid()}: raise OSError({errno.ESTALE}, 'stale')"
     method = PATCHING_METHOD.replace("statistics.level = 0", place.format(in_own_process))
@@ -338,6 +339,7 @@ statistics.level = 0
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_the_only_method_of_a_python_call_is_retried_in_a_fresh_process(here, capsys, monkeypatch):
     monkeypatch.setattr("statistics.level", 0, raising=False)
     write({"scoring/level.py": define_metric(), "mine.py": PATCHING_METHOD})
@@ -347,6 +349,7 @@ def test_the_only_method_of_a_python_call_is_retried_in_a_fresh_process(here, ca
 
 @pytest.mark.slow
 @pytest.mark.parametrize("error", ["ValueError", f"OSError({errno.EIO}, 'last.pt')"])
+@pytest.mark.usefixtures("shared_imports")
 def test_a_loader_that_failed_in_a_python_call_does_not_run_there_again(here, error, monkeypatch):
     monkeypatch.setattr("statistics.level", 0, raising=False)
     method = PATCHING_METHOD.replace('self.offload == "none"', '"red" in request.prompt').replace("MemoryError", error)
@@ -404,6 +407,7 @@ def test_a_metric_that_hangs_costs_only_its_own_score(here, is_external):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_a_metric_that_kills_its_worker_costs_only_its_own_score(here):
     write(
         {"scoring/level.py": define_metric("__import__('os')._exit(1)"), "mine.py": define_method("mine", "level = 9")}
@@ -492,6 +496,7 @@ def test_an_interrupted_redo_is_resumed_unless_the_checkpoint_has_changed_again(
     assert not list(Path("out").glob("redo-*"))
 
 
+@pytest.mark.usefixtures("shared_imports")
 def test_an_interruption_of_the_final_table_does_not_advise_to_redo_all(here, monkeypatch, capsys):
     def interrupt(*_):
         raise KeyboardInterrupt

@@ -14,6 +14,9 @@ from metrics.stability.stagnation import Stagnation
 from metrics.stability.variants import PIXELS, TEXTURE
 from tests.support.synthetic_scenes import FAULTS, FPS, SIZE, degrade, make_pan, make_still, score_frames
 
+pytestmark = pytest.mark.usefixtures("shared_image_features")
+
+
 LOOKAHEAD = 5
 
 

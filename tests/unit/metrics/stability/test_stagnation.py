@@ -6,6 +6,8 @@ import pytest
 from metrics.stability.stagnation import Stagnation
 from tests.support.synthetic_scenes import SIZE, degrade, make_pan, make_still, score_frames
 
+pytestmark = pytest.mark.usefixtures("shared_image_features")
+
 
 @pytest.mark.slow
 def test_stagnation_starts_where_the_camera_stops_although_noise_moves():

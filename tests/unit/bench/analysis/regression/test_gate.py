@@ -29,7 +29,7 @@ from tests.support.commands import call
 from tests.support.reports import make_report
 from tests.support.stores import info, record
 
-pytestmark = pytest.mark.usefixtures("blank_figures")
+pytestmark = pytest.mark.usefixtures("blank_figures", "shared_image_features")
 
 PROMPTS = tuple(Prompt(f"p{number}", f"prompt {number}") for number in range(12))
 SPREAD = np.random.default_rng(31).permutation(np.linspace(-1.5, 1.5, 12))

@@ -21,6 +21,9 @@ from metrics.failures.time_to_failure import score_failures
 from tests.support.commands import call
 from tests.support.stores import PROMPTS, record
 
+pytestmark = pytest.mark.usefixtures("shared_image_features")
+
+
 FPS = 10.0
 
 
