@@ -88,7 +88,7 @@ def find_entry_points(group: str) -> EntryPoints:
     folders = [(folder, _read_modification_time(folder)) for folder in sys.path]
     package_folders = tuple((folder, modified) for folder, modified in folders if _has_packages(folder, modified))
     select_entry_points = _scan_entry_points(package_folders)
-    return select_entry_points(group=group)
+    return EntryPoints(select_entry_points(group))  # A copy, because it is mutable in Python 3.11.
 
 
 @lru_cache(maxsize=256)
@@ -101,12 +101,13 @@ def _has_packages(folder: str, modification_time: int) -> bool:
 
 
 @lru_cache(maxsize=1)
-def _scan_entry_points(folders: tuple[tuple[str, int], ...]) -> Callable[..., EntryPoints]:
-    """Read the metadata of all packages, and return a function that selects from their entry points.
+def _scan_entry_points(folders: tuple[tuple[str, int], ...]) -> Callable[[str], EntryPoints]:
+    """Read the metadata of all packages, and return a function that selects a group of their entry points.
 
     `folders` is only the cache key: installing a package changes its folder.
     """
-    return cache(entry_points().select)
+    installed = entry_points()
+    return cache(lambda group: installed.select(group=group))
 
 
 def _read_modification_time(folder: str) -> int:
