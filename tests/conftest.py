@@ -243,8 +243,9 @@ def blank_figures(monkeypatch: pytest.MonkeyPatch, laid_out_figures: set[str]) -
 
     def save_blank(figure, path, **options):
         if options.get("format") == "pdf" and (fingerprint := _fingerprint_figure(figure)) not in laid_out_figures:
-            if figure in postponed:
-                lay_out(postponed.pop(figure), figure)
+            engine = postponed.pop(figure, figure.get_layout_engine())
+            if isinstance(engine, ConstrainedLayoutEngine):
+                lay_out(engine, figure)
             figure.draw_without_rendering()
             laid_out_figures.add(fingerprint)
         path.write_text("<svg/>")

@@ -3,8 +3,9 @@
 Each would otherwise spend about a second on the same imports. A forked process runs the same `python -c` program with
 the same variables, folder and descriptors, is a child of its caller, and has seen no plugin. It differs from a new one:
 
-- `PRELOADED` was imported under the server's variables.
+- `PRELOADED` was imported under the server's variables, with one thread and without the working folder on the path.
 - It has the server's hash seed, signal mask and resource limits, and `/proc` shows the server's command and variables.
+- A worker has one more child: its own server.
 
 The fork server of `multiprocessing` cannot replace this one: its processes are not the caller's children, and skip
 `atexit` functions.
@@ -81,6 +82,7 @@ class ForkClient:
     def __init__(self, connection):
         self._connection = connection
         self._lock = threading.Lock()
+        self._awaits_reply = False
         self._spawn = multiprocessing.util.spawnv_passfds
 
     def install(self, set_attribute):
@@ -102,11 +104,14 @@ class ForkClient:
     def _start(self, argv, environment, descriptors):
         """Return the ID of a new process. `descriptors` maps its descriptors to those of this process."""
         with self._lock, _adopt_orphans():
+            assert not self._awaits_reply, "an earlier test was interrupted while it started a process"
+            self._awaits_reply = True
             self._connection.send(Request(argv, dict(environment), Path.cwd(), list(descriptors)))
             for descriptor in descriptors.values():
                 send_handle(self._connection, descriptor, None)
             pid = self._connection.recv()
             self._connection.recv()  # Its first parent has exited, so it is now our child.
+            self._awaits_reply = False
         return pid
 
 
@@ -122,7 +127,7 @@ def _adopt_orphans():
 
 @contextmanager
 def start_server():
-    """Yield the client of a new server. The server exits when the connection closes."""
+    """Yield the client of a new server, which also exits if this process dies."""
     ours, theirs = Pipe()
     program = f"import {__name__}; {__name__}.main({theirs.fileno()})"
     with theirs:
@@ -133,7 +138,10 @@ def start_server():
             pass_fds=[theirs.fileno()],
         )
     with server, ours:
-        yield ForkClient(ours)
+        try:
+            yield ForkClient(ours)
+        finally:
+            server.kill()  # A forked copy of this process may keep the connection open.
 
 
 # -- in the server -----------------------------------------------------------------------------------------------------
@@ -163,7 +171,7 @@ def _serve(connection):
     while True:
         try:
             request = connection.recv()
-        except EOFError:
+        except (EOFError, ConnectionError):
             os._exit(0)
         received = {number: _receive_above(connection, max(request.descriptors)) for number in request.descriptors}
         first_parent = os.fork()

@@ -31,9 +31,6 @@ from tests.e2e.run.faulty import PLUGIN, command, scores
 from tests.support.commands import ClosingLine, call, read_closing_line
 from tests.support.tiny_grid import BRIGHTNESS, arguments, environment, videos, write_first_chunks
 
-pytestmark = pytest.mark.usefixtures("shared_imports")
-
-
 BARS = '''
 from dataclasses import dataclass
 from generators.api import method
@@ -78,6 +75,7 @@ def test_run_writes_videos_scores_and_costs(here: Path, capsys: pytest.CaptureFi
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_a_run_with_default_prompts_points_to_the_full_table(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     table = 'whole_table = "all 50.zip"\n'
     Path("tiny.toml").write_text(table + Path("tiny.toml").read_text().replace('"long50"', '"p.txt"'))
@@ -241,6 +239,7 @@ def test_a_killed_run_resumes_with_identical_videos(here: Path) -> None:
     assert not list(Path("killed").rglob(".tmp-*"))
 
 
+@pytest.mark.usefixtures("shared_imports")
 def test_another_metric_is_scored_on_the_finished_videos(here: Path) -> None:
     assert command() == 0
     before = videos("out")
@@ -252,6 +251,7 @@ def test_another_metric_is_scored_on_the_finished_videos(here: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_changed_settings_of_a_metric_are_scored_again(here: Path) -> None:
     assert command() == 0
     old = scores("out")
@@ -299,6 +299,7 @@ def test_frames_are_streamed_and_released(here: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_files_are_synced_before_renaming_and_videos_before_records(
     here: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -327,6 +328,7 @@ def test_files_are_synced_before_renaming_and_videos_before_records(
             assert done[at + 1] == ("fsync", "walk")  # the folder too, so that the new name is durable
 
 
+@pytest.mark.usefixtures("shared_imports")
 def test_a_new_version_of_a_metric_is_scored_again_on_the_same_videos(here: Path) -> None:
     shine = BRIGHTNESS.replace("brightness", "shine")
     for version in ("1", "2"):
@@ -340,6 +342,7 @@ def test_a_new_version_of_a_metric_is_scored_again_on_the_same_videos(here: Path
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("shared_imports")
 def test_another_list_of_prompts_in_the_same_folder_keeps_the_means(here: Path) -> None:
     for texts in ("A\nB\nC\nD\n", "B\nC\nD\nE\n"):
         Path("p.txt").write_text(texts)
@@ -373,6 +376,7 @@ def test_no_first_chunk_is_generated_if_no_method_needs_it(tmp_path: Path) -> No
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_a_first_chunk_longer_than_the_video_is_truncated(here: Path) -> None:
     write_first_chunks(Path(), overrides=["video.num_frames=5"])
     assert call(*arguments("--frames", "5")) == 0
@@ -427,6 +431,7 @@ def test_help_and_lists_load_nothing_heavy(words: list[str]) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_run_json_is_written_before_the_first_video(here: Path) -> None:
     options = ["--set", "methods.faulty.fault=raises"]
     assert command(*options, methods="faulty") == 1

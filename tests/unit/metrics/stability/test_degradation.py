@@ -24,9 +24,6 @@ from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE, view_var
 from tests.conftest import shared_data
 from tests.support.synthetic_scenes import FAULTS, FPS, SIZE, degrade, draw_scene, make_pan, make_still, score_frames
 
-pytestmark = pytest.mark.usefixtures("shared_image_features")
-
-
 METRICS = (Degradation, StableTime, Stagnation)
 
 
