@@ -21,7 +21,7 @@ from metrics.stability.variants import PIXELS, view_variant
 from tests.conftest import shared_data
 from tests.support.synthetic_scenes import score_frames
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("shared_image_features")]
+pytestmark = pytest.mark.slow
 
 
 LABELS = {label.path: label for label in read_labels(SHIPPED_LABELS)}
