@@ -8,7 +8,7 @@ the same variables, folder and descriptors, is a child of its caller, and has se
 - A worker has one more child: its own server.
 
 The fork server of `multiprocessing` cannot replace this one: its processes are not the caller's children, and skip
-`atexit` functions.
+`atexit` functions. `tests/chaos/forking.py` forks the caller itself, which is unsafe once it has threads or PyTorch.
 """
 
 import ctypes

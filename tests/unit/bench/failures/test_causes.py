@@ -339,7 +339,6 @@ statistics.level = 0
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("shared_imports")
 def test_the_only_method_of_a_python_call_is_retried_in_a_fresh_process(here, capsys, monkeypatch):
     monkeypatch.setattr("statistics.level", 0, raising=False)
     write({"scoring/level.py": define_metric(), "mine.py": PATCHING_METHOD})
@@ -349,7 +348,6 @@ def test_the_only_method_of_a_python_call_is_retried_in_a_fresh_process(here, ca
 
 @pytest.mark.slow
 @pytest.mark.parametrize("error", ["ValueError", f"OSError({errno.EIO}, 'last.pt')"])
-@pytest.mark.usefixtures("shared_imports")
 def test_a_loader_that_failed_in_a_python_call_does_not_run_there_again(here, error, monkeypatch):
     monkeypatch.setattr("statistics.level", 0, raising=False)
     method = PATCHING_METHOD.replace('self.offload == "none"', '"red" in request.prompt').replace("MemoryError", error)
@@ -407,7 +405,6 @@ def test_a_metric_that_hangs_costs_only_its_own_score(here, is_external):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("shared_imports")
 def test_a_metric_that_kills_its_worker_costs_only_its_own_score(here):
     write(
         {"scoring/level.py": define_metric("__import__('os')._exit(1)"), "mine.py": define_method("mine", "level = 9")}
