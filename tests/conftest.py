@@ -24,6 +24,7 @@ import cv2
 import hypothesis  # must precede `gc.freeze()`: on import it looks up referrers, which misses frozen objects
 import pytest
 from hypothesis.internal.conjecture import providers
+from hypothesis.internal.entropy import deterministic_PRNG
 
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench._system.resources import available_memory, count_usable_cores
@@ -49,6 +50,10 @@ hypothesis.settings.load_profile("tests")
 # Hypothesis also draws from the literals of all imported modules, so its examples would depend on which tests ran
 # earlier in the process. It has no setting for this.
 providers.is_local_module_file = lambda path: False
+# Hypothesis registers its random generator on first use, and warns if it finds no object that refers to it. After
+# `gc.freeze()`, it would find none on Python 3.14.
+with deterministic_PRNG():
+    pass
 
 
 def pytest_configure(config: pytest.Config) -> None:
