@@ -31,8 +31,11 @@ def keep_freed_memory() -> None:
 
     Like `collect_less_often`, this is only for the benchmark's own processes.
     """
-    if sys.platform != "linux" or not hasattr(library := ctypes.CDLL(None), "mallopt"):
-        return
+    if sys.platform == "linux" and hasattr(library := ctypes.CDLL(None), "mallopt"):
+        _raise_malloc_thresholds(library)
+
+
+def _raise_malloc_thresholds(library: ctypes.CDLL) -> None:
     # Setting the trim threshold alone would freeze the mapping threshold at 128 KiB, which is worse than the default.
     for threshold in (REUSED_BYTES, OLD_GLIBC_MMAP_LIMIT):
         if library.mallopt(M_MMAP_THRESHOLD, threshold):
