@@ -42,6 +42,9 @@ MAX_WORKERS = 8
 BENCHMARK_CACHE = pytest.StashKey[Path]()
 """The benchmark's folder in the isolated cache, where `fetch degradation` writes its marker."""
 
+DRIVER_WARNING_FILTER = "ignore:CUDA initialization:UserWarning"
+"""PyTorch warns of an old or broken NVIDIA driver when a library asks for a GPU, even if all GPUs are hidden."""
+
 # Use the same examples in every run, and do not fail because the machine is busy.
 hypothesis.settings.register_profile(
     "tests", derandomize=True, deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
@@ -67,6 +70,8 @@ def pytest_configure(config: pytest.Config) -> None:
     keep_freed_memory()
     _cache_bytecode()
     _isolate_user_cache(config)
+    _hide_gpus(config)
+    _ignore_driver_warning(config)
     os.fsync = lambda descriptor: None  # No test survives a power failure. Subprocesses still make the real call.
     os.environ["HF_HUB_OFFLINE"] = "1"  # A command sets this too late when a test calls it in this process.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
@@ -104,6 +109,23 @@ def _isolate_user_cache(config: pytest.Config) -> None:
     config.add_cleanup(patch.undo)
     patch.setenv("XDG_CACHE_HOME", folder.name)
     config.stash[BENCHMARK_CACHE] = Path(folder.name, "longvideo-bench")
+
+
+def _hide_gpus(config: pytest.Config) -> None:
+    """Hide the machine's GPUs from the default tier and its subprocesses. They may be busy, or too old for PyTorch.
+
+    CUDA reads its variable once per process, so this cannot be decided for each test. Only slow tests need a real GPU.
+    """
+    if "not slow" in config.getoption("markexpr").split(" and "):
+        os.environ["CUDA_VISIBLE_DEVICES"] = ""
+        for name in ("HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES"):  # On AMD's GPUs, these would take precedence.
+            os.environ.pop(name, None)
+
+
+def _ignore_driver_warning(config: pytest.Config) -> None:
+    """Keep PyTorch's warning from failing a test, and out of the output of subprocesses."""
+    config.addinivalue_line("filterwarnings", DRIVER_WARNING_FILTER)
+    os.environ["PYTHONWARNINGS"] = ",".join(filter(None, [os.environ.get("PYTHONWARNINGS"), DRIVER_WARNING_FILTER]))
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -145,6 +167,13 @@ def _default_torch_precision() -> None:
     torch.set_float32_matmul_precision("highest")
     for backend in (torch.backends, torch.backends.cuda.matmul, torch.backends.mkldnn.matmul):
         backend.fp32_precision = "none"  # torch's default, which "highest" does not restore
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _ask_driver_early() -> None:
+    """Make PyTorch's only query of the driver before a test records warnings or changes `CUDA_VISIBLE_DEVICES`."""
+    if torch := sys.modules.get("torch"):
+        torch.cuda.is_available()
 
 
 @pytest.fixture(scope="module", autouse=True)

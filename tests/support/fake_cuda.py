@@ -303,9 +303,11 @@ def _build_tensor(data: Any, *, build: Any = torch.tensor, **options: Any) -> An
 
 @contextmanager
 def simulated_gpu() -> Iterator[FakeCudaMode]:
-    """Simulate the "cuda" device within the context. Skip the test on a machine with a real GPU."""
+    """Simulate the "cuda" device within the context. Skip the test if PyTorch sees a real GPU or has no CUDA."""
     if torch.cuda.is_available():
         pytest.skip("this machine has a GPU, which the tests in tests/gpu use")
+    if not torch.backends.cuda.is_built():
+        pytest.skip("the simulated GPU needs CUDA's device guard, and this PyTorch was built without CUDA")
     torch._C._ensureCUDADeviceGuardSet()
     with ExitStack() as restore:
         for name in ("_lazy_init", "get_rng_state", "set_rng_state"):
