@@ -80,7 +80,7 @@ def wrap(error):
         (ProgramError("numpy._core._exceptions._ArrayMemoryError: Unable to allocate 90 GiB"), "out of memory"),
         (OSError(errno.ENOMEM, "mmap"), "out of memory"),
         (OSError(errno.EROFS, "the cache's disk was remounted"), "full disk"),
-        (ProgramError("OSError: [Errno 116] Stale file handle: 'last.pt'"), "outage"),
+        (ProgramError(f"OSError: [Errno {errno.ESTALE}] {os.strerror(errno.ESTALE)}: 'last.pt'"), "outage"),
         (wrap(OSError(errno.EDQUOT, "quota")), "full disk"),
         (BrokenPipeError(errno.EPIPE, "the encoder has rejected its arguments"), "error"),
         (subprocess.CalledProcessError(141, "sh"), "error"),

@@ -70,7 +70,7 @@ def test_unicode_normal_forms_are_the_same_text_and_file(tmp_path: Path) -> None
     assert make_method_name(composed) == make_method_name(apart)
     (tmp_path / apart).mkdir()
     (tmp_path / apart / "é.mp4").touch()
-    assert find_existing_spelling(tmp_path / composed / "e\u0301.mp4") == tmp_path / apart / "é.mp4"
+    assert find_existing_spelling(tmp_path / composed / "e\u0301.mp4").samefile(tmp_path / apart / "é.mp4")
     assert find_existing_spelling(tmp_path / f"{composed}\\é.mp4").exists()
     assert find_existing_spelling(tmp_path / "è.mp4") == tmp_path / "è.mp4"
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import errno
 import json
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -108,6 +109,7 @@ def test_a_timeout_names_a_higher_limit(serve: bool) -> None:
 
 
 @both_kinds
+@pytest.mark.skipif(shutil.which("setsid") is None, reason="needs the program setsid")
 def test_a_daemon_does_not_survive_its_program(tmp_path: Path, serve: bool) -> None:
     script = f"(setsid sleep 60 & echo $! > {tmp_path}/pid); exit 1"
     with pytest.raises(ProgramError):
