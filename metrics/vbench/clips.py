@@ -30,7 +30,10 @@ from metrics.api import Frames
 from metrics.features.base import iter_batches
 
 ENCODER_OPTIONS = MappingProxyType({"crf": "23", "x264-params": "cpu-independent=1"})
-"""x264's default quality, with the same output on every CPU. With AVX-512, it would even vary from run to run."""
+"""x264's default quality, with the same output on every CPU. With AVX-512, it would even vary from run to run.
+
+The encoder's input does depend on the CPU, as in VBench-Long: FFmpeg's conversion to YUV rounds differently on ARM.
+"""
 
 ENCODER_THREADS = 32
 """x264 divides a frame into one slice per thread, up to one slice per 64 rows, and the slices change the pixels.
@@ -65,7 +68,9 @@ class EncodedVideo:
 
     def __init__(self, fps: int) -> None:
         import av
+        from av.video.reformatter import VideoReformatter
 
+        self._converter = VideoReformatter()  # The encoder's own would start `ENCODER_THREADS` more threads.
         self._file = io.BytesIO()
         self._container = av.open(self._file, "w", format="mp4")
         self._stream = self._container.add_stream("libx264", rate=fps, options=dict(ENCODER_OPTIONS))
@@ -83,7 +88,9 @@ class EncodedVideo:
         if self._size is None:
             self._size = (height, width)
             self._stream.height, self._stream.width = padded.shape[:2]
-        self._container.mux(self._stream.encode(av.VideoFrame.from_ndarray(padded, format="rgb24")))
+        rgb = av.VideoFrame.from_ndarray(padded, format="rgb24")
+        yuv = self._converter.reformat(rgb, format=self._stream.pix_fmt, threads=1)
+        self._container.mux(self._stream.encode(yuv))
 
     def read(self) -> Iterator[Frames]:
         """Yield the decoded frames in chunks, with the color conversion of decord and OpenCV."""
@@ -99,6 +106,7 @@ class EncodedVideo:
         height, width = self._size
         converter = RgbConverter(color_conversion="fast")
         with av.open(io.BytesIO(self._encoded), "r") as container:
+            container.streams.video[0].thread_count = 1
             for frame in container.decode(video=0):
                 yield np.ascontiguousarray(converter.convert(frame)[None, :height, :width])
 
@@ -106,6 +114,7 @@ class EncodedVideo:
     def _encoded(self) -> bytes:
         self._container.mux(self._stream.encode())
         self._container.close()
+        del self._stream, self._container  # x264's threads live as long as these objects.
         return self._file.getvalue()
 
 

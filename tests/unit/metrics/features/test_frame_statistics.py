@@ -42,7 +42,8 @@ def test_exposure_by_strips_equals_whole_frame_exposure(size: tuple[int, int]) -
     frames[1, : size[0] // 2] = 0
     for frame in frames:
         largest, smallest = frame.max(axis=2), frame.min(axis=2)
-        saturation = cv2.mean(cv2.divide(largest - smallest, np.maximum(largest, 1), dtype=cv2.CV_32F))[0]
+        # NumPy's division is correctly rounded on every processor. On ARM, `cv2.divide` is not.
+        saturation = cv2.mean(np.divide(largest - smallest, np.maximum(largest, 1), dtype=np.float32))[0]
         mean = np.dot(LUMA_WEIGHTS, cv2.mean(frame)[:3])
         *values, contrast = measure_exposure(frame[None])[0]
         assert values == [mean / 255, saturation, (largest >= 252).mean(), (largest <= 3).mean()]
