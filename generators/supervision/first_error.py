@@ -64,6 +64,7 @@ CHAIN = ("During handling of the above exception", "The above exception was the 
 NOISE = re.compile(
     r"Traceback \(most recent call last\)|\(most recent call first\)|^Extension modules: |^frame #\d"
     r"|^[WI]\d{4} .*torch/distributed/(elastic|run)"
+    r"|^objc\[\d+\]: Class AVF\w+ is implemented in both "  # macOS, in every process with both PyAV and OpenCV
 )
 
 ERROR = re.compile(r"^([\w.]+\.)?(_?[A-Z]\w*Error|\w*Exception)(:|$)|^\S+: error: ")

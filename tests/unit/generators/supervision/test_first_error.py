@@ -65,6 +65,14 @@ def test_the_real_error_is_quoted_and_is_the_evidence(output: str) -> None:
     assert not re.search("ImportError|KeyError|peer|SIGTERM", read(output).evidence())
 
 
+def test_the_harmless_libavdevice_warning_of_macos_is_not_quoted() -> None:
+    warning = (
+        "objc[7]: Class AVFFrameReceiver is implemented in both av/libavdevice.dylib (0x1) and cv2/libavdevice.dylib "
+        "(0x2). This may cause spurious casting failures and mysterious crashes.\n"
+    )
+    assert read(f"{warning}loading\n").describe() == "last output: loading"
+
+
 @pytest.mark.parametrize(
     ("code", "shown", "cause"),
     [
