@@ -54,6 +54,10 @@ MAX_MESSAGE_LENGTH = 2000
 MAX_TRACEBACK_LENGTH = 20000
 """The number of characters that are kept of a traceback. They are counted from the end, where the cause is."""
 
+THREAD_LIMIT = "the limit on threads and processes (`ulimit -u`, or `pids.max` of a container or job)"
+
+FEWER_WORKERS_HINT = "Raise that limit, or use fewer workers with --workers N or --executor serial"
+
 _ROOT = Path(__file__).parents[1]
 
 _HARNESS_PATHS = (
@@ -231,10 +235,19 @@ def wrap_errors(
         problem = missing_package_hint(cause) or f"raised {describe_exception(cause)}{_locate_exception(cause)}"
         if _lacked_input(cause):
             problem = f"stopped in a debugger or in `input()`{_locate_exception(cause)}. Both need --executor serial"
+        if is_refused_thread(cause):
+            problem += f". It has reached {THREAD_LIMIT}. {FEWER_WORKERS_HINT}"
         message = f"{who} {problem}"
         if not wrap_transient:
             raise_if_transient(cause, message)
         raise error(message) from cause
+
+
+def is_refused_thread(error: BaseException) -> bool:
+    """Return whether the system has refused a new thread. Python has no class or code for this error."""
+    return type(error) is RuntimeError and any(
+        isinstance(argument, str) and argument == "can't start new thread" for argument in error.args
+    )
 
 
 def raise_if_transient(error: BaseException, sentence: str = "") -> None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from importlib.abc import MetaPathFinder
-from importlib.machinery import ModuleSpec
+from importlib.machinery import ExtensionFileLoader, ModuleSpec
 from types import ModuleType
 
 
@@ -20,35 +20,61 @@ def on_import(name: str, callback: Callable[[], object]) -> Iterator[None]:
         callback()
         yield
         return
-    finder = _ImportHook(name, callback)
-    sys.meta_path.insert(0, finder)
-    try:
+
+    def call_after_execution(spec: ModuleSpec) -> None:
+        assert spec.loader is not None
+        execute = spec.loader.exec_module
+
+        def exec_module(module: ModuleType) -> None:
+            execute(module)
+            callback()
+
+        spec.loader.exec_module = exec_module  # type: ignore[method-assign]
+
+    with _ImportHook(lambda module: module == name, call_after_execution):
         yield
-    finally:
-        sys.meta_path.remove(finder)
+
+
+def around_extension_loading(
+    packages: Collection[str], create_context: Callable[[], contextlib.AbstractContextManager[None]]
+) -> contextlib.AbstractContextManager[None]:
+    """Enter a context whenever a compiled module of these packages is loaded, with the libraries that it links."""
+
+    def wrap_loading(spec: ModuleSpec) -> None:
+        if not isinstance(spec.loader, ExtensionFileLoader):
+            return
+        load = spec.loader.create_module
+
+        def create_module(spec: ModuleSpec) -> ModuleType:
+            with create_context():
+                return load(spec)
+
+        spec.loader.create_module = create_module  # type: ignore[method-assign]
+
+    return _ImportHook(lambda module: module.partition(".")[0] in packages, wrap_loading)
 
 
 class _ImportHook(MetaPathFinder):
-    """Delegates the lookup of one module to the other finders, and calls a function after the module is executed."""
+    """Inside a `with` block, delegates the lookup of some modules to the other finders, and adapts their loaders."""
 
-    def __init__(self, name: str, callback: Callable[[], object]) -> None:
-        self._name = name
-        self._callback = callback
+    def __init__(self, matches: Callable[[str], bool], adapt_loader: Callable[[ModuleSpec], None]) -> None:
+        self._matches = matches
+        self._adapt_loader = adapt_loader
+
+    def __enter__(self) -> None:
+        sys.meta_path.insert(0, self)
+
+    def __exit__(self, *_: object) -> None:
+        sys.meta_path.remove(self)
 
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        if fullname != self._name:
+        if not self._matches(fullname):
             return None
         others = sys.meta_path[sys.meta_path.index(self) + 1 :]
         specs = (finder.find_spec(fullname, path, target) for finder in others)
         spec = next(filter(None, specs), None)
         if spec is not None and spec.loader is not None:
-            execute = spec.loader.exec_module
-
-            def exec_module(module: ModuleType) -> None:
-                execute(module)
-                self._callback()
-
-            spec.loader.exec_module = exec_module  # type: ignore[method-assign]
+            self._adapt_loader(spec)
         return spec

@@ -1,16 +1,18 @@
-"""Find the CPU cores and the memory that this process may use, within the limits of its job or container.
+"""Find the cores, memory, threads and open files that this process may use, within the limits of its job or container.
 
-Linux limits them through CPU affinity and control groups. Where these do not exist, as on macOS, the whole machine is
-available.
+Linux limits cores and memory through CPU affinity and control groups. Where these do not exist, as on macOS, the whole
+machine is available.
 
-Source: Linux, Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/memory.rst.
+Source: Linux, Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/memory.rst; getrlimit(2).
 """
 
 from __future__ import annotations
 
 import os
+import sys
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 MEMORY_FILES = (
     ("", "memory.max", "memory.current"),
@@ -25,6 +27,18 @@ PAGE_CACHE_KEYS = {"": ("inactive_file", "active_file"), "memory": ("total_inact
 SLURM_CORES = ("SLURM_CPUS_PER_TASK", "SLURM_CPUS_ON_NODE")
 
 
+class Limit(NamedTuple):
+    """A limit on threads or open files: how many are still free, and how a message names the limit."""
+
+    free: int
+    description: str
+
+
+def count_visible_cores() -> int:
+    """Return the number of cores by which libraries size their thread pools. OpenBLAS ignores a container's quota."""
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+
+
 def count_usable_cores(root: Path = Path("/")) -> int:
     """Return how many cores this process may keep busy.
 
@@ -33,7 +47,7 @@ def count_usable_cores(root: Path = Path("/")) -> int:
     Args:
         root: The directory that contains `proc` and `sys`.
     """
-    cores: float = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    cores: float = count_visible_cores()
     for folder in _list_control_groups(root, ""):
         with suppress(OSError, ValueError):  # There is no limit if the file is missing or contains "max".
             quota, period = map(int, (folder / "cpu.max").read_text().split())
@@ -70,6 +84,61 @@ def available_memory(root: Path = Path("/")) -> int:
     for megabytes in slurm_megabytes:
         available = min(available, megabytes * 2**20)
     return max(0, available)
+
+
+def find_thread_limit(root: Path = Path("/")) -> Limit | None:
+    """Return the tightest limit on the threads of this process and its children, or None if there is none.
+
+    Args:
+        root: The directory that contains `proc` and `sys`.
+    """
+    limits = []
+    for folder in (*_list_control_groups(root, ""), *_list_control_groups(root, "pids")):
+        with suppress(OSError, ValueError):  # There is no limit if the file is missing or contains "max".
+            allowed = int((folder / "pids.max").read_text())
+            free = allowed - int((folder / "pids.current").read_text())
+            limits.append(Limit(free, f"the limit of {allowed} threads in this container or job (`pids.max`)"))
+    if sys.platform == "linux":  # Other systems count only processes.
+        import resource
+
+        allowed = resource.getrlimit(resource.RLIMIT_NPROC)[0]
+        if allowed != resource.RLIM_INFINITY and os.getuid() != 0:  # The limit does not apply to root.
+            free = allowed - _count_user_threads()
+            limits.append(Limit(free, f"the limit of {allowed} threads per user (`ulimit -u`)"))
+    return min(limits, default=None)
+
+
+def _count_user_threads() -> int:
+    import psutil
+
+    threads = 0
+    for process in psutil.process_iter():
+        with suppress(psutil.Error):  # The process has ended, or is hidden from other users.
+            if process.uids().real == os.getuid():
+                threads += process.num_threads()
+    return threads
+
+
+def reserve_open_files(count: int) -> Limit | None:
+    """Raise the soft limit if this process cannot open `count` more files. Return the limit if it remains too low."""
+    if sys.platform == "win32":
+        return None
+    import resource
+
+    import psutil
+
+    in_use = psutil.Process().num_fds()
+    needed = in_use + count
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if soft == resource.RLIM_INFINITY or needed <= soft:
+        return None
+    raised = soft + count  # The rest of the program keeps the room that it had.
+    if hard != resource.RLIM_INFINITY:
+        raised = min(raised, hard)
+    with suppress(OSError, ValueError):  # macOS has a maximum below the hard limit that it reports.
+        resource.setrlimit(resource.RLIMIT_NOFILE, (raised, hard))
+        soft = raised
+    return None if needed <= soft else Limit(soft - in_use, f"the limit of {soft} open files (`ulimit -n`)")
 
 
 def _read_limits(*variables: str) -> list[int]:

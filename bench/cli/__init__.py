@@ -27,6 +27,7 @@ from bench.config.environment import (
     use_file_backend,
 )
 from bench.errors import BenchError, ConfigError, TerminationHandler, require_supported_platform, storage_errors
+from bench.execution.thread_pools import choose_command_limit
 
 COMMANDS_BY_PURPOSE = {
     "Evaluate videos": (run.run, score.score, breaks.breaks),
@@ -71,6 +72,8 @@ def cli(context: click.Context) -> None:
         require_supported_platform()
     if context.invoked_subcommand != "fetch":
         stay_offline()
+    if context.invoked_subcommand in ("run", "score"):
+        context.with_resource(choose_command_limit().apply())
 
 
 def main(arguments: Sequence[str] | None = None) -> None:

@@ -33,6 +33,7 @@ from bench.errors import InterruptHandler, PluginError, TransientStorageError, f
 from bench.execution.child_output import ChildOutput
 from bench.execution.isolation import isolated_state
 from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMethod, release_free_memory
+from bench.execution.thread_pools import PoolLimit
 from bench.failures.causes import add_child_error, explain_exit, find_cause, has_broken_gpu_context
 from bench.failures.policy import decide
 from bench.store.records import Failure, Stage
@@ -74,6 +75,7 @@ class Setup:
     threads: int
     plugin_folders: tuple[str, ...] = ()
     secrets: Secrets = field(default_factory=dict, repr=False)
+    pool_limit: PoolLimit = field(default_factory=PoolLimit)
 
 
 @dataclass(frozen=True)
@@ -176,7 +178,7 @@ class MethodProcess:
                 stdin=subprocess.DEVNULL if stdin is None else stdin,
                 stdout=output,
                 stderr=output,
-                env={**self._environment, **self._tree.variables},
+                env={**self._environment, **self._tree.variables, **self._setup.pool_limit.variables},
                 pass_fds=[other_end.fileno()],
             )
         self._tree.adopt(self._process.pid)
@@ -246,7 +248,7 @@ def serve(descriptor: int) -> None:
         folders = [folder for folder in setup.plugin_folders if folder not in sys.path]
         sys.path += folders
         mark_plugin_folders(folders)
-        with withhold_stdin(), isolated_state(0, setup.threads, []):
+        with setup.pool_limit.apply(), withhold_stdin(), isolated_state(0, setup.threads, []):
             _answer_attempts(connection, setup)
 
 

@@ -14,6 +14,7 @@ from bench.config.profile import Settings
 from bench.execution.method_process import MethodProcess, Setup
 from bench.execution.methods import AttemptFailed, LoadedMethod, MethodRunner, release_free_memory
 from bench.execution.retries import RetryingMethod
+from bench.execution.thread_pools import PoolLimit
 from bench.failures.policy import is_loss
 from bench.planning.grid import FIRST_CHUNK, Grid
 from generators.supervision.launchers import leave_process_group
@@ -25,19 +26,20 @@ T = TypeVar("T")
 
 
 class Runners:
-    """The methods that a worker has used, including `FIRST_CHUNK`.
+    """The methods that a worker has used, including `FIRST_CHUNK`. For `pool_size`, see `PoolLimit`.
 
     Attributes:
         cores: The number of cores that the worker may use.
         warnings: Messages about the methods. The caller removes those that it has reported.
     """
 
-    def __init__(self, grid: Grid, catalog: Catalog) -> None:
+    def __init__(self, grid: Grid, catalog: Catalog, pool_size: int = 0) -> None:
         self.cores = count_usable_cores()
         self.warnings: list[str] = []
         self._grid = grid
         self._catalog = catalog
         self._environment = leave_process_group(os.environ)
+        self._pool_limit = PoolLimit.create(pool_size)
         self._methods: dict[str, RetryingMethod] = {}
         self._video_keys: dict[str, set[str]] = defaultdict(set)  # The videos that each method has attempted.
         self._active_name = ""
@@ -123,7 +125,8 @@ class Runners:
         run = self._grid.profile.run
         threads = run.threads if run.device == "cpu" else min(run.threads, self.cores)
         folders = self._grid.placement.plugin_folders
-        setup = Setup(name, self._grid.sources[name], settings, run.weights_dir, threads, folders, self._grid.secrets)
+        source = self._grid.sources[name]
+        setup = Setup(name, source, settings, run.weights_dir, threads, folders, self._grid.secrets, self._pool_limit)
         return MethodProcess(setup, self._environment, reads_input=run.executor == "serial")
 
     def _create_loaded(self, name: str, settings: Settings) -> MethodRunner:

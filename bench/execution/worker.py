@@ -27,6 +27,7 @@ from bench.execution.methods import Attempt, AttemptFailed, MethodRunner, releas
 from bench.execution.reference_scoring import PairScorer
 from bench.execution.runners import Runners
 from bench.execution.scorer import Scorer
+from bench.execution.thread_pools import OPENCV_VARIABLES, read_user_size
 from bench.failures.causes import has_broken_gpu_context
 from bench.failures.policy import decide, needs_new_process, revise_cause
 from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, failed_record
@@ -52,14 +53,14 @@ class _OvertakenError(Exception):
 class Worker:
     """Runs tasks, and keeps the weights of methods and metrics loaded between them."""
 
-    def __init__(self, grid: Grid, store: Store) -> None:
+    def __init__(self, grid: Grid, store: Store, pool_size: int = 0) -> None:
         self.grid = grid
         self.store = store.absolute()  # A plugin may change the working directory.
         self.store.redactor.add(find_secrets() | grid.secrets)
         self.store.checks_video_sizes = not grid.is_stored
         self._plugin_files = [file for file in grid.plugins if file not in grid.placement.hidden_plugins]
         self._catalog = find_plugins(self._plugin_files, user_methods=False)
-        self._runners = Runners(grid, self._catalog)
+        self._runners = Runners(grid, self._catalog, pool_size)
         self._scorer = Scorer(self._catalog, grid.profile.run.weights_dir, grid.profile.name)
         self._pair_scorer = PairScorer(grid, self._catalog, self.store)
         self._base: Record | None = None  # The stored record when the current task began.
@@ -129,7 +130,7 @@ class Worker:
         """Score with this many cores from now on. The scores of torch's networks may change by rounding."""
         import cv2
 
-        cv2.setNumThreads(cores)
+        cv2.setNumThreads(read_user_size(OPENCV_VARIABLES) or cores)
         self._scorer.single_core = cores == 1
         self._runners.cores = cores
 

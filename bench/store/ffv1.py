@@ -29,6 +29,9 @@ from bench.store.files import read_bytes, read_error
 from bench.store.mounts import atomic_seekable_write
 from generators.api import Frames
 
+DECODER_THREADS = 4
+"""FFmpeg's default grows with the cores, up to 16, although other videos keep those cores busy."""
+
 
 class VideoWriter:
     """A context manager that writes a video. The file gets its final name only if the block succeeds."""
@@ -162,6 +165,7 @@ def _open_decoder(path: Path, content: bytes | None = None) -> Iterator[Iterator
 
     try:
         with av.open(str(path) if content is None else io.BytesIO(content)) as container:
+            container.streams.video[0].thread_count = DECODER_THREADS
             yield container.decode(video=0)
     except (av.error.FFmpegError, OSError, IndexError) as cause:
         if isinstance(cause, OSError) and content is None:

@@ -94,6 +94,6 @@ def resize_frame(frame: NDArray[np.uint8]) -> NDArray[np.uint8]:
     Other, visually equivalent filters change probabilities by up to 0.13.
     """
     image = av.VideoFrame.from_ndarray(frame, format="rgb24")
-    small = image.reformat(WIDTH, HEIGHT, "rgb24", interpolation="BICUBIC")
+    small = image.reformat(WIDTH, HEIGHT, "rgb24", interpolation="BICUBIC", threads=1)
     pixels: NDArray[np.uint8] = small.to_ndarray()
     return pixels

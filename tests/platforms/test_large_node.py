@@ -41,7 +41,7 @@ def use_all_pools(role):
     tokenizers.Tokenizer(tokenizers.models.BPE()).encode_batch(["a", "b"])
     inherited = subprocess.check_output("env", text=True).splitlines()
     own = [f"{name}={value}" for name, value in os.environ.items()]
-    variables = sorted({line for line in own + inherited if "THREADS" in line})
+    variables = sorted({line for line in own + inherited if "THREADS" in line.partition("=")[0]})
     state = {"threads": psutil.Process().num_threads(), "variables": variables, "opencv": cv2.getNumThreads()}
     with open(f"{role}-{os.getpid()}.json", "w") as file:
         json.dump(state, file)
@@ -52,9 +52,11 @@ def use_all_pools(role):
 class Mine:
     """Repeat the last frame."""
 
+    index: int = -1
+
     def generate(self, request, start):
         use_all_pools("method")
-        yield np.repeat(start.frames[-1:], request.num_frames - len(start.frames), axis=0)
+        yield np.repeat(start.frames[[self.index]], request.num_frames - len(start.frames), axis=0)
 
 
 @metric(name="brightness", title="Brightness", unit="0..255", better="neither", version="1")
@@ -117,4 +119,6 @@ def test_a_worker_that_only_scores_fits(run_on_large_node, options):
         with VideoWriter(Path(f"clips/{index}.mkv"), 8.0) as video:
             video.write(np.full((4, 32, 32, 3), index, np.uint8))
     run_on_large_node(["score", "clips", "--plugin", "plugin.py", "--metrics", "brightness", *options])
-    assert read_busiest("worker")["threads"] + SUPERVISING_THREADS <= THREADS_PER_WORKER
+    worker = read_busiest("worker")
+    assert worker["opencv"] <= 128 // 2  # OpenCV gets the worker's share of the cores, so 128 threads in total.
+    assert worker["threads"] - worker["opencv"] + SUPERVISING_THREADS <= THREADS_PER_WORKER

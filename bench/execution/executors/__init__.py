@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from functools import cache
 from typing import Any
@@ -11,10 +11,11 @@ from typing import Any
 from bench._system.resources import count_usable_cores
 from bench.config.catalog import Catalog
 from bench.execution.executors.gpus import check_gpu_index, visible_gpus
-from bench.execution.executors.local_workers import choose_slots
+from bench.execution.executors.local_workers import choose_slots, count_requested_workers
 from bench.execution.executors.node_inputs import Workload, collect_workload
 from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
+from bench.execution.executors.system_limits import explain_reached_limits, fit_into_limits
 from bench.planning.grid import Grid
 from bench.planning.task import Task
 from bench.store.store import Store
@@ -40,19 +41,27 @@ def open_executor(
         from bench.execution.executors.ray_pool import open_actor_pool
 
         return open_actor_pool(grid, store, tasks, workload or Workload())
-    is_serial = run.executor == "serial"
-    if not tasks or (is_serial and not grid.placement.avoids_caller):
+    if not tasks or (run.executor == "serial" and not grid.placement.avoids_caller):
         # The worker outlives its losses, because it remembers which methods must not be loaded here again.
         return Pool(grid, spawn=cache(lambda: InProcessWorker(grid, store)), size=lambda: 1)
-    free_slots = choose_slots(grid)[:tasks]
-    count = len(free_slots)
+    return _open_process_pool(grid, store, choose_slots(grid)[:tasks])
+
+
+@contextmanager
+def _open_process_pool(grid: Grid, store: Store, slots: list[str | None]) -> Iterator[Pool[Any]]:
+    run = grid.profile.run
+    is_serial = run.executor == "serial"
+    count, pool_size, max_pool_size = fit_into_limits(grid, len(slots), count_requested_workers(run))
+    free_slots = slots[:count]
     workers_differ = len(set(free_slots)) > 1
     worker_grid = replace(grid, cells=())
 
     def start_worker() -> ProcessWorker:
-        worker = ProcessWorker(worker_grid, store, free_slots, reads_input=is_serial)
+        worker = ProcessWorker(worker_grid, store, free_slots, reads_input=is_serial, pool_size=pool_size)
         if worker.only_scores:
-            worker.cores = max(1, count_usable_cores() // count)
+            worker.cores = min(max(1, count_usable_cores() // count), max_pool_size)
         return worker
 
-    return Pool(grid, spawn=start_worker, size=lambda: count, workers_differ=workers_differ)
+    pool = Pool(grid, spawn=start_worker, size=lambda: count, workers_differ=workers_differ)
+    with explain_reached_limits(), pool:
+        yield pool

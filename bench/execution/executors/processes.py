@@ -27,13 +27,14 @@ from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench._system.processes import SHUTDOWN_SECONDS, TERMINATION_SECONDS, delay_ctrl_c, ignore_ctrl_c
 from bench._system.time_limits import wait_within_limit
-from bench.config.environment import BLAS_THREADS_VARIABLE, safe_path_env, temporary_env
+from bench.config.environment import safe_path_env, temporary_env
 from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders
 from bench.errors import BenchError
 from bench.execution.child_output import ChildOutput
 from bench.execution.executors.budget import Footprint
 from bench.execution.executors.pool import WorkerLost, WorkerTimeout
 from bench.execution.method_process import get_input_descriptor
+from bench.execution.thread_pools import PoolLimit
 from bench.execution.worker import Worker
 from bench.failures.causes import explain_exit
 from bench.planning.grid import Grid
@@ -55,6 +56,7 @@ class ProcessWorker:
 
     `free` lists the unused values of `CUDA_VISIBLE_DEVICES` (None means all GPUs). The worker takes the first entry and
     returns it when it ends. With `reads_input`, `input()` and `breakpoint()` work in the worker and in its methods.
+    For `pool_size`, see `PoolLimit`.
 
     Attributes:
         slot: The worker's entry of `free`.
@@ -62,7 +64,9 @@ class ProcessWorker:
         only_scores: Whether all videos are external, so that the worker generates nothing.
     """
 
-    def __init__(self, grid: Grid, store: Store, free: list[str | None], *, reads_input: bool = False) -> None:
+    def __init__(
+        self, grid: Grid, store: Store, free: list[str | None], *, reads_input: bool = False, pool_size: int = 0
+    ) -> None:
         self._free = free
         self._store = store
         self._timeout = grid.profile.run.timeout
@@ -73,14 +77,14 @@ class ProcessWorker:
         self._context = TrackingSpawnContext()
         self.cores = 0
         self.only_scores = not any(grid.methods.values())  # External videos have no settings.
-        # See `import_single_threaded_numpy`. Methods may compute with large matrices, and keep their threads.
-        self._variables = ALLOCATOR_VARIABLES | ({BLAS_THREADS_VARIABLE: "1"} if self.only_scores else {})
+        pool_limit = PoolLimit.create(pool_size, only_scores=self.only_scores)
+        self._variables = ALLOCATOR_VARIABLES | pool_limit.variables
         descriptor = get_input_descriptor() if reads_input else None
         stdin = None if descriptor is None else Connection(os.dup(descriptor))  # It can be passed to a new process.
         # On Windows, a file descriptor cannot be passed in this way, so the worker keeps the console.
         self._output = None if sys.platform == "win32" else ChildOutput(find_secrets() | grid.secrets)
         self._child_end = None if self._output is None else Connection(self._output.descriptor)
-        arguments = (grid, store.location, list_plugin_folders(), stdin, self._child_end)
+        arguments = (grid, store.location, list_plugin_folders(), stdin, self._child_end, pool_limit)
         with safe_path_env():  # This also starts Python's resource tracker process.
             self._pool = ProcessPoolExecutor(1, self._context, _initialize_process, arguments)
 
@@ -198,7 +202,12 @@ WORKERS: list[Worker | BenchError] = []
 
 
 def _initialize_process(
-    grid: Grid, location: str, plugin_folders: Sequence[str], stdin: Connection | None, output: Connection | None
+    grid: Grid,
+    location: str,
+    plugin_folders: Sequence[str],
+    stdin: Connection | None,
+    output: Connection | None,
+    pool_limit: PoolLimit,
 ) -> None:
     if output is not None:
         os.dup2(output.fileno(), 1)
@@ -208,7 +217,9 @@ def _initialize_process(
     if stdin is not None:
         sys.stdin = os.fdopen(os.dup(stdin.fileno()))
     mark_plugin_folders(plugin_folders)
-    os.environ.pop(BLAS_THREADS_VARIABLE, None)  # NumPy is loaded by now, and other libraries must not read it.
+    until_exit = contextlib.ExitStack()
+    Finalize(None, until_exit.close, exitpriority=0)  # `multiprocessing` runs no `atexit` functions.
+    until_exit.enter_context(pool_limit.apply())
     collect_less_often()
     keep_freed_memory()
     gc.freeze()  # Collections, including the one at exit, then skip the modules that are loaded by now.
@@ -217,12 +228,12 @@ def _initialize_process(
     # The default lock of tqdm is a system semaphore. If this process is killed, Python warns that it leaked.
     tqdm.set_lock(threading.RLock())
     try:
-        worker = Worker(grid, open_store(location, records=False))
+        worker = Worker(grid, open_store(location, records=False), pool_limit.size)
     except BenchError as error:  # An initializer's exception is printed as a traceback and never reaches the parent.
         WORKERS.append(error)
         return
     WORKERS.append(worker)
-    Finalize(None, worker.close, exitpriority=0)  # `multiprocessing` runs no `atexit` functions.
+    until_exit.callback(worker.close)
 
 
 def _withhold_descriptors() -> None:

@@ -38,6 +38,7 @@ from bench.execution.executors.gpus import MIN_FREE_BYTES, find_free_gpus, visib
 from bench.execution.executors.local_workers import describe_processes, describe_workers, worker_slots
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.executors.processes import ProcessWorker
+from bench.execution.executors.system_limits import Capacity, explain_reached_limits, fit_into_limits
 from bench.planning.devices import may_use_device
 from bench.planning.estimates.network_cost import GPU_ACTIVATION_BYTES
 from bench.planning.estimates.time_estimate import SHORT_JOB_SECONDS, TimeEstimate, describe_estimate, estimate_time
@@ -323,7 +324,11 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
     metrics = [name for name in grid.metrics if name in pending_metrics]
     prompt = next((task.cell.prompt.scored_text for task in tasks if task.cell.prompt.scored_text), "")
 
-    with closing(_WorkerSupply(grid, store, budget)) as supply:
+    most_workers = budget.count_workers(WITHOUT_NETWORKS)  # The measured footprint may be smaller than expected.
+    capacity = fit_into_limits(grid, most_workers, grid.profile.run.workers or budget.cores)
+    budget = replace(budget, max_workers=capacity.workers)
+
+    with explain_reached_limits(), closing(_WorkerSupply(grid, store, budget, capacity)) as supply:
         supply.start_workers()
         footprint = supply.measure_footprint(metrics, prompt)
         num_workers = budget.count_workers(footprint)
@@ -337,10 +342,11 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
 class _WorkerSupply:
     """The source of a pool's workers. It starts them early, so that one can be measured before the pool opens."""
 
-    def __init__(self, grid: Grid, store: Store, budget: WorkerBudget) -> None:
+    def __init__(self, grid: Grid, store: Store, budget: WorkerBudget, capacity: Capacity) -> None:
         self._grid = replace(grid, cells=())
         self._store = store
         self._budget = budget
+        self._capacity = capacity
         self._cores_per_worker = 0
         self._waiting: list[ProcessWorker] = []  # Started, but not yet taken by the pool.
         self._free_slots = budget.assign_slots()  # A worker removes its slot from this list, and returns it at its end.
@@ -362,7 +368,7 @@ class _WorkerSupply:
     def fit_to(self, footprint: Footprint) -> None:
         """End the workers for which the measured footprint leaves no room, and free the slots of any further ones."""
         slots = self._budget.assign_slots(footprint)
-        self._cores_per_worker = max(1, self._budget.cores // len(slots))
+        self._cores_per_worker = min(max(1, self._budget.cores // len(slots)), self._capacity.max_pool_size)
         for worker in self._waiting.copy():
             if worker.slot in slots:
                 slots.remove(worker.slot)
@@ -383,7 +389,7 @@ class _WorkerSupply:
             worker.end(now=True)
 
     def _create_worker(self) -> ProcessWorker:
-        return ProcessWorker(self._grid, self._store, self._free_slots)
+        return ProcessWorker(self._grid, self._store, self._free_slots, pool_size=self._capacity.pool_size)
 
 
 def _count_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> int:

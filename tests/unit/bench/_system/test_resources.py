@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from bench._system.resources import available_memory, count_usable_cores
+from bench._system.resources import available_memory, count_usable_cores, find_thread_limit
 from bench.config.profile import load_profile
 from bench.execution.executors.local_workers import worker_slots
 
@@ -103,3 +104,25 @@ def test_slurm_limits_the_memory(tmp_path, monkeypatch):
     monkeypatch.setenv("SLURM_MEM_PER_GPU", "2")
     monkeypatch.setenv("SLURM_GPUS_ON_NODE", "2")
     assert available_memory(tmp_path) == 4 * 2**20
+
+
+@pytest.mark.parametrize(("group", "folder"), [("0::/job/step", "job"), ("5:pids:/job/step", "pids/job")])
+def test_a_job_limits_the_threads_of_its_steps(tmp_path, monkeypatch, group, folder):
+    monkeypatch.setattr(os, "getuid", lambda: 0)
+    write_files(tmp_path, {"proc/self/cgroup": group, f"sys/fs/cgroup/{folder}/step/pids.max": "max\n"})
+    assert find_thread_limit(tmp_path) is None
+    write_files(tmp_path / "sys/fs/cgroup" / folder, {"pids.max": "2048\n", "pids.current": "48\n"})
+    assert find_thread_limit(tmp_path).free == 2000
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="`ulimit -u` counts threads only on Linux")
+def test_all_threads_of_a_user_count_toward_the_limit(tmp_path, monkeypatch):
+    def make_process(user, threads):
+        return SimpleNamespace(uids=lambda: SimpleNamespace(real=user), num_threads=lambda: threads)
+
+    monkeypatch.setattr("psutil.process_iter", lambda: [make_process(7, 90), make_process(7, 6), make_process(8, 500)])
+    monkeypatch.setattr("resource.getrlimit", lambda kind: (4096, 8192))
+    monkeypatch.setattr(os, "getuid", lambda: 7)
+    assert find_thread_limit(tmp_path).free == 4000
+    monkeypatch.setattr(os, "getuid", lambda: 0)
+    assert find_thread_limit(tmp_path) is None

@@ -2,6 +2,7 @@
 
 import av
 import numpy as np
+import psutil
 import pytest
 
 from generators.weights import resolve_weights
@@ -175,3 +176,10 @@ def test_errors_come_before_the_first_frame():
         Flickering(clip_seconds=-2)
     with pytest.raises(WeightsError, match="fetch vbench"):
         ImagingQuality(clip_seconds=2).begin("", FPS)
+
+
+def test_only_the_slices_of_x264_get_threads():
+    before = psutil.Process().num_threads()
+    video = clips.EncodedVideo(fps=8)
+    video.write(np.zeros((128, 128, 3), np.uint8))
+    assert psutil.Process().num_threads() - before <= 4  # two slices, each with a thread for the lookahead
