@@ -23,7 +23,7 @@ import zlib
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import datetime, time
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
@@ -39,6 +39,9 @@ MAX_WORKBOOK_BYTES = 16 * 2**20
 MAX_PARQUET_ROWS = 1_000_000
 
 MAX_YAML_DEPTH = 50
+
+MAX_JSON_DEPTH = 1000
+"""Python's default recursion limit. Since 3.12, its JSON parser accepts values that are too deep for Python code."""
 
 PADDING_CHARS = " \t\r\n\0\xa0\u200b\u200e\u200f\u2060\ufeff"
 """Characters that are stripped from cells. Fixed-width exports pad with NUL, and web pages add zero-width spaces."""
@@ -100,6 +103,9 @@ _QUOTED_CELL = re.compile(r'^\s*"([^"]*(?:(?<=\s)".*)?)"\s*$')
 
 _PROSE_COMMA = re.compile(r', +[^ ,"\r\n]')
 """A comma that is followed by a space and more text, as in `a cat, running`."""
+
+_JSON_WITHOUT_BRACKETS = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"?|[^"\[\]{}]+')
+"""A whole string, or other text that is not a bracket."""
 
 _JSON_VALUE_START = re.compile(r"[^ \t\n,]")
 """The first character of the next JSON value. Commas between top-level values are skipped."""
@@ -321,12 +327,32 @@ def _parse_strict_json(text: str, name: str) -> list[tuple[int, Any]]:
         line += text.count("\n", start, match.start())
         start = match.start()
         try:
-            value, end = decoder.raw_decode(text, start)
+            value, end = _decode_json_value(decoder, text, start)
         except (ValueError, RecursionError) as cause:
             problem = "nested too deeply" if isinstance(cause, RecursionError) else cause
             raise ConfigError(f"{name}, line {line}: invalid JSON ({problem}). Check brackets and quotes") from cause
         values.append((line, value))
     return values
+
+
+def _decode_json_value(decoder: json.JSONDecoder, text: str, start: int) -> tuple[Any, int]:
+    """Return the value at a position and its end. Raise RecursionError if it exceeds `MAX_JSON_DEPTH`."""
+    try:
+        value, end = decoder.raw_decode(text, start)
+    except json.JSONDecodeError as error:
+        _check_json_depth(text[start : error.pos])
+        raise
+    _check_json_depth(text[start:end])
+    return value, end
+
+
+def _check_json_depth(text: str) -> None:
+    if text.count("[") + text.count("{") <= MAX_JSON_DEPTH:
+        return
+    brackets = _JSON_WITHOUT_BRACKETS.sub("", text)
+    depths = accumulate(1 if bracket in "[{" else -1 for bracket in brackets)
+    if max(depths, default=0) > MAX_JSON_DEPTH:
+        raise RecursionError
 
 
 def _parse_python_literal(text: str, name: str) -> Any:
