@@ -25,6 +25,8 @@ from accelerate import Accelerator
 from diffusers.training_utils import EMAModel
 from torch import Tensor, nn
 
+from generators.paths import is_dir, is_file
+
 T = TypeVar("T")
 
 Schedule = Literal["constant", "cosine"]
@@ -159,7 +161,7 @@ def train(task: TrainingTask, folder: Path, weights: Path, until: int | None = N
         ema.to(device)
         if accelerator.is_main_process:
             _truncate_log(folder, progress.step)
-    elif legacy_checkpoint.is_file():
+    elif is_file(legacy_checkpoint):
         progress.step = _load_legacy_checkpoint(legacy_checkpoint, network, ema, optimizer)
     elif accelerator.is_main_process:
         _truncate_log(folder, -1)  # An earlier attempt may have ended before its first checkpoint.
@@ -273,7 +275,7 @@ def _optimizer_step(
 
 def latest_checkpoint(folder: Path) -> Path | None:
     """Return the newest complete checkpoint in `folder`, or None."""
-    return next((folder / name for name in ("checkpoint", "checkpoint.old") if (folder / name).is_dir()), None)
+    return next((folder / name for name in ("checkpoint", "checkpoint.old") if is_dir(folder / name)), None)
 
 
 def _load_legacy_checkpoint(file: Path, network: nn.Module, ema: Ema, optimizer: torch.optim.Optimizer) -> int:
@@ -303,7 +305,7 @@ def _save_checkpoint(accelerator: Accelerator, folder: Path) -> None:
     accelerator.save_state(str(new))
     accelerator.wait_for_everyone()
     if accelerator.is_main_process:
-        if current.is_dir():  # otherwise a crash between the two renames left `old` as the only checkpoint
+        if is_dir(current):  # otherwise a crash between the two renames left `old` as the only checkpoint
             shutil.rmtree(old, ignore_errors=True)
             current.rename(old)
         new.rename(current)
@@ -325,7 +327,7 @@ def check_run_settings(
     requested = {name: value for name, value in asdict(recipe).items() if name not in ("steps", "save_every")}
     requested |= {"sizes": sizes}
     file = folder / "run.json"
-    if latest_checkpoint(folder) is not None and file.is_file():
+    if latest_checkpoint(folder) is not None and is_file(file):
         stored = json.loads(file.read_text(encoding="utf-8"))
         stored["sizes"] = {**(earlier_sizes or {}), **stored.get("sizes", {})}
         if differing := _differing_settings(stored, json.loads(json.dumps(requested))):
@@ -353,7 +355,7 @@ def _differing_settings(stored: Mapping[str, Any], requested: Mapping[str, Any])
 def _truncate_log(folder: Path, step: int) -> None:
     """Remove an incomplete last line from the log, and the steps after the checkpoint, which will be repeated."""
     log = folder / "log.jsonl"
-    if log.is_file():
+    if is_file(log):
         complete_lines = [
             line for line in log.read_text(encoding="utf-8").splitlines(keepends=True) if line.endswith("\n")
         ]

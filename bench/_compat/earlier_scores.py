@@ -21,6 +21,7 @@ from bench.store.files import list_visible, make_folders, read_bytes, read_json,
 from bench.store.folder import Folder, create_local_folder
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore, write_record
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info, write_info
+from generators.paths import exists, list_files_below
 from metrics.api import MetricInfo
 from metrics.decoding import VideoReader
 from metrics.errors import VideoError
@@ -35,7 +36,7 @@ METRIC_VERSION = "1"
 
 def holds_earlier_scores(folder: Path) -> bool:
     """Return whether a folder has result files of that release and no run.json."""
-    return not (folder / "run.json").exists() and any(
+    return not exists(folder / "run.json") and any(
         RESULT_FILE_NAME.fullmatch(path.name) for path in list_visible(folder, "*.json")
     )
 
@@ -67,7 +68,7 @@ class EarlierScores(Folder):
         if self.path == self._folder:
             return
         # `shutil.copytree` fails on file systems without modes. run.json completes the conversion, and sorts last.
-        for file in sorted(filter(Path.is_file, self.path.rglob("*"))):
+        for file in list_files_below(self.path):
             target = self._folder / file.relative_to(self.path)
             make_folders(target.parent)
             write_bytes(target, read_bytes(file))
@@ -116,7 +117,7 @@ def _locate_video(path: str, folder: Path) -> Path:
     """Find a video whose path is relative to an unknown working directory: the current one or a parent of `folder`."""
     parents = folder.absolute().parents
     return next(
-        (directory / path for directory in (Path.cwd(), *parents) if (directory / path).exists()), Path.cwd() / path
+        (directory / path for directory in (Path.cwd(), *parents) if exists(directory / path)), Path.cwd() / path
     )
 
 

@@ -85,6 +85,17 @@ def delete_locked_file(path: Path) -> None:
         path.unlink(missing_ok=True)
 
 
+def get_stem(path: str | PurePath) -> str:
+    """Return a path's name without its extension. A final period stays, although Python 3.14 takes it for one.
+
+    Example:
+        >>> get_stem("videos/A fox runs..mp4"), get_stem("frames/A fox runs.")
+        ('A fox runs.', 'A fox runs.')
+    """
+    path = PurePath(path)
+    return path.name if path.name.endswith(".") else path.stem
+
+
 def is_missing_file_error(error: OSError) -> bool:
     """Return whether an error means that a file certainly does not exist."""
     return error.errno in (errno.ENOENT, errno.ENOTDIR) or getattr(error, "winerror", 0) in _IMPOSSIBLE_PATH_ERRORS

@@ -268,6 +268,7 @@ def _finish(
     from bench.reporting.terminal import scores_table
     from bench.reporting.terminal.score_summary import print_score_summary
     from bench.store.records import with_unsaved_failures
+    from generators.paths import is_file
 
     for line in summary.remarks(retry_command=format_retry_command()):
         log_message(line)
@@ -289,7 +290,7 @@ def _finish(
     # The JSON files come last, so that the table is printed even if the disk is full.
     json_paths = [] if json_path is None else [json_path]
     legacy_path = Path(store.location, "scores.json")  # Release 0.1.0 wrote this file. It must not keep stale scores.
-    if legacy_path.is_file() and not summary.unsaved_failures:
+    if is_file(legacy_path) and not summary.unsaved_failures:
         json_paths.append(legacy_path)
     for path in json_paths:
         full_records = with_unsaved_failures(list(_read_records(grid, store)), summary.unsaved_failures)

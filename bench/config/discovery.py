@@ -18,6 +18,7 @@ from typing import Any
 import baselines
 from bench.errors import PluginError, wrap_errors
 from generators.api import MethodInfo
+from generators.paths import exists, is_dir, is_file, is_symlink, list_folder
 from metrics.registry import find_entry_points
 
 SHARED_MODULES = frozenset(
@@ -44,9 +45,9 @@ def list_user_modules() -> list[Path]:
     installed = _list_installed_names()
     if installed == SHARED_MODULES:  # The benchmark is not installed, so its own methods would look like the user's.
         return []
-    paths = [path for folder in baselines.__path__ for path in sorted(Path(folder).glob("[!.]*"))]
+    paths = [path for folder in baselines.__path__ for path in list_folder(Path(folder), "[!.]*")]
     ignored = {*installed, "__pycache__"}
-    return [path for path in paths if path.name not in ignored and (path.suffix == ".py" or path.is_dir())]
+    return [path for path in paths if path.name not in ignored and (path.suffix == ".py" or is_dir(path))]
 
 
 def _list_installed_names() -> frozenset[str]:
@@ -55,8 +56,10 @@ def _list_installed_names() -> frozenset[str]:
     for entry in find_entry_points("bench.methods"):
         if entry.module.startswith("baselines."):
             _, name, *submodules = entry.module.split(".")
-            is_file = not submodules and any(Path(folder, f"{name}.py").is_file() for folder in baselines.__path__)
-            names.add(f"{name}.py" if is_file else name)
+            is_single_file = not submodules and any(
+                is_file(Path(folder, f"{name}.py")) for folder in baselines.__path__
+            )
+            names.add(f"{name}.py" if is_single_file else name)
     return SHARED_MODULES | names
 
 
@@ -183,22 +186,22 @@ def _declares_method(source: bytes) -> bool:
 
 def list_code_files(path: Path) -> list[Path]:
     """Return the Python files of a user's file or package, without the snapshots of the code that loggers write."""
-    if not path.is_dir():
+    if not is_dir(path):
         return list_python_files(path)
     children = [child for child in _list_children(path) if not _is_output_folder(child)]
     return [file for child in children for file in list_code_files(child)]
 
 
 def _is_output_folder(path: Path) -> bool:
-    return path.name in OUTPUT_FOLDERS and not (path / "__init__.py").exists()
+    return path.name in OUTPUT_FOLDERS and not exists(path / "__init__.py")
 
 
 def _list_children(folder: Path) -> list[Path]:
-    return [child for child in sorted(folder.glob("[!.]*")) if child.is_file() or not child.is_symlink()]
+    return [child for child in list_folder(folder, "[!.]*") if is_file(child) or not is_symlink(child)]
 
 
 def list_python_files(path: Path) -> list[Path]:
     """Return the Python files at or below a path, without hidden files, dangling links and links to folders."""
-    if not path.is_dir():
+    if not is_dir(path):
         return [path] if path.suffix == ".py" else []
     return [file for child in _list_children(path) for file in list_python_files(child)]

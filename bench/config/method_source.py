@@ -18,6 +18,7 @@ from bench.config.importing.loading import import_entry_point, import_plugin_fil
 from bench.config.importing.scopes import get_scope
 from bench.errors import PluginError, TransientStorageError
 from generators.api import MethodInfo
+from generators.paths import exists, is_file
 
 
 @dataclass(frozen=True)
@@ -50,8 +51,8 @@ class MethodSource:
             return self
         planned = Path(self.location)
         own = PACKAGE_ROOT / "baselines" / planned.name
-        path = planned if os.access(planned, os.R_OK) and not own.exists() else own
-        if self.code and not (path.is_file() and path.read_bytes() == self.code):
+        path = planned if os.access(planned, os.R_OK) and not exists(own) else own
+        if self.code and not (is_file(path) and path.read_bytes() == self.code):
             return replace(self, kind="file", location=str(own))
         return replace(self, location=str(path), files=tuple(path / file.relative_to(planned) for file in self.files))
 
@@ -94,7 +95,7 @@ def locate_method(plugin: Plugin[MethodInfo]) -> MethodSource:
     if path is None:
         return replace(locate_class(plugin.cls, from_section=bool(plugin.digest)), info=plugin.info)
     if plugin.is_discovered:
-        code = path.read_bytes() if path.is_file() else b""
+        code = path.read_bytes() if is_file(path) else b""
         if hashlib.sha256(code).hexdigest() != plugin.digest:  # It is a package, or was edited since its import.
             code = b""
         return MethodSource("user", "module", str(path), plugin.info, plugin.digest, code, files=plugin.files)

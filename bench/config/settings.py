@@ -38,6 +38,7 @@ from bench.config.relative_paths import describe_relative_paths, with_absolute_p
 from bench.config.typed_values import get_defaults, read_section
 from bench.config.value_types import read_annotation
 from bench.errors import ConfigError, PluginError, wrap_errors
+from generators.paths import is_file, list_files_below
 from generators.supervision.redaction import are_equal_as_stored, has_hidden, redact_settings, restore_hidden
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics._compat.signatures import rename_arguments
@@ -336,10 +337,9 @@ def _hash_weights(location: str) -> str:
     except MissingWeightsError:
         return "missing"
     digest = hashlib.sha256()
-    for path in sorted([folder] if folder.is_file() else folder.rglob("*"), key=Path.as_posix):
-        if path.is_file():
-            digest.update(path.relative_to(folder).as_posix().encode())
-            digest.update(_hash_file(path))
+    for path in sorted([folder] if is_file(folder) else list_files_below(folder), key=Path.as_posix):
+        digest.update(path.relative_to(folder).as_posix().encode())
+        digest.update(_hash_file(path))
     return digest.hexdigest()[:12]
 
 

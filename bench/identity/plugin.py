@@ -35,6 +35,7 @@ from bench.identity.comparison import (
 )
 from bench.identity.named_files import IGNORED_SETTINGS, find_program_files, find_setting_files, without_outputs
 from bench.identity.program_libraries import select_program_libraries
+from generators.paths import is_dir
 from metrics.api import MetricInfo
 
 MAX_HASHED_BYTES = 2**37
@@ -146,7 +147,7 @@ class Identity:
     def _list_package_files(self) -> dict[str, Path]:
         """Return the user's package in `baselines/` that defines the method, followed by its Python files."""
         package = self._log.source
-        if package is None or not package.is_dir():
+        if package is None or not is_dir(package):
             return {}
         origin = PurePosixPath(format_origin(package))
         paths = (package, *list_code_files(package))
@@ -223,7 +224,7 @@ class Identity:
         versions = read_versions(self._started)
         # Large files are hashed now, because training may overwrite them while the first video is generated.
         self._log.named |= {path: version for path, version in versions.items() if version.fingerprint}
-        self._folder_names = {name: path.resolve().name for name, path in self._started.items() if path.is_dir()}
+        self._folder_names = {name: path.resolve().name for name, path in self._started.items() if is_dir(path)}
         outdated = self._list_outdated_code()
         for path in outdated:
             self._log.used[path] = FileVersion(path)
@@ -314,7 +315,7 @@ class Identity:
                 files[name] = next(filter(read_state, candidates), candidates[0])
         missing = {name: path for name, path in files.items() if path not in self._current}
         self._current |= {path: version.fingerprint for path, version in read_versions(missing).items()}
-        self._current |= {path: path.resolve().name for path in missing.values() if path.is_dir()}
+        self._current |= {path: path.resolve().name for path in missing.values() if is_dir(path)}
         return {name: self._current[path] for name, path in files.items() if self._current.get(path)}
 
     def list_newer_files(self, result: Path, stored: Fingerprints | None) -> list[str]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, join_words
-from bench._system.portability import remove_common_folder
+from bench._system.portability import get_stem, remove_common_folder
 from bench.config.prompt import Prompt, normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
@@ -164,8 +164,8 @@ def _choose_unique_names(paths: Sequence[str]) -> dict[str, str]:
     relative = dict(zip(paths, remove_common_folder([absolute_path(path) for path in paths]), strict=True))
     names: dict[str, str] = {}
     for candidates in (
-        {path: Path(path).stem for path in paths},
-        {path: str(Path(name).with_suffix("")) for path, name in relative.items()},
+        {path: get_stem(path) for path in paths},
+        {path: str(Path(name).with_name(get_stem(name))) for path, name in relative.items()},
         relative,
         {path: path for path in paths},
     ):

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, log_message, muted_messages
 from bench._system.containers import group_by
+from bench._system.portability import get_stem
 from bench.config.protocol import VideoRequirements
 from bench.errors import ConfigError
 from bench.inputs.embedded import (
@@ -299,7 +300,7 @@ def _check_ids_against_names(videos: Sequence[VideoEntry], matched: Sequence[Lis
         return
     by_name = None
     with suppress(ConfigError):  # Ambiguous names are not evidence against the ids.
-        by_name = pair_videos(VideoNames("", tuple(Path(video.path).stem for video in videos)), PromptList("", texts))
+        by_name = pair_videos(VideoNames("", tuple(get_stem(video.path) for video in videos)), PromptList("", texts))
     if by_name is not None and by_name.rule != IN_ORDER and by_name.texts != tuple(prompt.text for prompt in matched):
         raise ConfigError(
             "the ids in the manifest seem to be row numbers, because the file names indicate other prompts. Remove the "
@@ -453,7 +454,7 @@ def _pair_models(
         check_embedded_prompts(paired, inferred=True)
         warn_of_strays(videos, prompts[0].text)
         return [apply_pattern_seed(video, name_pattern) for video in paired]
-    texts = _choose_texts_to_match(prompts, [Path(video.path).stem for video in videos])
+    texts = _choose_texts_to_match(prompts, [get_stem(video.path) for video in videos])
     first_line_by_text = {text: line for line, text in reversed(list(enumerate(texts)))}
     listing = PromptList(label, texts, [prompt.cells for prompt in prompts])
     paired = []

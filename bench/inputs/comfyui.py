@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from generators.paths import is_file
 from generators.seeds import parse_seed
 from metrics.decoding.images import pillow_errors
 
@@ -142,7 +143,7 @@ def _load_json(value: object) -> object:
 def _may_contain_graph(path: Path) -> bool:
     """Search both ends of a file for a graph's keys, which is much faster than opening it as a video."""
     with suppress(OSError):  # An unreadable video fails later, with its reason.
-        if path.is_file():
+        if is_file(path):
             with path.open("rb") as file:
                 head = file.read(SEARCHED_BYTES)
                 file.seek(max(len(head), os.fstat(file.fileno()).st_size - SEARCHED_BYTES))

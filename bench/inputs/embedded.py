@@ -16,6 +16,7 @@ from bench.inputs.pairing.ambiguity import quote_prompt
 from bench.inputs.pairing.by_list import pair_by_list
 from bench.inputs.pairing.by_pattern import read_fields
 from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
+from generators.paths import is_dir
 from generators.seeds import parse_seed
 from metrics.decoding.sources import absolute_path
 
@@ -70,7 +71,7 @@ def get_relative_name(video: VideoEntry) -> str:
     """Return the path of a video relative to its model's folder, without the file extension."""
     path = absolute_path(video.path)
     name = path.relative_to(video.model_folder) if video.model_folder in path.parents else Path(path.name)
-    return str(name if path.is_dir() else name.with_name(name.stem))
+    return str(name if is_dir(path) else name.with_name(name.stem))
 
 
 def pair_by_embedded_prompts(embedded: Sequence[str], videos: VideoNames, listing: PromptList) -> Pairing | None:

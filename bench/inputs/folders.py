@@ -23,6 +23,7 @@ from bench.errors import ConfigError
 from bench.inputs.file_names import select_prompt_folders
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.store.files import is_visible
+from generators.paths import exists, is_dir, is_file, is_symlink
 from metrics.decoding.arrays import array_videos
 from metrics.decoding.images import IMAGE_EXTENSIONS, pillow_errors
 from metrics.decoding.natural_order import natural_order
@@ -85,10 +86,10 @@ def discover_videos(argument: str) -> DiscoveredVideos:
         )
     if _is_glob(argument):
         raise ConfigError(f"no videos to score: nothing matches {escape_text(argument)}. Check the pattern")
-    if path.suffix.lower() in ARCHIVE_EXTENSIONS and path.is_file():
+    if path.suffix.lower() in ARCHIVE_EXTENSIONS and is_file(path):
         raise ConfigError(f"{escape_text(argument)} is an archive. Unpack it, and pass the folder")
     may_hold_frames = any(
-        not entry.is_dir() and entry.suffix.lower() not in TABLE_EXTENSIONS for entry in list_visible_entries(path)
+        not is_dir(entry) and entry.suffix.lower() not in TABLE_EXTENSIONS for entry in list_visible_entries(path)
     )
     if not may_hold_frames and path.suffix.lower() not in VIDEO_EXTENSIONS | ANIMATED_IMAGE_EXTENSIONS:
         check_video_path(argument)
@@ -110,7 +111,7 @@ def _is_empty_folder(path: Path) -> bool:
     if not os.path.isdir(path):  # noqa: PTH112 - Path.is_dir raises if the name is too long.
         return False
     return all(
-        _is_empty_folder(entry) if entry.is_dir() else entry.suffix.lower() in (*TABLE_EXTENSIONS, ".log")
+        _is_empty_folder(entry) if is_dir(entry) else entry.suffix.lower() in (*TABLE_EXTENSIONS, ".log")
         for entry in list_visible_entries(path)
     )
 
@@ -131,7 +132,7 @@ def check_video_path(path: str) -> None:
     """Raise ConfigError unless a path is an existing file or a folder of images."""
     if not os.path.lexists(stored_file(Path(path))):
         raise ConfigError(f"no such file or folder: {escape_text(path)}; check the path")
-    if Path(path).is_dir() and not _contains_images(Path(path)):
+    if is_dir(Path(path)) and not _contains_images(Path(path)):
         raise ConfigError(f"{escape_text(path)} contains no videos; check the path")
 
 
@@ -144,7 +145,7 @@ def list_visible_entries(folder: Path) -> list[Path]:
 def _scan_folder(folder: Path) -> Sequence[str]:
     """Return the videos in a folder, or else in its subfolders. A folder with the frames of one video has none."""
     entries = list_visible_entries(folder)
-    files = [entry for entry in entries if not entry.is_dir()]
+    files = [entry for entry in entries if not is_dir(entry)]
     videos = [file for file in files if file.suffix.lower() in VIDEO_EXTENSIONS or _is_broken_link(file)]
     video_stems = {video.stem for video in videos}  # An image with the same name as a video is its thumbnail.
     images = [file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS and file.stem not in video_stems]
@@ -166,7 +167,7 @@ def _scan_folder(folder: Path) -> Sequence[str]:
 
 
 def _is_broken_link(path: Path) -> bool:
-    return path.is_symlink() and not path.exists()
+    return is_symlink(path) and not exists(path)
 
 
 def _is_animated(path: Path) -> bool:

@@ -22,6 +22,7 @@ from bench.errors import ConfigError
 from bench.inputs.file_names import find_prompts_in_names, is_prompt_name, select_prompt_folders
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.pairing import VideoNames
+from generators.paths import is_dir
 from metrics.decoding.sources import absolute_path
 
 MAX_NAME_LENGTH = 64
@@ -236,7 +237,7 @@ def _find_ancestor(folder: Path, skip: Collection[str]) -> Path:
 
 def _make_relative_names(paths: Sequence[Path], folder: Path, prompts: Sequence[str]) -> tuple[str, ...]:
     """Return paths relative to a folder, without extensions or a shared last part: `3/video.mp4` becomes `3`."""
-    names = [[*path.relative_to(folder).parts[:-1], path.name if path.is_dir() else path.stem] for path in paths]
+    names = [[*path.relative_to(folder).parts[:-1], path.name if is_dir(path) else path.stem] for path in paths]
     while len(names) > 1 and all(len(parts) > 1 for parts in names) and len({parts[-1] for parts in names}) == 1:
         if find_prompts_in_names([names[0][-1]], prompts)[0]:  # The shared part is the prompt.
             break

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
+from bench._system.portability import get_stem
 from bench._system.urls import require_local_input
 from bench.config.prompt import DIMENSION_PREFIX, Prompt, PromptSet, normalize_prompt
 from bench.errors import ConfigError
@@ -54,6 +55,7 @@ from bench.inputs.tables.text_prompts import parse_caption
 from bench.inputs.times import find_time_labels
 from bench.inputs.unread_fields import describe_unread_fields, format_warning, read_video_rows
 from bench.store.files import is_visible
+from generators.paths import is_file
 from metrics.decoding.natural_order import natural_order
 
 INLINE_PROMPTS_LABEL = "own prompts"
@@ -269,7 +271,7 @@ def _read_rows(source: str | Sequence[str], one_video: bool = False, bars_join_p
     if _is_inline_prompt(source):
         log_message(f"note: one prompt for all: {escape_text(source)}")
         return _read_rows([source])
-    if path.is_file():
+    if is_file(path):
         raise ConfigError(
             f"unknown prompts {source!r}: unsupported file extension. Save it as .txt with one prompt per line, or .csv"
         )
@@ -297,7 +299,7 @@ def _read_caption_folder(folder: Path) -> list[Row]:
 
 def _attach_video_names(rows: Sequence[Row], file: Path) -> Sequence[Row]:
     """Add the lines of `file` as an extra column, if the file exists and has one line per row."""
-    text = decode_text(read_file_bytes(file, VIDEO_LIST_FILE), VIDEO_LIST_FILE)[0] if file.is_file() else ""
+    text = decode_text(read_file_bytes(file, VIDEO_LIST_FILE), VIDEO_LIST_FILE)[0] if is_file(file) else ""
     names = [line.strip() for line in text.split("\n") if line.strip()]
     if len(names) != len(rows):
         return rows
@@ -400,7 +402,9 @@ def find_caption_file(video: Path) -> Path | None:
     or DiTCtrl named, it may also be the `prompt.txt` or the `params.yaml` in the same folder.
     """
     endings = (".txt", f"{video.suffix}.txt", ".caption", LONGLIVE_SUFFIX, *SETTINGS_EXTENSIONS)
-    names = [f"{video.stem}{ending}" for ending in endings]
+    names = [f"{get_stem(video)}{ending}" for ending in endings]
+    if video.name.endswith("."):  # The period of a folder such as `A fox runs.` may also start the extension.
+        names += [f"{video.name.removesuffix('.')}{ending}" for ending in endings]
     if SVI_VIDEO_NAME.fullmatch(video.stem):
         names.append(SVI_FILE)
     if DITCTRL_VIDEO_NAME.fullmatch(video.stem):

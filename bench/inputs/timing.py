@@ -16,6 +16,7 @@ from itertools import product
 from pathlib import Path, PurePath
 
 from bench._system.console import abbreviate, escape_text, log_message, to_one_line
+from bench._system.portability import get_stem
 from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import normalize_integer
 from bench.inputs.tables.columns import TableSchema
@@ -51,7 +52,7 @@ def match_timings(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
     videos_by_tail: dict[PurePath, set[str]] = defaultdict(set)
     for video in (cell.external.path for cell in cells if cell.external is not None):
         *folders, name = PurePath(video).parts
-        for start, last in product(range(len(folders) + 1), (name, PurePath(name).stem)):
+        for start, last in product(range(len(folders) + 1), (name, get_stem(name))):
             videos_by_tail[PurePath(*folders[start:], last)].add(video)
 
     source = f"{TIMING_SCHEMA.kind} {escape_text(str(file))}"

@@ -29,6 +29,7 @@ from bench.store.records import Record
 from bench.store.renaming import Rename, count_videos, rename_in_run_info
 from bench.store.run_info import RunInfo
 from bench.store.store import Store
+from generators.paths import is_dir, is_file
 from metrics.decoding.sources import absolute_path, stored_file
 
 
@@ -193,7 +194,7 @@ def _list_video_paths(
     digests_by_folder: dict[Path, dict[Path, str]] = defaultdict(dict)
     for video, folder in zip(videos, list_model_folders(videos), strict=True):
         path = absolute_path(video.path)
-        if path.is_dir() or (path.is_file() and size_on_disk(path) in missing_sizes):
+        if is_dir(path) or (is_file(path) and size_on_disk(path) in missing_sizes):
             digests_by_folder[folder][path] = store.hash_if_readable(path, None).sha256
     owners = {Path(folder): method for method, folder in run.folders.items()}
     for method, own in records_by_method.items():

@@ -13,6 +13,7 @@ from bench.errors import StoreError
 from bench.store.files import read_json, write_json
 from bench.store.mounts import atomic_seekable_write
 from bench.store.store import Store
+from generators.paths import is_file, is_symlink
 
 FILE_LIST = ".files.json"
 """Name of the file that lists everything the last report wrote, and its options."""
@@ -42,7 +43,7 @@ class ReportFolder:
                 f"{path}: cannot be written ({cause.strerror}). Make the results folder writable, or use --out."
             ) from cause
         for name in SUBFOLDERS:
-            if (path / name).is_symlink():
+            if is_symlink(path / name):
                 (path / name).unlink()
 
     @contextmanager
@@ -62,10 +63,10 @@ class ReportFolder:
     def keep_existing(self, name: str) -> bool:
         """Keep a file from an earlier report as part of this one. Return False if the file does not exist."""
         path = self.path / name
-        exists = path.is_file() and not path.is_symlink()
-        if exists:
+        is_kept = is_file(path) and not is_symlink(path)
+        if is_kept:
             self.written.add(name)
-        return exists
+        return is_kept
 
     def remove_stale_files(self, options: Mapping[str, object] | None = None) -> None:
         """Delete the files that the previous report wrote and this one did not, such as those of an omitted model.
@@ -78,7 +79,7 @@ class ReportFolder:
         for name in set(list_report_files(self.path)) - self.written:
             path = self.path / name
             is_inside = path.resolve().is_relative_to(self.path.resolve())
-            if is_inside and path.is_file():
+            if is_inside and is_file(path):
                 try:
                     retry_while_open(path.unlink)
                 except OSError as cause:

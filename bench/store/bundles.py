@@ -16,6 +16,7 @@ from bench.errors import ConfigError, StoreError
 from bench.store.files import check_format, file_digest, is_visible
 from bench.store.folder import create_local_folder
 from bench.store.store import Store, find_latest_run, open_store
+from generators.paths import is_file, list_files_below
 
 BUNDLE_FORMAT = "longvideo-bench bundle 1"
 """The value of `format` in bundle.json."""
@@ -74,7 +75,7 @@ def open_records(run: str) -> Store:
 
 def is_bundle(run: str) -> bool:
     """Return whether a path or address names a bundle."""
-    return run.endswith(".zip") or Path(run).is_file()  # A results folder is never a file.
+    return run.endswith(".zip") or is_file(Path(run))  # A results folder is never a file.
 
 
 def unpack(bundle: Path, into: Path, records_only: bool = False) -> Store:
@@ -93,7 +94,7 @@ def unpack(bundle: Path, into: Path, records_only: bool = False) -> Store:
                 raise StoreError(f"{bundle}: unpacks to more than {size_limit / 2**20:.0f} MiB, too much for its size")
             names = [name for name in archive.namelist() if not records_only or RECORD_FILES.search(name)]
             archive.extractall(unpacked, names)  # extractall never writes outside the target folder.
-        extracted = {path.relative_to(unpacked): path for path in unpacked.rglob("*") if path.is_file()}
+        extracted = {path.relative_to(unpacked): path for path in list_files_below(unpacked)}
         files = {name: path for name, path in extracted.items() if all(map(is_visible, name.parts))}
         listings = sorted((name for name in files if name.name == LISTING_FILE), key=lambda name: len(name.parts))
         if not listings:

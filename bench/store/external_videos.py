@@ -12,6 +12,7 @@ from bench._system.file_state import FileState, is_settled
 from bench.errors import CorruptFileError, StoreError, raise_if_transient
 from bench.store.files import file_digest, find_file, retry_transient
 from bench.store.records import Record
+from generators.paths import is_dir, is_file
 from metrics.decoding import DEFAULT_FPS, frame_files
 from metrics.decoding.rates import DELAY_STEPS, with_rounding
 from metrics.decoding.revisions import READER_REVISION, change_since_first_revision
@@ -66,7 +67,7 @@ def video_exists(path: str) -> bool:
 
 
 def _list_files(path: Path) -> list[Path]:
-    return frame_files(path) if path.is_dir() else [stored_file(path)]
+    return frame_files(path) if is_dir(path) else [stored_file(path)]
 
 
 def truncation_flag(count: int) -> str:
@@ -132,14 +133,14 @@ def _delay_step(record: Record) -> float:
 
 def video_digest(path: Path) -> str:
     """Return the SHA-256 of a video file, or a hash of a folder's images and their order."""
-    return file_digest(path) if path.is_file() else content_hash(path)
+    return file_digest(path) if is_file(path) else content_hash(path)
 
 
 def hash_video(path: Path, num_frames: int | None) -> HashedFiles:
     """Compute all hashes of a video in one pass over its files."""
     marks = stat_fingerprint(path)
     hashes = file_hashes(path)
-    sha256 = hashes[0].hex() if path.is_file() else content_name(hashes, None)
+    sha256 = hashes[0].hex() if is_file(path) else content_name(hashes, None)
     return HashedFiles(content_name(hashes, num_frames), sha256, marks)
 
 

@@ -42,6 +42,7 @@ from bench._system.portability import (
 from bench.config.provenance import current_release
 from bench.errors import TRANSIENT_ERRNOS, ConfigError, CorruptFileError, StoreError, TransientStorageError
 from generators.file_systems import FILE_SYNC_FAULTS, STORAGE_FAULTS, acquire_lock, make_lock, skip_if_unsupported
+from generators.paths import exists, is_dir, is_file
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -269,15 +270,15 @@ def check_output(path: Path, option: str, ending: str, made: Path) -> None:
         made: A folder that the command will create, and that therefore need not exist yet.
     """
     parent = path.absolute().parent
-    while not parent.exists() and parent in (made.absolute(), *made.absolute().parents):
+    while not exists(parent) and parent in (made.absolute(), *made.absolute().parents):
         parent = parent.parent
     probe = _temporary_path(parent, path.name)
     try:
-        if path.is_dir():
+        if is_dir(path):
             raise ConfigError(f"{option} {path}: this is a folder; specify a file")
         if path.suffix != ending:
             raise ConfigError(f"{option} {path}: the file name must end in {ending}")
-        if path.exists() and not path.is_file():
+        if exists(path) and not is_file(path):
             raise ConfigError(f"{option} {path}: this is a pipe or a device; specify a regular file")
         probe.touch()
         probe.unlink()
@@ -447,7 +448,7 @@ def _remove_if_abandoned(path: Path) -> None:
         return
     temporary = path.with_name(path.name.removesuffix(WRITER_LOCK)) if path.name.startswith(".tmp-") else path
     if path.name.startswith(f".tmp-{_machine_id()}."):
-        if not path.exists() or may_have_other_writer(path):  # A lock is removed with its temporary file.
+        if not exists(path) or may_have_other_writer(path):  # A lock is removed with its temporary file.
             return
         lock = temporary.with_name(temporary.name + WRITER_LOCK)
         try:
@@ -465,7 +466,7 @@ def _remove_if_abandoned(path: Path) -> None:
 
 
 def _remove_if_old(path: Path, temporary: Path) -> None:
-    written = temporary if temporary.exists() else path  # A lock stays as long as its temporary file does.
+    written = temporary if exists(temporary) else path  # A lock stays as long as its temporary file does.
     if time.time() - written.lstat().st_mtime > ABANDONED_AFTER_SECONDS:
         path.unlink()
 

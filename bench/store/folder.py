@@ -43,6 +43,7 @@ from bench.store.files import (
     write_bytes,
 )
 from bench.store.storage_errors import is_denied, is_failed_condition, is_permanent, is_unknown_condition
+from generators.paths import list_folder
 
 LOCAL_FOLDER_PREFIX = "longvideo-bench-run-"
 """The name prefix of temporary folders. Each has a lock file next to it, which the running process holds."""
@@ -104,7 +105,8 @@ class Folder:
 
     def list_names(self, prefix: str) -> list[str]:
         """Return the names of the files that start with `prefix`."""
-        return [path.relative_to(self.path).as_posix() for path in self.path.glob(f"{prefix}*")]
+        pattern = self.path / f"{prefix}*"
+        return [path.relative_to(self.path).as_posix() for path in list_folder(pattern.parent, pattern.name)]
 
     def modification_time(self, name: str) -> int:
         """Return the time in nanoseconds at which an existing file was last written."""

@@ -46,6 +46,7 @@ from bench.store.relocation import Relocation
 from bench.store.run_info import RunInfo, external_methods, read_info, read_secrets, write_info
 from bench.store.scored_files import ScoredFiles
 from generators.api import Frames, InitialChunk
+from generators.paths import is_file, list_files_below
 from generators.supervision.redaction import find_secrets
 from metrics.decoding import ColorConversion, read_frames
 from metrics.decoding.sources import absolute_path, find_existing_spelling, stored_file
@@ -135,7 +136,7 @@ class Store:
                     self._files.remove(name)
         except StoreError as error:
             log_message(f"warning: outdated files of the earlier report remain. {error}")
-        files = [path for path in sorted(page.parent.rglob("*")) if path.is_file() and path != page]
+        files = [path for path in list_files_below(page.parent) if path != page]
         for name in [path.relative_to(self.path).as_posix() for path in (*files, page)]:
             self._files.upload(name)
         return self._files.address(name)
@@ -561,7 +562,7 @@ def open_store(location: str, records: bool = True) -> Store:
     Workers need only the records of their own cells. If they converted the folder too, they would overwrite run.json.
     """
     if "://" not in location and (url := find_url(location)):  # `pathlib` has merged its slashes.
-        if not Path(location, "run.json").is_file():
+        if not is_file(Path(location, "run.json")):
             return open_store(url, records)
         log_message(f"warning: {location} is a local folder, not {url}. Move the folder, or pass the URL as a string")
     if "://" in location:

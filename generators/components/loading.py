@@ -16,6 +16,7 @@ from diffusers import AutoencoderKL, DDIMScheduler
 from transformers import CLIPTextModel, CLIPTokenizer, CLIPVisionModelWithProjection
 
 from generators.components.encoders import CLIP_MEAN, CLIP_STD, ImageEncoder, LatentCodec, TextEncoder
+from generators.paths import is_file
 from generators.pipelines import PipelineSettings, load_network, quiet_libraries
 from generators.weights import MissingWeightsError
 
@@ -26,7 +27,7 @@ def find_component(name: str, folders: Sequence[Path]) -> Path:
     """Return the first subfolder called `name` that has a configuration file, searching `folders` in order."""
     config = _CONFIG_FILES.get(name, "config.json")
     for folder in folders:
-        if (folder / name / config).is_file():
+        if is_file(folder / name / config):
             return folder / name
     searched = ", ".join(str(folder) for folder in folders)
     raise MissingWeightsError(
@@ -54,7 +55,7 @@ def load_image_encoder(folders: Sequence[Path], settings: PipelineSettings) -> I
     model = load_network(CLIPVisionModelWithProjection, folder, settings).to(settings.device).eval()
     preprocessor_config = folder.parent / "feature_extractor" / "preprocessor_config.json"
     values: dict[str, Any] = (
-        json.loads(preprocessor_config.read_text(encoding="utf-8")) if preprocessor_config.is_file() else {}
+        json.loads(preprocessor_config.read_text(encoding="utf-8")) if is_file(preprocessor_config) else {}
     )
     return ImageEncoder(model, tuple(values.get("image_mean", CLIP_MEAN)), tuple(values.get("image_std", CLIP_STD)))
 

@@ -21,6 +21,7 @@ from generators.checkpoints import CheckpointError
 from generators.components.derived_network import CONFIG_FILE, load_derived_network, required_base_fingerprint
 from generators.components.encoders import LatentCodec, TextEncoder
 from generators.components.loading import find_component, load_codec, load_text_encoder
+from generators.paths import is_file
 from generators.pipelines import PipelineSettings, load_network, torch_dtype
 from generators.streaming_t2v.ablations import network_class
 from generators.streaming_t2v.checkpoint import convert_refiner, convert_streaming
@@ -146,7 +147,7 @@ def load_refiner_parts(
     """
 
     def has_component(name: str) -> bool:
-        return (folder / name / "config.json").is_file()
+        return is_file(folder / name / "config.json")
 
     return (
         load_refiner_unet(folder, replace(settings, dtype=dtype or settings.dtype)),

@@ -20,6 +20,7 @@ import unicodedata
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path, PurePosixPath, PureWindowsPath
 
+from generators.paths import exists, is_dir, is_file
 from generators.training_data.caption_tables import (
     CSV_EXTENSIONS,
     EXPECTED_COLUMNS,
@@ -44,7 +45,7 @@ def find_captioned_videos(source: Path) -> dict[Path, str]:
     """Return the caption of each video below a folder, or of each video that a table lists. Warn about the others."""
     skipped = SkippedInputs()
     try:
-        return _read_folder(source, skipped) if source.is_dir() else _read_table(source, skipped)
+        return _read_folder(source, skipped) if is_dir(source) else _read_table(source, skipped)
     finally:
         skipped.print_warnings()
 
@@ -179,9 +180,9 @@ def _list_files(folder: Path, visited: set[Path], *, skip_forbidden: bool = Fals
     if skip_forbidden and not os.access(folder, os.R_OK | os.X_OK):
         return
     for path in sorted(path for path in folder.iterdir() if not path.name.startswith(".")):
-        if path.is_file() or not path.exists():  # A broken link is reported when it is opened.
+        if is_file(path) or not exists(path):  # A broken link is reported when it is opened.
             yield path
-        elif path.is_dir() and path.resolve() not in visited:
+        elif is_dir(path) and path.resolve() not in visited:
             yield from _list_files(path, visited, skip_forbidden=skip_forbidden)
 
 

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from generators.paths import exists, is_file, is_symlink
 from generators.weights.integrity import find_damaged_files
 from generators.weights.large_files import count_downloaded_bytes, download_in_ranges
 from generators.weights.locations import (
@@ -108,7 +109,7 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     from huggingface_hub import HfApi, constants
 
     local = find_in_weights_dir(entry, weights_dir) if weights_dir else find_weights(entry)
-    if local is not None and not incomplete_marker(local).exists():
+    if local is not None and not exists(incomplete_marker(local)):
         if constants.HF_HUB_OFFLINE:  # Only pinned hashes and headers can be checked, and nothing can be repaired.
             verify_checksums(local, entry)
             _check_files_complete(local, entry)
@@ -227,7 +228,7 @@ def _fetch_github(entry: Weights, weights_dir: str) -> Path:
     """Download a small file from a GitHub repository. It gets its final name only after its hash is verified."""
     (name,) = entry.files
     folder = Path(weights_dir) / entry.repository if weights_dir else torch_checkpoints()
-    if (folder / name).is_file():
+    if is_file(folder / name):
         verify_checksums(folder, entry)
         return folder / name
     url = GITHUB_FILE_URL.format(repository=entry.repository, revision=entry.revision, name=name)
@@ -249,7 +250,7 @@ def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
 
     (name,) = entry.files
     folder = Path(weights_dir) / "torchvision" if weights_dir else torch_checkpoints()
-    if not (folder / name).is_file():
+    if not is_file(folder / name):
         _check_disk_space(int(entry.size_gb * 1e9), folder, entry)
         url = get_weight(entry.repository).url
         digest = entry.sha256[name]
@@ -261,7 +262,7 @@ def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
 
 
 def _is_complete(file: Path, size: int | None) -> bool:
-    return file.is_file() and size in (None, file.stat().st_size)
+    return is_file(file) and size in (None, file.stat().st_size)
 
 
 def _is_linked_by_user(file: Path, weights_dir: str) -> bool:
@@ -272,7 +273,7 @@ def _is_linked_by_user(file: Path, weights_dir: str) -> bool:
     """
     from huggingface_hub import constants
 
-    if not (file.exists() or file.is_symlink()):
+    if not (exists(file) or is_symlink(file)):
         return False
     root = Path(weights_dir or constants.HF_HUB_CACHE)
     relative = file.relative_to(root)
@@ -351,7 +352,7 @@ def _check_files_exist(entry: Weights, names: list[str]) -> None:
 
 def _check_disk_space(needed: int, destination: Path, entry: Weights) -> None:
     """Raise MissingWeightsError if the destination's disk has less than `needed` bytes free."""
-    existing = next(folder for folder in (destination.absolute(), *destination.absolute().parents) if folder.exists())
+    existing = next(folder for folder in (destination.absolute(), *destination.absolute().parents) if exists(folder))
     free = shutil.disk_usage(existing).free
     if needed > free:
         raise MissingWeightsError(
@@ -387,6 +388,7 @@ def _download_error(error: Exception, entry: Weights, destination: Path, weights
     if isinstance(cause, HfHubHTTPError):
         problem = _describe_http_status(cause.response.status_code, cause.response.reason_phrase, entry, destination)
     elif isinstance(cause, urllib.error.HTTPError):
+        cause.close()  # It holds the response.
         problem = _describe_http_status(cause.code, cause.reason, entry, destination)
     elif isinstance(error, RuntimeError):
         problem = f"{error}; set HF_HUB_DISABLE_XET=1 to download without the Hub's Xet storage, or {RETRY_HINT}"

@@ -13,6 +13,8 @@ from fnmatch import fnmatch
 from pathlib import Path
 from typing import Any, BinaryIO
 
+from generators.paths import is_dir, is_file
+
 PICKLE_EXTENSIONS = (".ckpt", ".pt", ".pth", ".bin")
 """File extensions of pickled checkpoints."""
 
@@ -36,9 +38,9 @@ _BYTES_PER_ELEMENT = {"Double": 8, "Long": 8, "Float": 4, "Int": 4, "Half": 2, "
 
 def find_damaged_files(path: Path, patterns: Sequence[str] = MODEL_FILES) -> Iterator[tuple[Path, str]]:
     """Yield each damaged file with its problem. In a folder, only visible files that match `patterns` are checked."""
-    if path.is_dir() and not any(path.glob("*")):
+    if is_dir(path) and not any(path.glob("*")):
         yield path, "is an empty folder"
-    for file in [path] if path.is_file() else _list_files(path, patterns):
+    for file in [path] if is_file(path) else _list_files(path, patterns):
         if problem := describe_damage(file):
             yield file, problem
         elif file.name.endswith(".json") and ".index." in file.name:
@@ -53,7 +55,7 @@ def _list_files(folder: Path, patterns: Sequence[str]) -> list[Path]:
     for file in sorted(files):
         name = file.relative_to(folder)
         is_hidden = any(part.startswith(".") for part in name.parts)
-        if not is_hidden and file.is_file() and any(fnmatch(name.as_posix(), pattern) for pattern in patterns):
+        if not is_hidden and is_file(file) and any(fnmatch(name.as_posix(), pattern) for pattern in patterns):
             matching.append(file)
     return matching
 
@@ -65,7 +67,7 @@ def _list_missing_shards(index: Path) -> list[Path]:
     if not isinstance(weight_map, dict):
         return []
     shards = {index.parent / Path(str(name)).name for name in weight_map.values()}
-    missing = sorted(shard for shard in shards if not shard.is_file())
+    missing = sorted(shard for shard in shards if not is_file(shard))
     return missing if len(missing) < len(shards) else []
 
 

@@ -12,6 +12,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any, BinaryIO
 
+from generators.paths import exists, is_file
 from generators.weights.locations import describe_checksum_mismatch
 
 RANGE_BYTES = 2**30
@@ -59,10 +60,10 @@ def download_in_ranges(url: str, file: Path, size: int, sha256: str = "") -> Non
                     raise
                 time.sleep(pause)
     try:
-        if not file.exists():
+        if not exists(file):
             _publish(partial, file, size, sha256)
     except FileNotFoundError:
-        if not file.exists():  # Otherwise, another process has just published it.
+        if not exists(file):  # Otherwise, another process has just published it.
             raise
     partial.unlink(missing_ok=True)
 
@@ -117,4 +118,4 @@ def partial_path(file: Path) -> Path:
 def count_downloaded_bytes(file: Path) -> int:
     """Return how much of a file an interrupted `download_in_ranges` has stored."""
     partial = partial_path(file)
-    return partial.stat().st_size if partial.is_file() else 0
+    return partial.stat().st_size if is_file(partial) else 0

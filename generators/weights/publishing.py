@@ -18,6 +18,7 @@ from pathlib import Path
 import psutil
 
 from generators.file_systems import FILE_SYNC_FAULTS, skip_if_unsupported
+from generators.paths import exists, is_dir, is_symlink, list_files_below
 
 FILE_LIST = ".files"
 """The file in a published folder that names all other files, one per line."""
@@ -31,7 +32,7 @@ MAX_ATTEMPTS = 3
 def publish_folder(target: Path, write: Callable[[Path], object]) -> None:
     """Create `target` with the files that `write` puts into a folder, unless another process creates it first."""
     for attempt in range(1, MAX_ATTEMPTS + 1):
-        if target.is_dir():
+        if is_dir(target):
             return
         draft = _name_draft(target)
         draft.mkdir()
@@ -43,8 +44,8 @@ def publish_folder(target: Path, write: Callable[[Path], object]) -> None:
             _seal_draft(draft)
             draft.rename(target)
         except Exception:
-            may_retry = not (draft / FILE_LIST).exists() and attempt < MAX_ATTEMPTS
-            if not may_retry and not target.is_dir():
+            may_retry = not exists(draft / FILE_LIST) and attempt < MAX_ATTEMPTS
+            if not may_retry and not is_dir(target):
                 raise
         finally:
             shutil.rmtree(draft, ignore_errors=True)
@@ -65,7 +66,7 @@ def _name_draft(target: Path) -> Path:
 
 def _is_abandoned(draft: Path) -> bool:
     target_name = draft.stem.rsplit("~", 1)[0]
-    if draft.with_name(target_name).is_dir():
+    if is_dir(draft.with_name(target_name)):
         return True
     _, _, local_pid = draft.stem.partition(f"@{platform.node()}@")
     if local_pid.isdecimal() and not psutil.pid_exists(int(local_pid)):
@@ -77,11 +78,11 @@ def _is_abandoned(draft: Path) -> bool:
 def _seal_draft(draft: Path) -> None:
     """List a draft's files, apply the umask to them, which safetensors ignores, and flush them to disk."""
     file_list = draft / FILE_LIST
-    files = sorted(path for path in draft.rglob("*") if path.is_file() and path != file_list)
+    files = [path for path in list_files_below(draft) if path != file_list]
     with file_list.open("r+", encoding="utf-8") as listing:  # This mode fails if the draft was removed.
         listing.writelines(f"{file.relative_to(draft).as_posix()}\n" for file in files)
     for file in (*files, file_list):
-        if file.is_symlink():  # Its target belongs to someone else.
+        if is_symlink(file):  # Its target belongs to someone else.
             continue
         with suppress(OSError):  # Some file systems have no modes.
             shutil.copymode(file_list, file)

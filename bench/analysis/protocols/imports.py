@@ -21,6 +21,7 @@ from bench.errors import ConfigError
 from bench.store.files import nan_to_none, read_json, write_json
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
+from generators.paths import exists, list_folder
 from metrics.api import MetricInfo
 
 FOLDER = "imports"
@@ -94,7 +95,7 @@ def save_results(argument: str, run: Path, records: Sequence[Record] = ()) -> No
     target = run / FOLDER / f"{hashlib.sha256(model.encode() + path.read_bytes()).hexdigest()[:16]}.json"
     matched = _match_videos(read_results(content, path.name), _select_finished(records, model))
     hashes = {record.source: record.video_sha256 for record in matched.values() if record.source}
-    if target.exists():  # Repeating a command must not attach the same results to replaced videos.
+    if exists(target):  # Repeating a command must not attach the same results to replaced videos.
         hashes |= read_json(target).get("hashes", {})
     saved = {"file": path.name, "row": model, "time": datetime.now(UTC).isoformat(), "hashes": hashes}
     target.parent.mkdir(exist_ok=True)
@@ -103,7 +104,7 @@ def save_results(argument: str, run: Path, records: Sequence[Record] = ()) -> No
 
 def load_saved_results(run: Path) -> list[SavedResults]:
     """Return the result files that are saved in a results folder, in the order of their import."""
-    contents = {path.name: read_json(path) for path in sorted((run / FOLDER).glob("*.json"))}
+    contents = {path.name: read_json(path) for path in list_folder(run / FOLDER, "*.json")}
     files = []
     for name, saved in sorted(contents.items(), key=lambda item: str(item[1].get("time", ""))):
         results = read_results(saved.get("results", {}), str(saved.get("file", "")))

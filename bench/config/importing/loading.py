@@ -23,6 +23,7 @@ from bench.config.importing.modules import is_shared_name
 from bench.config.importing.scopes import ImportScope, note_program_modules
 from bench.config.importing.spawning import write_stubs
 from bench.errors import PluginError, wrap_errors
+from generators.paths import is_dir, is_file
 
 T = TypeVar("T")
 
@@ -72,7 +73,7 @@ def _find_top_package(file: Path) -> Path | None:
     """Return the folder of the outermost package that contains a file, or None if it is in no package."""
     # A namespace package has no __init__.py. Only the file's relative imports show how far up it reaches.
     depth = max((num_dots for _, num_dots in list_imports(file)), default=0)
-    while depth < len(file.parents) and (file.parents[depth] / "__init__.py").is_file():
+    while depth < len(file.parents) and is_file(file.parents[depth] / "__init__.py"):
         depth += 1
     return file.parents[depth - 1] if 0 < depth < len(file.parents) else None
 
@@ -96,7 +97,7 @@ def _can_use_folder_name(folder: Path, scope: ImportScope) -> bool:
 
 def import_user_module(module: UserModule) -> list[type[Any]]:
     """Import a user's file or package in `baselines/`, and return its methods."""
-    folders = [module.path] if module.path.is_dir() else []
+    folders = [module.path] if is_dir(module.path) else []
     scope = ImportScope(module.path, folders, key=module.path)
     files = module.list_method_files()
     if not files:

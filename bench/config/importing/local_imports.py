@@ -13,6 +13,7 @@ from pathlib import Path
 
 from bench.config.discovery import list_user_modules
 from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT
+from generators.paths import is_file
 
 
 def is_local(path: Path) -> bool:
@@ -140,4 +141,4 @@ def list_module_files(root: Path, parts: Sequence[str]) -> list[tuple[str, Path]
     """Return the name and path of each file below `root` that importing the dotted name `parts` would run."""
     stems = ["/".join(parts[:length]) for length in range(1, len(parts) + 1)]
     names = [stem + ending for stem in stems for ending in (".py", "/__init__.py")]
-    return [(name, root / name) for name in names if (root / name).is_file()]
+    return [(name, root / name) for name in names if is_file(root / name)]

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, log_message, muted_messages, pluralize
-from bench._system.portability import join_arguments, quote_argument
+from bench._system.portability import get_stem, join_arguments, quote_argument
 from bench.errors import ConfigError
 from bench.inputs.file_names import find_prompts_in_names, tokenize_name
 from bench.inputs.manifest import VideoEntry
@@ -294,7 +294,7 @@ def _group_by_words(error: MixedModelsError) -> dict[str, list[str]]:
 
 def warn_of_strays(videos: Sequence[VideoEntry], prompt: str) -> None:
     """Warn if all videos get one prompt, and the names of all but a few contain it."""
-    names = VideoNames("", tuple(Path(video.path).stem for video in videos))
+    names = VideoNames("", tuple(get_stem(video.path) for video in videos))
     for strays in list_strays(names, PromptList("", [prompt])):
         if strays.is_certain:
             files = abbreviate([escape_text(videos[index].path) for index in strays.indices], 3)

@@ -24,6 +24,7 @@ from bench.planning.grid import (
 )
 from bench.store.run_info import EarlierPaths, RunInfo, VideoSet, list_video_sets, without_limits
 from bench.store.store import Store
+from generators.paths import exists
 from generators.supervision.redaction import map_texts
 
 
@@ -74,7 +75,7 @@ def _relocate_name(name: str, moves: Sequence[tuple[str, str]]) -> str:
     for old, new in moves:  # Other files of the project may have moved too.
         old_root, new_root = _find_moved_roots(old, new)
         candidate = f"{new_root}{name.removeprefix(str(old_root))}"
-        if _is_at_or_below(name, str(old_root)) and Path(candidate).exists():
+        if _is_at_or_below(name, str(old_root)) and exists(Path(candidate)):
             return candidate
     return name
 

@@ -21,6 +21,7 @@ from bench.store.files import find_file, list_visible, path_exists
 from bench.store.findings.mixed_videos import find_mixed_videos
 from bench.store.records import Record
 from bench.store.store import Store
+from generators.paths import is_dir, is_symlink
 
 
 @dataclass
@@ -118,7 +119,7 @@ def _list_entries(folder: Path, pattern: str, result: Verification) -> list[Path
     """List a folder without hidden files. A missing folder counts as empty, because archives omit empty folders."""
     entries: list[Path] = []
     with result.collect_errors():
-        if (folder.is_symlink() or path_exists(folder)) and not folder.is_dir():
+        if (is_symlink(folder) or path_exists(folder)) and not is_dir(folder):
             raise CorruptFileError(f"{folder}: not a folder; remove it, and `run` recreates the folder")
         entries += list_visible(folder, pattern)
     return entries

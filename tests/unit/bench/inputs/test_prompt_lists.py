@@ -8,7 +8,7 @@ import pytest
 from bench.config.prompt import PAPER_LABEL, prompts_fingerprint
 from bench.errors import ConfigError
 from bench.inputs import known_lists as module
-from bench.inputs.prompt_lists import list_packaged_sets, load_prompts, read_prompts
+from bench.inputs.prompt_lists import find_caption_file, list_packaged_sets, load_prompts, read_prompts
 from generators.mini.grammar import caption, parse
 from tests.conftest import shared_data
 
@@ -197,3 +197,9 @@ def test_unknown_single_column_header_is_not_read_as_a_prompt(tmp_path: Path, te
 def test_a_title_above_numbered_prompts_changes_no_prompt(tmp_path, title):
     (tmp_path / "list.txt").write_text(f'{title}\n1|"Hi on a sign\n2|a dog runs\n')
     assert [prompt.text for prompt in read_prompts(str(tmp_path / "list.txt"))] == ['"Hi on a sign', "a dog runs"]
+
+
+@pytest.mark.parametrize("caption", ["A fox runs..txt", "A fox runs.txt", "A fox runs..json"])
+def test_a_folder_of_frames_that_ends_in_a_period_has_the_same_caption_on_every_python(tmp_path, caption):
+    (tmp_path / caption).touch()
+    assert find_caption_file(tmp_path / "A fox runs.") == tmp_path / caption
