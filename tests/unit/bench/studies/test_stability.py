@@ -54,7 +54,8 @@ def test_a_label_file_from_a_spreadsheet_is_read(tmp_path):
     (tmp_path / "labels.csv").write_bytes(
         b"\xef\xbb\xbfPath;Source;Severity;Onset seconds;Static\r\na.mp4;x;2;1.5;0\r\n"
     )
-    assert read_labels(tmp_path / "labels.csv") == [Label("a.mp4", "x", 2, 1.5, 0)]
+    (label,) = read_labels(tmp_path / "labels.csv")
+    np.testing.assert_equal(vars(label), vars(Label("a.mp4", "x", 2, 1.5, 0)))  # A missing number is NaN.
 
 
 def make_measured(source, severity, feature):
