@@ -26,6 +26,25 @@ jobs:
       # On the workspace's mount, uv links packages from its cache. Copying them would fill the runner's disk.
       - run: UV_CACHE_DIR="$GITHUB_WORKSPACE/.tox/uv-cache" bash .ci/run
 
+  readme:
+    name: The README's tests on ${{ matrix.os }} with Python ${{ matrix.python }}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest]
+        python: ["3.11", "3.14"]
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          path: My Projécts
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ matrix.python }}
+      - run: python3 -m venv .venv && .venv/bin/pip install -c constraints.txt tox-uv && .venv/bin/tox
+        working-directory: My Projécts
+
   light:
     name: Light installation on ${{ matrix.os }} with Python ${{ matrix.python }}
     runs-on: ${{ matrix.os }}

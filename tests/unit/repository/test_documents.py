@@ -82,6 +82,7 @@ def test_readme_opens_with_two_commands() -> None:
     assert max(map(len, run.splitlines())) <= 80
     assert (first_lines[-1], last_line) == ("  python -m bench run --methods all &&", "  python -m bench report")
     assert tests.endswith("tox\n")
+    assert f"run: {tests}" in (REPOSITORY / ".github/workflows/tests.yml").read_text("utf-8")
 
 
 def test_metrics_page_lists_every_metric_under_its_question_with_its_use() -> None:
