@@ -257,6 +257,7 @@ def gpu(monkeypatch):
 
     monkeypatch.setattr(Exposure, "read", read_or_break)
     monkeypatch.setattr("torch.cuda.is_initialized", lambda: True)
+    monkeypatch.setattr("torch.cuda.random.device_count", lambda: 0)  # Real GPUs have no generators to seed yet.
     monkeypatch.setattr("torch.cuda.synchronize", use_gpu)
     monkeypatch.setattr("torch.cuda.empty_cache", use_gpu)
     return state
