@@ -48,6 +48,7 @@ def build_environment(machines: Sequence[str], folder: Path) -> dict[str, str]:
     if "mac" in machines:
         environment["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), str(_link_mac_programs(folder))])
         environment["TMPDIR"] = f"{_link_temporary_folder(folder)}/"
+        environment["IMITATED_OPEN_FILES"] = "256"
     return environment
 
 

@@ -2,6 +2,7 @@
 
 import errno
 import os
+import resource
 import subprocess
 import sys
 import warnings
@@ -39,6 +40,7 @@ def test_the_machine_resembles_a_mac(tmp_path):
     (tmp_path / "É").touch()
     assert (tmp_path / "e\u0301").exists()
     assert sys.platform == "darwin"
+    assert resource.getrlimit(resource.RLIMIT_NOFILE)[0] == 256
     assert os.strerror(errno.ESTALE) == "Stale NFS file handle"
     assert torch.backends.mps.is_available()
     assert read_stderr("import av, cv2").count("is implemented in both") == 2

@@ -18,7 +18,6 @@ REPOSITORY = Path(__file__).resolve().parents[3]
 OWN_CODE = tuple(f"{REPOSITORY / name}/" for name in ("baselines", "bench", "generators", "metrics", "tests"))
 TEMPORARY_FOLDERS = (os.environ["TMPDIR"], os.path.realpath(os.environ["TMPDIR"])) if "TMPDIR" in os.environ else ()
 
-MAX_OPEN_FILES = 256
 PATH_MAX = 1024
 
 LINUX_FILES = ("/proc/", "/sys/", "/dev/full/", "/dev/shm/")
@@ -175,8 +174,9 @@ def install(import_patches):
     sys.platform = PlatformName(sys.platform)
     linux_strerror = os.strerror
     os.strerror = lambda number: BSD_ERROR_TEXTS.get(number) or linux_strerror(number)
-    soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (min(soft_limit, MAX_OPEN_FILES), hard_limit))
+    if limit := os.environ.pop("IMITATED_OPEN_FILES", None):  # Children inherit the limit, which a command may raise.
+        _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (int(limit), hard_limit))
     import_patches["psutil"].append(remove_linux_process_methods)
     import_patches["torch"].append(add_apple_gpu)
     for name in ("av", "cv2"):
