@@ -10,12 +10,14 @@ starts never see it. A variable that the user has set takes precedence. torch fo
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+import threading
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from functools import wraps
 
 from bench._system.import_hooks import around_extension_loading, on_import
-from bench._system.resources import count_visible_cores, find_thread_limit
+from bench._system.resources import count_usable_cores, count_visible_cores, find_thread_limit
 from bench.config.environment import BLAS_THREADS_VARIABLE, temporary_env
 
 BLAS_VARIABLES = ("OPENBLAS_NUM_THREADS", BLAS_THREADS_VARIABLE, "OMP_NUM_THREADS", "OPENBLAS_DEFAULT_NUM_THREADS")
@@ -71,16 +73,32 @@ class PoolLimit:
     def _limit_opencv(self) -> None:
         import cv2
 
-        if not read_user_size(OPENCV_VARIABLES):
-            cv2.setNumThreads(self.size)
+        is_opencv = hasattr(cv2, "setNumThreads")  # Research code may bring a stub of this name.
+        if is_opencv and not read_user_size(OPENCV_VARIABLES):
+            cv2.setNumThreads(min(self.size, count_usable_cores()))
 
     def _limit_tokenizers(self) -> None:
-        """Start the pool with an empty batch. The library has no function that sets its size."""
+        """Start the pool just before the first batch. The library has no function that sets its size.
+
+        It must not start any earlier, because a forked data loader would inherit the pool without its threads.
+        """
         from tokenizers.tokenizers import Tokenizer, models
 
-        if not read_user_size(TOKENIZERS_VARIABLES):
-            with temporary_env(RAYON_NUM_THREADS=str(self.size)):
-                Tokenizer(models.BPE()).encode_batch([])
+        encode_batch = Tokenizer.encode_batch
+        is_started = threading.Lock()  # The first caller takes it for good.
+
+        def start_pool_before(method: Callable[..., object]) -> Callable[..., object]:
+            @wraps(method)
+            def call(*arguments: object, **options: object) -> object:
+                if is_started.acquire(blocking=False) and not read_user_size(TOKENIZERS_VARIABLES):
+                    with temporary_env(RAYON_NUM_THREADS=str(self.size)):
+                        encode_batch(Tokenizer(models.BPE()), [])
+                return method(*arguments, **options)
+
+            return call
+
+        for name in ("encode_batch", "encode_batch_fast", "decode_batch"):
+            setattr(Tokenizer, name, start_pool_before(getattr(Tokenizer, name)))
 
 
 def choose_command_limit() -> PoolLimit:

@@ -35,8 +35,13 @@ from metrics.api import metric
 
 
 def use_all_pools(role):
-    import cv2, scipy.special, tokenizers
+    import cv2, scipy.special
 
+    threads = psutil.Process().num_threads()
+    import tokenizers
+
+    if role == "method":
+        assert psutil.Process().num_threads() <= threads, "a forked data loader would hang in this pool"
     cv2.GaussianBlur(np.zeros((900, 900), np.uint8), (5, 5), 1)
     tokenizers.Tokenizer(tokenizers.models.BPE()).encode_batch(["a", "b"])
     inherited = subprocess.check_output("env", text=True).splitlines()

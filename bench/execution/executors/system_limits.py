@@ -61,7 +61,7 @@ def fit_into_limits(grid: Grid, workers: int, requested_workers: int) -> Capacit
     Args:
         workers: The number of workers that have a task and fit into the memory.
         requested_workers: The number that the settings ask for. It determines the size of the pools, which affects the
-            rounding of matrix products, and should therefore stay the same when a run is resumed.
+            rounding of matrix products, so that a resumed run gets the same size unless it nears a limit.
     """
     if file_limit := reserve_open_files(SPARE_FILES + workers * FILES_PER_WORKER):
         workers = _reduce_workers(workers, (file_limit.free - SPARE_FILES) // FILES_PER_WORKER, file_limit)
@@ -98,7 +98,7 @@ def _reduce_workers(wanted: int, fitting: int, limit: Limit) -> int:
     if workers < wanted:
         log_message(
             f"note: using {count_noun(workers, 'worker')} instead of {wanted}, because of {limit.description}. "
-            f"Raise that limit, or pass --workers {workers}"
+            f"For more workers, raise that limit. To avoid this note, pass --workers {workers}"
         )
     return workers
 
