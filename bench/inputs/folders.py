@@ -22,7 +22,7 @@ from bench._system.portability import quote_argument, quote_folder_entries
 from bench.errors import ConfigError
 from bench.inputs.file_names import select_prompt_folders
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
-from bench.store.files import is_visible
+from bench.store.files import is_visible, read_error
 from generators.paths import exists, is_dir, is_file, is_symlink
 from metrics.decoding.arrays import array_videos
 from metrics.decoding.images import IMAGE_EXTENSIONS, pillow_errors
@@ -145,7 +145,10 @@ def list_visible_entries(folder: Path) -> list[Path]:
 def _scan_folder(folder: Path) -> Sequence[str]:
     """Return the videos in a folder, or else in its subfolders. A folder with the frames of one video has none."""
     entries = list_visible_entries(folder)
-    files = [entry for entry in entries if not is_dir(entry)]
+    try:
+        files = [entry for entry in entries if not is_dir(entry)]
+    except OSError as cause:
+        raise read_error(Path(cause.filename or folder), cause) from cause
     videos = [file for file in files if file.suffix.lower() in VIDEO_EXTENSIONS or _is_broken_link(file)]
     video_stems = {video.stem for video in videos}  # An image with the same name as a video is its thumbnail.
     images = [file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS and file.stem not in video_stems]

@@ -35,7 +35,6 @@ from bench.inputs.tables.file_formats import PADDING_CHARS
 from bench.inputs.tables.reader import Row, Table, UnknownColumnsError, read_table
 from bench.inputs.tables.text_prompts import is_file_name
 from bench.inputs.unread_fields import read_video_rows
-from generators.paths import is_dir
 from metrics.decoding.sources import absolute_path
 
 CORE_COLUMNS = ("path", "prompt", "method", "seed")
@@ -192,7 +191,7 @@ def _resolve_paths(videos: Sequence[VideoEntry], folder: Path, name: str) -> lis
     stated = [video.path.strip(PADDING_CHARS) for video in videos]
     are_bare_and_missing = not any(re.search(r"[\\/]", path) or _find_by_path_tail(folder, path) for path in stated)
     if are_bare_and_missing and not any(video.method for video in videos):
-        subfolders = [entry for entry in folder.iterdir() if is_dir(entry) and _find_by_path_tail(entry, stated[0])]
+        subfolders = [entry for entry in folder.iterdir() if entry.is_dir() and _find_by_path_tail(entry, stated[0])]
         if len(subfolders) == 1:
             folder = subfolders[0]
             log_message(f"note: using the videos in {escape_text(str(folder))}")
@@ -264,7 +263,7 @@ def _unpivot(rows: Sequence[Row], folder: Path) -> list[Row]:
     }
     if not is_path_column and not all(values and present.isdisjoint(values) for values in implied.values()):
         return []
-    subfolders = {extract_alphanumerics(entry.name): entry.name for entry in folder.iterdir() if is_dir(entry)}
+    subfolders = {extract_alphanumerics(entry.name): entry.name for entry in folder.iterdir() if entry.is_dir()}
     unpivoted = []
     for title in video_titles:
         for row in rows:

@@ -16,7 +16,6 @@ from urllib.parse import quote
 
 from bench._system.urls import find_url
 from bench.errors import ConfigError, StoreError
-from generators.paths import exists, is_dir
 
 
 @dataclass(frozen=True)
@@ -41,7 +40,7 @@ class Writer:
 def find_video_folder(out: str) -> Path:
     """Return the local folder for the logged videos of a results folder. A bucket receives only the scores."""
     url = find_url(out)
-    if not url or is_dir(Path(out, "logged")):  # Earlier releases took a URL for a relative path.
+    if not url or Path(out, "logged").is_dir():  # Earlier releases took a URL for a relative path.
         return Path(out)
     return Path("logged-videos", quote(url.partition("://")[2].rpartition("@")[2].strip("/"), safe=""))
 
@@ -54,7 +53,7 @@ def register_writer(out: Path) -> Writer:
     """
     writer_id, started = _process_identity(os.getpid())
     path = _lock_path(out, writer_id)
-    if not exists(path):
+    if not path.exists():
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
             descriptor = os.open(path, os.O_CREAT | os.O_WRONLY, 0o666)

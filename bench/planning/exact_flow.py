@@ -14,7 +14,6 @@ from bench.errors import ConfigError
 from bench.planning.options import ScoreOptions
 from bench.store.run_info import generated_methods
 from bench.store.store import Store
-from generators.paths import exists
 from generators.weights import fetch_command, find_weights, required_weights
 from metrics.features.flow_statistics import FAST_ONLY_SUFFIX
 
@@ -32,7 +31,7 @@ def find_marker(weights_dir: str) -> Path | None:
 def is_exact_flow_enabled(weights_dir: str) -> bool:
     """Return whether the weights are on this machine, and not only for the estimate."""
     marker = find_marker(weights_dir)
-    return marker is not None and not exists(marker)
+    return marker is not None and not marker.exists()
 
 
 def record_flow_fetch(names: Collection[str], weights_dir: str, *, was_enabled: bool) -> None:
@@ -43,7 +42,7 @@ def record_flow_fetch(names: Collection[str], weights_dir: str, *, was_enabled: 
     try:
         if set(names) & {*EXACT_METRICS, "stillness"}:
             marker.unlink(missing_ok=True)
-        elif ESTIMATE in names and not exists(marker):
+        elif ESTIMATE in names and not marker.exists():
             marker.touch()
     except OSError as error:
         raise ConfigError(f"cannot update {marker} ({error.strerror}). Choose the metrics with --metrics.") from error
@@ -69,7 +68,7 @@ def without_unrequested_flow(
 
 def _is_fetched_only_for_estimate(weights_dir: str) -> bool:
     marker = find_marker(weights_dir)
-    return marker is not None and exists(marker)
+    return marker is not None and marker.exists()
 
 
 def _uses_defaults(options: ScoreOptions, store: Store) -> bool:

@@ -31,7 +31,6 @@ from huggingface_hub import constants
 from safetensors import SafetensorError
 
 from generators.file_systems import acquire_lock, make_lock
-from generators.paths import exists, is_file
 from generators.weights.integrity import find_damaged_files
 from generators.weights.locations import MissingWeightsError
 from generators.weights.publishing import FILE_LIST, publish_folder, remove_abandoned_drafts
@@ -106,9 +105,9 @@ def find_or_convert(
         write: see `convert_once`.
         other_parts: the components that `write` saves besides `part`.
     """
-    if is_file(location / part / "config.json"):
+    if (location / part / "config.json").is_file():
         return location
-    checkpoints = [location] if is_file(location) else [file for name in files for file in sorted(location.glob(name))]
+    checkpoints = [location] if location.is_file() else [file for name in files for file in sorted(location.glob(name))]
     if not checkpoints:
         raise MissingWeightsError(
             f"{location} contains neither {part}/config.json nor {' or '.join(files)}. Download the weights again"
@@ -120,7 +119,7 @@ def _choose_target(cache_dir: Path, name: str, parts: Sequence[str]) -> Path:
     """Return the first of `name`, `name-2`, `name-3` and so on that is not taken by an unusable copy."""
     target = cache_dir / name
     numbers = itertools.count(2)
-    while exists(target) and not _is_usable(target, parts):
+    while target.exists() and not _is_usable(target, parts):
         warnings.warn(
             f"{target} is incomplete or unreadable, so the checkpoint is converted again. You can delete that folder",
             stacklevel=1,
@@ -138,7 +137,7 @@ def _is_usable(copy: Path, parts: Sequence[str]) -> bool:
         return all(os.access(copy / name, os.R_OK) for name in names)
     # Releases up to 0.15.0 wrote no list, and could publish half of a conversion.
     for folder in (copy / part for part in parts):
-        has_files = is_file(folder / "config.json") and any(folder.glob("*.safetensors"))
+        has_files = (folder / "config.json").is_file() and any(folder.glob("*.safetensors"))
         if not has_files or any(find_damaged_files(folder)):
             return False
     return True

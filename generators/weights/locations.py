@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from fnmatch import fnmatch
 from pathlib import Path, PurePosixPath
 
-from generators.paths import exists, is_dir, is_file, is_symlink, list_files_below
 from generators.weights.integrity import WEIGHT_EXTENSIONS
 from generators.weights.table import Weights, weights_table
 
@@ -68,7 +67,7 @@ def resolve_weights(location: str, weights_dir: str = "", revision: str = "") ->
     if kind == "unreleased":
         raise MissingWeightsError(f"nobody has released {name}")
     path = Path(os.path.expanduser(location))  # noqa: PTH111 - Path.expanduser raises for a user without a home
-    if not location or not exists(path):
+    if not location or not path.exists():
         raise MissingWeightsError(f'no weights at "{location}": give an existing path, "mini:NAME" or "hub:OWNER/NAME"')
     return path
 
@@ -97,7 +96,7 @@ def _list_snapshots(entry: Weights) -> list[Path]:
 
 def _read_blob_name(file: Path) -> str:
     """Return the name of a cached file's blob. With Xet, the blob is itself a link, to a file with another name."""
-    return file.readlink().name if is_symlink(file) else ""
+    return file.readlink().name if file.is_symlink() else ""
 
 
 def find_in_weights_dir(entry: Weights, weights_dir: str) -> Path | None:
@@ -117,9 +116,9 @@ def missing_patterns(folder: Path, patterns: tuple[str, ...]) -> tuple[str, ...]
 
     A single file satisfies a wildcard pattern. Such patterns therefore count as missing while a download is unfinished.
     """
-    files = [file.relative_to(folder).as_posix() for file in list_files_below(folder)]
+    files = [file.relative_to(folder).as_posix() for file in folder.rglob("*") if file.is_file()]
     weights = [file for file in files if not file.startswith(".cache/")]
-    finished = not exists(incomplete_marker(folder))
+    finished = not incomplete_marker(folder).exists()
     matched = {pattern for pattern in patterns if any(fnmatch(file, pattern) for file in weights)}
     return tuple(pattern for pattern in patterns if pattern not in matched or ("*" in pattern and not finished))
 
@@ -134,7 +133,7 @@ def incomplete_marker(folder: Path) -> Path:
 def verify_checksums(path: Path, entry: Weights) -> None:
     """Raise MissingWeightsError if a file in `path`, or `path` itself, does not have its expected SHA-256."""
     for name, expected in entry.sha256.items():
-        file = (path if is_file(path) else path / name).resolve()  # files in the Hub cache are symbolic links
+        file = (path if path.is_file() else path / name).resolve()  # files in the Hub cache are symbolic links
         if mismatch := describe_checksum_mismatch(file, expected):
             advice = "It is corrupt or a different file: delete it and download it again"
             raise MissingWeightsError(f"{file} {mismatch}. {advice}", entry)
@@ -172,7 +171,7 @@ def hub_snapshot(repository: str, revision: str) -> Path:
 
     repository_cache = Path(constants.HF_HUB_CACHE) / f"models--{repository.replace('/', '--')}"
     reference = repository_cache / "refs" / revision
-    commit = reference.read_text(encoding="utf-8").strip() if is_file(reference) else revision
+    commit = reference.read_text(encoding="utf-8").strip() if reference.is_file() else revision
     return repository_cache / "snapshots" / commit
 
 
@@ -212,7 +211,7 @@ def check_repository_name(repository: str) -> None:
 def _resolve_toy(name: str) -> Path:
     """Return the folder of the toy weights "mini:NAME"."""
     folder = Path(str(importlib.resources.files("generators.mini"))) / "weights" / name
-    if not name or ".." in PurePosixPath(name).parts or not exists(folder):
+    if not name or ".." in PurePosixPath(name).parts or not folder.exists():
         raise MissingWeightsError(
             f'no toy weights "mini:{name}": check the name, reinstall the package, or train them '
             "(see docs/studies/toy-benchmark.md)"
@@ -235,7 +234,7 @@ def _resolve_hub(name: str, weights_dir: str, explicit_revision: str) -> Path:
     revision = explicit_revision or revision or (entry.revision if entry else "main")
     missing: tuple[str, ...] = ()
     for folder in _existing_folders(repository, entry, revision, weights_dir):
-        missing = () if subpath and exists(folder / subpath) else missing_patterns(folder, patterns)
+        missing = () if subpath and (folder / subpath).exists() else missing_patterns(folder, patterns)
         if not missing:
             return folder / subpath
     problem = f"{repository} without {', '.join(missing)}" if missing else f"no {repository}"
@@ -280,4 +279,4 @@ def _existing_folders(repository: str, entry: Weights | None, revision: str, wei
         cached = _list_snapshots(entry)
     else:
         cached = [hub_snapshot(name, revision) for name in repositories]
-    return [folder for folder in (*below, *cached) if is_dir(folder)]
+    return [folder for folder in (*below, *cached) if folder.is_dir()]

@@ -18,7 +18,6 @@ from bench.planning.grid import Grid
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, is_program
 from bench.store.store import Store
-from generators.paths import exists
 from generators.supervision.redaction import HIDDEN, redact_settings
 
 IGNORED_SETTINGS = re.compile(
@@ -58,7 +57,7 @@ def _list_changes(record: Record, grid: Grid, run: RunInfo) -> Iterator[str]:
     for name, current in grid.unkeyed_settings[record.method].items():
         earlier = str(stored.get(name, current))
         was_set_by_retry = name == OFFLOAD and record.automatic_offload == current
-        has_moved = name == "weights_dir" and not exists(Path(earlier).expanduser())
+        has_moved = name == "weights_dir" and not Path(earlier).expanduser().exists()
         is_secret = HIDDEN.search(earlier + current)
         if earlier != current and not (was_set_by_retry or has_moved or is_secret):
             yield f"{name} = {earlier!r} (now {current!r})"

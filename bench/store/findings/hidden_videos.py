@@ -21,7 +21,6 @@ from bench.store.records import Record
 from bench.store.run_info import RunInfo, VideoSet, generated_methods, list_video_sets
 from bench.store.setting_labels import find_differing_settings, label_settings
 from bench.store.store import Store
-from generators.paths import exists
 from metrics.decoding.sources import stored_file
 
 MAX_NAMED = 3
@@ -133,7 +132,7 @@ def _drop_rescored_files(
     for record in reversed(earlier):
         if not record.source or (record.video_sha256 not in shown_hashes and may_be_displaced(record, info)):
             kept.append(record)
-        elif seen.isdisjoint((record.source, record.video_sha256)) and exists(stored_file(Path(record.source))):
+        elif seen.isdisjoint((record.source, record.video_sha256)) and stored_file(Path(record.source)).exists():
             seen.update(filter(None, (record.source, record.video_sha256)))
             kept.append(record)
     return kept[::-1]

@@ -8,6 +8,7 @@ import pytest
 
 from bench._compat.earlier_scores import holds_earlier_scores
 from bench.analysis.protocols.imports import load_saved_results
+from bench.errors import StoreError
 from bench.inputs.folders import discover_videos
 from bench.monitoring.step_log import StepLog
 from bench.reporting.folder import ReportFolder
@@ -57,7 +58,7 @@ def test_the_error_is_raised(make_unreadable, unreadable, action):
         folder.mkdir(parents=True)
         (folder / "a.mp4").touch()
     make_unreadable(unreadable)
-    with pytest.raises(OSError, match="lost drive"):
+    with pytest.raises((OSError, StoreError), match="lost drive"):
         action()
 
 
