@@ -73,7 +73,7 @@ def find_pytorch_to_keep(pins):
         return {}
     sys.exit(
         f".venv has torch {torch}, but no supported torchvision. Install the matching one from the same source. "
-        "To get the tested versions of both instead, run `.venv/bin/pip uninstall torch`. Then run tox again."
+        "To get the tested versions of both instead, uninstall torch, or use a new .venv."
     )
 
 
