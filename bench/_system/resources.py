@@ -11,6 +11,7 @@ from __future__ import annotations
 import os
 import sys
 from contextlib import suppress
+from importlib.util import find_spec
 from pathlib import Path
 from typing import NamedTuple
 
@@ -98,7 +99,7 @@ def find_thread_limit(root: Path = Path("/")) -> Limit | None:
             allowed = int((folder / "pids.max").read_text())
             free = allowed - int((folder / "pids.current").read_text())
             limits.append(Limit(free, f"the limit of {allowed} threads in this container or job (`pids.max`)"))
-    if sys.platform == "linux":  # Other systems count only processes.
+    if sys.platform == "linux" and find_spec("resource"):  # Other systems count only processes.
         import resource
 
         allowed = resource.getrlimit(resource.RLIMIT_NPROC)[0]
@@ -121,7 +122,7 @@ def _count_user_threads() -> int:
 
 def reserve_open_files(count: int) -> Limit | None:
     """Raise the soft limit if this process cannot open `count` more files. Return the limit if it remains too low."""
-    if sys.platform == "win32":
+    if not find_spec("resource"):  # Windows has no such limit.
         return None
     import resource
 

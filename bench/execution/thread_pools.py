@@ -10,6 +10,7 @@ starts never see it. A variable that the user has set takes precedence. torch fo
 from __future__ import annotations
 
 import os
+import sys
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -26,6 +27,9 @@ TOKENIZERS_VARIABLES = ("RAYON_NUM_THREADS", "RAYON_RS_NUM_CPUS")
 
 POOLS = (BLAS_VARIABLES, BLAS_VARIABLES, BLAS_VARIABLES, OPENCV_VARIABLES, TOKENIZERS_VARIABLES)
 """The pools that one process may have, each as the variables with which a user sets its size."""
+
+TOKENIZERS_MODULE = "tokenizers.tokenizers"
+"""The compiled module. Research code may have another package named `tokenizers`."""
 
 
 @dataclass(frozen=True)
@@ -61,7 +65,7 @@ class PoolLimit:
             if self.size:
                 hooks.enter_context(around_extension_loading(("cv2", "numpy", "scipy"), self._limit_blas))
                 hooks.enter_context(on_import("cv2", self._limit_opencv))
-                hooks.enter_context(on_import("tokenizers.tokenizers", self._limit_tokenizers))
+                hooks.enter_context(on_import(TOKENIZERS_MODULE, self._limit_tokenizers))
             yield
 
     @contextmanager
@@ -82,9 +86,8 @@ class PoolLimit:
 
         It must not start any earlier, because a forked data loader would inherit the pool without its threads.
         """
-        from tokenizers.tokenizers import Tokenizer, models
-
-        encode_batch = Tokenizer.encode_batch
+        library = sys.modules[TOKENIZERS_MODULE]
+        encode_batch = library.Tokenizer.encode_batch
         is_started = threading.Lock()  # The first caller takes it for good.
 
         def start_pool_before(method: Callable[..., object]) -> Callable[..., object]:
@@ -92,13 +95,13 @@ class PoolLimit:
             def call(*arguments: object, **options: object) -> object:
                 if is_started.acquire(blocking=False) and not read_user_size(TOKENIZERS_VARIABLES):
                     with temporary_env(RAYON_NUM_THREADS=str(self.size)):
-                        encode_batch(Tokenizer(models.BPE()), [])
+                        encode_batch(library.Tokenizer(library.models.BPE()), [])
                 return method(*arguments, **options)
 
             return call
 
         for name in ("encode_batch", "encode_batch_fast", "decode_batch"):
-            setattr(Tokenizer, name, start_pool_before(getattr(Tokenizer, name)))
+            setattr(library.Tokenizer, name, start_pool_before(getattr(library.Tokenizer, name)))
 
 
 def choose_command_limit() -> PoolLimit:
