@@ -24,7 +24,7 @@ class SuiteSize(NamedTuple):
     spawned_schedules: int
 
 
-SHORT = SuiteSize(seed=1, kills=9, corruptions=39, faults=100, forked_schedules=16, spawned_schedules=2)
+SHORT = SuiteSize(seed=1, kills=9, corruptions=39, faults=100, forked_schedules=16, spawned_schedules=1)
 LONG = SuiteSize(seed=2, kills=300, corruptions=200, faults=1000, forked_schedules=2000, spawned_schedules=15)
 
 

@@ -34,8 +34,10 @@ def read_version():
     return int(os.readlink(f"{FOLDER}/version"))
 
 def start_server(own_session):
-    silence = [(os.POSIX_SPAWN_OPEN, stream, os.devnull, os.O_RDWR, 0) for stream in range(3)]
-    log("server", os.posix_spawnp("sleep", ["sleep", "601"], os.environ, file_actions=silence, setsid=own_session))
+    from subprocess import DEVNULL, Popen  # conda's Python cannot open a session with `os.posix_spawn`.
+
+    silence = dict(stdin=DEVNULL, stdout=DEVNULL, stderr=DEVNULL)
+    log("server", Popen(["sleep", "601"], close_fds=False, start_new_session=own_session, **silence).pid)
 
 def strike(subject, prompt, stage, worker=os.getpid):
     if subject == "mine" and hasattr(os, "has_lost_gpu"):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -96,7 +97,7 @@ def test_a_full_disk_gives_a_one_line_error(tmp_path: Path, monkeypatch: pytest.
 def test_standard_error_may_be_closed(tmp_path: Path) -> None:
     write_inputs(tmp_path, plugin_source(0.0))
     write_first_chunks(tmp_path, "out")
-    command = " ".join(build_command(methods="walk"))
+    command = shlex.join(build_command(methods="walk"))
     result = subprocess.run(["bash", "-c", f"exec 2>&-; {command}"], cwd=tmp_path, env=environment(), check=False)
     assert result.returncode == 0
     assert [record.status for record in Store(tmp_path / "out").records()] == ["ok", "ok"]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import random
+import shlex
 import signal
 import socket
 import subprocess
@@ -412,7 +413,8 @@ def test_the_callers_connection_and_variables_are_used_and_it_stays_open(here, c
     import ray
 
     Path("plugin.py").write_text(PLUGIN.replace("default_rng(request.seed)", "default_rng(int(os.environ['MY_SEED']))"))
-    with ray.init(address=cluster.address, runtime_env={"env_vars": {"MY_SEED": "7"}}):
+    python = shlex.quote(sys.executable)  # With a runtime environment, Ray passes this path to a shell without quotes.
+    with ray.init(address=cluster.address, runtime_env={"env_vars": {"MY_SEED": "7"}, "py_executable": python}):
         assert ran("out", "run.workers=1").ok == 2
         assert ray.is_initialized()
 

@@ -44,10 +44,11 @@ def use_all_pools(role):
         assert psutil.Process().num_threads() <= threads, "a forked data loader would hang in this pool"
     cv2.GaussianBlur(np.zeros((900, 900), np.uint8), (5, 5), 1)
     tokenizers.Tokenizer(tokenizers.models.BPE()).encode_batch(["a", "b"])
+    threads = psutil.Process().num_threads()  # A fork would end the threads of OpenBLAS.
     inherited = subprocess.check_output("env", text=True).splitlines()
     own = [f"{name}={value}" for name, value in os.environ.items()]
     variables = sorted({line for line in own + inherited if "THREADS" in line.partition("=")[0]})
-    state = {"threads": psutil.Process().num_threads(), "variables": variables, "opencv": cv2.getNumThreads()}
+    state = {"threads": threads, "variables": variables, "opencv": cv2.getNumThreads()}
     with open(f"{role}-{os.getpid()}.json", "w") as file:
         json.dump(state, file)
 

@@ -14,7 +14,7 @@ from functools import cache, partial, update_wrapper
 from os import access, listdir
 from pathlib import Path
 
-REPOSITORY = Path(__file__).resolve().parents[3]
+REPOSITORY = next(folder for folder in Path(__file__).resolve().parents if (folder / "pyproject.toml").exists())
 OWN_CODE = tuple(f"{REPOSITORY / name}/" for name in ("baselines", "bench", "generators", "metrics", "tests"))
 TEMPORARY_FOLDERS = (os.environ["TMPDIR"], os.path.realpath(os.environ["TMPDIR"])) if "TMPDIR" in os.environ else ()
 
