@@ -83,7 +83,8 @@ def train_network(videos: Sequence[TrainingVideo], steps: int) -> Network:
     torch.manual_seed(0)
     generator = np.random.default_rng(0)
     targets = _compress_tokens(videos)
-    network = TextureNetwork().to(memory_format=torch.channels_last)
+    # The type hints of torch 2.11 lack this argument.
+    network = TextureNetwork().to(memory_format=torch.channels_last)  # type: ignore[call-overload, unused-ignore]
     optimizer = torch.optim.AdamW(network.parameters(), LEARNING_RATE, weight_decay=0.05)
     schedule = torch.optim.lr_scheduler.OneCycleLR(optimizer, LEARNING_RATE, total_steps=steps, pct_start=0.1)
     losses = []
