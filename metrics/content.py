@@ -54,7 +54,9 @@ SUSPICIONS: Mapping[str, str] = MappingProxyType(
 """The warning for each kind of suspect video."""
 
 MIN_SIDE = 48
-"""Frames with a shorter side are not checked. They have too few pixels to tell noise from content."""
+"""Frames with a shorter side cannot be called broken. They have too few pixels to tell noise from content."""
+
+MAX_ROUNDING_LEVELS = 2
 
 SEGMENT_SECONDS = 0.5
 MIN_SEGMENT_FRAMES = 4
@@ -117,9 +119,13 @@ class ContentFindings:
 
 
 class ContentCheck:
-    """The check of one video whose frames arrive in chunks. The result does not depend on the chunk sizes."""
+    """The check of one video whose frames arrive in chunks. The result does not depend on the chunk sizes.
 
-    def __init__(self, fps: float) -> None:
+    `num_given` is the number of first frames that the model did not generate. If all others are blank, that is no fade.
+    """
+
+    def __init__(self, fps: float, num_given: int = 0) -> None:
+        self._num_given = num_given
         self._fps = fps
         self._segment_frames = max(MIN_SEGMENT_FRAMES, round(fps * SEGMENT_SECONDS))
         self._thumbnails: list[Thumbnail] = []
@@ -129,12 +135,12 @@ class ContentCheck:
 
     def update(self, frames: Frames) -> None:
         """Process the next frames."""
-        if min(frames.shape[1:3]) < MIN_SIDE:
-            return
+        is_small = min(frames.shape[1:3]) < MIN_SIDE
         for frame in frames:
-            if not self._is_intact and self._num_frames < NUM_SEGMENTS * self._segment_frames:
+            if not is_small and not self._is_intact and self._num_frames < NUM_SEGMENTS * self._segment_frames:
                 self._add_to_opening(frame)
-            if is_blank_frame(frame):
+            is_blank = has_one_color(frame) if is_small else is_blank_frame(frame)
+            if is_blank:
                 self._add_blank_frame(self._num_frames)
             self._num_frames += 1
 
@@ -148,6 +154,8 @@ class ContentCheck:
         """Return the findings for the frames so far."""
         if self._num_frames < 2:
             return ContentFindings()
+        if not self._thumbnails:  # The frames are too small.
+            return ContentFindings(blank_spans=tuple(span for span in self._blank_spans if self._covers_all(*span)))
         findings = ContentFindings("") if self._is_intact else _judge_opening(self._split_segments(), self._fps)
         if findings.broken:
             return findings
@@ -165,7 +173,12 @@ class ContentCheck:
             start, _ = self._blank_spans.pop()
         self._blank_spans.append((start, index + 1))
 
+    def _covers_all(self, start: int, stop: int) -> bool:
+        return start <= self._num_given and stop == self._num_frames
+
     def _is_long(self, start: int, stop: int) -> bool:
+        if self._covers_all(start, stop):
+            return True
         is_at_an_end = start == 0 or stop == self._num_frames
         min_seconds = MIN_BLANK_END_SECONDS if is_at_an_end else MIN_BLANK_SECONDS
         return stop - start >= max(2, min_seconds * self._fps)
@@ -177,6 +190,11 @@ class ContentCheck:
         if not starts:
             return [crop_pictures(self._thumbnails)]
         return [crop_pictures(self._thumbnails[start - 1 : start + length]) for start in starts]
+
+
+def has_one_color(frame: NDArray[np.uint8]) -> bool:
+    """Return whether all pixels of a frame are equal, apart from rounding. This works at any resolution."""
+    return bool(np.ptp(frame, axis=(0, 1)).max() <= MAX_ROUNDING_LEVELS)
 
 
 def _judge_opening(segments: Sequence[Sequence[Picture]], fps: float) -> ContentFindings:

@@ -117,7 +117,7 @@ def _list_errors(record: Record) -> Iterator[str]:
 
 def _inspect_video(record: Record, store: Store) -> Inspection:
     """Decode a video once. The stored content check covers its start, which is often the shared first chunk."""
-    first_generated = record.seams[0] if record.start and record.seams else 0
+    first_generated = record.first_generated_frame
     strip_frames = choose_strip_frames(record.num_frames)
     check = ContentCheck(record.fps)
     thumbnails = []

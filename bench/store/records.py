@@ -328,6 +328,11 @@ class Record:
         return ContentFindings(self.broken, self.suspect, spans).list_warnings(self.fps)
 
     @property
+    def first_generated_frame(self) -> int:
+        """The index of the first frame after the shared first chunk, or 0 without one."""
+        return self.seams[0] if self.start and self.seams else 0
+
+    @property
     def automatic_offload(self) -> str:
         """The `offload` option that was enabled for lack of memory, or ""."""
         match = OFFLOAD_IN_MEMORY.match(self.memory)

@@ -226,6 +226,8 @@ def _find_lack_of_motion(model: ModelStability, *, is_slow: bool) -> Iterator[Fi
 def _find_other_faults(model: ModelStability) -> Iterator[Finding]:
     """Yield the faults that do not count as failures, or that may have been missed."""
     total = len(model.videos)
+    if count := model.num_blank:
+        yield _count_fault(f"blank frames {count}/{total}", "blank", count, total, "videos with a stretch of one color")
     for kind, count in model.uncounted.items():
         noun = FAILURE_KINDS[kind].noun
         videos = "videos with this failure, for which not all models were checked"

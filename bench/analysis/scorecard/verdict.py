@@ -130,6 +130,8 @@ def _count_failed(models: Sequence[ScorecardRow]) -> int:
 
 
 def _describe_no_failure(models: Sequence[ScorecardRow]) -> str:
+    if any(row.stability.num_blank for row in models if row.stability is not None):
+        return "No failure other than blank frames"
     has_uncounted = any(row.stability.uncounted for row in models if row.stability is not None)
     return "No counted failure found" if has_uncounted else "No failure found"
 

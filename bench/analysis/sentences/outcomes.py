@@ -31,7 +31,10 @@ def describe_video(video: VideoStability, model: str = "") -> str:
     if video.cause == DEGRADATION and video.persistence in COURSES:
         details.append(COURSES[video.persistence])
     length = format_length([video.length])
-    if video.onset is None:
+    if video.onset is None and video.blank_onset is not None:
+        finding = f"{subject} turns blank after {video.blank_onset:.1f} s of {length}"
+        conjunction = "and it"
+    elif video.onset is None:
         if video.degradation_onset is not None:
             details.append(f"recovers from a mild degradation at {video.degradation_onset:.1f} s")
         finding = f"No failure found in {length} of {model or 'video'}{_parenthesize(details)}"

@@ -50,6 +50,7 @@ class VideoStability:
         num_frames: The length of the video in frames.
         uncounted: Kinds of failure that it shows, but for which other videos of the table were not fully checked.
         has_degradation_score: False if the video was checked only for the other kinds of failure.
+        blank_onset: Second at which its first blank stretch begins, or None. That alone does not count as a failure.
     """
 
     length: float
@@ -67,6 +68,7 @@ class VideoStability:
     num_frames: int = 0
     uncounted: tuple[str, ...] = ()
     has_degradation_score: bool = True
+    blank_onset: float | None = None
 
     @cached_property
     def persistence(self) -> Persistence | None:
@@ -147,7 +149,8 @@ def read_record_stability(record: Record, *, degradation_only: bool = False) -> 
     video = read_stability(scores, record.num_frames, stated_rate(record), record.broken or "")
     if video is None:
         return None
-    return replace(video, prompt=record.prompt_key)
+    blank_onsets = [start / stated_rate(record) for start, _ in record.blank_spans if start < record.num_frames]
+    return replace(video, prompt=record.prompt_key, blank_onset=min(blank_onsets, default=None))
 
 
 def _read_onset(score: Score | StoredScore | None, fps: float) -> float | None:
@@ -207,6 +210,11 @@ class StabilityStatistics:
     def uncounted(self) -> dict[str, int]:
         """The number of videos with each kind of failure that the time to failure leaves out."""
         return Counter(kind for video in self.videos.values() for kind in video.uncounted)
+
+    @property
+    def num_blank(self) -> int:
+        """The number of videos that pass the checks, although they have a blank stretch."""
+        return sum(video.onset is None and video.blank_onset is not None for video in self.videos.values())
 
     @property
     def median_seconds(self) -> float | None:

@@ -73,6 +73,8 @@ class Filmstrip:
         """True if no failure was found, and not for lack of motion or of a check for degradation."""
         if self.stability is None or self.model is None or self.onset or self.other_failures:
             return False
+        if self.stability.blank_onset is not None:
+            return False
         return self.model.can_win or self.stagnation is None
 
     @property

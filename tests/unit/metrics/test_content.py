@@ -229,3 +229,14 @@ def test_no_real_opening_is_flagged():
 def test_a_real_failed_generation_is_found():
     frames = read_frames(shared_data("clips", "kandinsky5_failed_noise_121f.mp4"), num_frames=72)
     assert check_content(np.concatenate([*frames]), 24).broken == "noise"
+
+
+@pytest.mark.parametrize("side", [16, 64])
+def test_a_short_blank_continuation_is_no_fade(side):
+    frames = np.zeros((24, side, side, 3), np.uint8)
+    frames[:16, : side // 2] = 200
+    frames[:16, :, : side // 2, 1] = 90
+    for num_given, spans in ((16, ((16, 24),)), (0, ())):
+        check = ContentCheck(10.0, num_given)
+        check.update(frames)
+        assert check.compute().blank_spans == spans

@@ -320,3 +320,13 @@ def test_a_brief_scorecard_drops_minor_notes_but_no_warning():
     warnings = tuple(f"Warning {number}." for number in range(5))
     scorecard = replace(scorecard, warnings=warnings, all_notes=(*warnings, *scorecard.all_notes))
     assert format_scorecard(scorecard, replace(TERMINAL, height=14), brief=True).count("Warning") == 5
+
+
+@pytest.mark.parametrize("videos", [{"a": [HOLDS]}, {"a": [HOLDS] * 2}, {"a": [HOLDS] * 2, "b": [HOLDS] * 2}])
+def test_blank_videos_never_read_as_free_of_failures(videos):
+    sound = stability_report(videos)
+    records = [replace(record, blank_spans=((16, NUM_FRAMES),)) for record in sound.results.records]
+    blank = make_report(sound.info, records)
+    assert "no failure found" in format_summary(sound).lower()
+    assert "no failure found" not in format_summary(blank).lower()
+    assert blank.scorecard.rows[0].brief_finding.startswith("blank ")
