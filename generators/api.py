@@ -25,7 +25,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, ClassVar, Protocol, TypeVar
 
 import numpy as np
@@ -180,6 +180,9 @@ class MethodInfo:
         note: remark shown with the method in tables, such as "not run here"; empty for none.
         reads_start: False if `generate` never uses the shared first chunk, which is then not generated for this method.
             If that depends on the settings, define a `needs_start` property on the class.
+        based_on: name of a parent class's method, whose settings this one gets in every profile; empty for none. The
+            defaults that the subclass declares take precedence over them, and its own section over both. A subclass
+            that keeps its parent's `generate` also follows prompts if its parent does.
     """
 
     name: str
@@ -191,6 +194,7 @@ class MethodInfo:
     follows_prompts: bool = False
     note: str = ""
     reads_start: bool = True
+    based_on: str = ""
 
 
 class UnsupportedRequestError(Exception):
@@ -231,22 +235,45 @@ def method(
     follows_prompts: bool = False,
     note: str = "",
     reads_start: bool = True,
+    based_on: str = "",
 ) -> Callable[[type[M]], type[M]]:
     """Return a class decorator that declares a method by setting its `info`. See `MethodInfo` for the arguments.
 
     Raises:
-        ValueError: the name or the group does not match `NAME_PATTERN`.
+        ValueError: the name or the group does not match `NAME_PATTERN`, or `based_on` names no parent class.
     """
     for argument, value in (("name", name), ("group", group)):
         if not re.fullmatch(NAME_PATTERN, value):
             raise ValueError(f"invalid {argument} {value!r}: use 1 to 64 lower case letters, digits and underscores")
-    info = MethodInfo(name, title, paper, licence, continues_start, group, follows_prompts, note, reads_start)
+    info = MethodInfo(name, title, paper, licence, continues_start, group, follows_prompts, note, reads_start, based_on)
 
     def decorate(cls: type[M]) -> type[M]:
-        cls.info = info  # type: ignore[attr-defined]
+        cls.info = _inherit_info(cls, info) if based_on else info  # type: ignore[attr-defined]
         return cls
 
     return decorate
+
+
+def list_parent_methods(cls: type[Any]) -> dict[str, type[Any]]:
+    """Return the methods from which a class derives, by name, the nearest first."""
+    parents: dict[str, type[Any]] = {}
+    for parent in cls.__mro__[1:]:
+        info = vars(parent).get("info")
+        if isinstance(info, MethodInfo):
+            parents.setdefault(info.name, parent)
+    return parents
+
+
+def _inherit_info(cls: type[Any], info: MethodInfo) -> MethodInfo:
+    parents = list_parent_methods(cls)
+    if info.based_on not in parents:
+        options = " or ".join(f'based_on="{name}"' for name in parents)
+        advice = f"Write {options}" if parents else "Derive it from that method's class, or remove based_on"
+        raise ValueError(f"based_on={info.based_on!r} is not the name of a parent of {cls.__name__}. {advice}")
+    parent = parents[info.based_on]
+    if parent.info.follows_prompts and cls.generate is parent.generate:
+        return replace(info, follows_prompts=True)
+    return info
 
 
 @dataclass(frozen=True)

@@ -10,6 +10,7 @@ import click
 
 from bench._system.console import join_words, log_message, print_output
 from bench.cli.help import Command
+from bench.cli.options import plugin_option
 from bench.errors import BenchError, ConfigError
 
 if TYPE_CHECKING:
@@ -30,18 +31,19 @@ if TYPE_CHECKING:
     metavar="KEY=VALUE",
     help="Download another model for a metric: metrics.clip.model=hub:OWNER/NAME. Repeatable.",
 )
-def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) -> None:
+@plugin_option
+def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...], plugins: tuple[str, ...] = ()) -> None:
     """Download the pretrained weights of the methods or metrics NAME.
 
     `table1` stands for all that Table 1 needs: the first chunk's model, the paper's nine models, mawe and clip.
-    No other command downloads weights.
+    A method with `based_on` stands for its parent. No other command downloads weights.
     """
     from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model
     from bench.planning.exact_flow import is_exact_flow_enabled, record_flow_fetch
     from generators.weights.download import fetch_weights
     from metrics.stability.variants import DINOV2
 
-    names = _expand_table_1(names)
+    names = _replace_subclasses(_expand_table_1(names), plugins)
     _check_names(names)
     custom_models = _read_custom_models(names, overrides)
     variants = _select_degradation_variants(custom_models)
@@ -102,6 +104,22 @@ def _expand_table_1(names: tuple[str, ...]) -> tuple[str, ...]:
     return (*members, *(name for name in names if name != TABLE_1_GROUP))
 
 
+def _replace_subclasses(names: tuple[str, ...], plugins: Sequence[str]) -> tuple[str, ...]:
+    """Replace each method that is based on another with that method."""
+    from bench.config.catalog import find_plugins
+    from bench.config.inheritance import find_base_class
+    from generators.weights import required_weights
+
+    unlisted = [name for name in names if not required_weights(name)]
+    methods = find_plugins(plugins).methods if unlisted else {}  # This imports the user's code.
+    parents = {}
+    for name in unlisted:
+        if name in methods and methods[name].info.based_on:
+            parents[name] = find_base_class(methods[name].cls).info.name
+            log_message(f"{name} uses the weights of {parents[name]}. `doctor` names any others that it lacks.")
+    return tuple(parents.get(name, name) for name in names)
+
+
 def _check_names(names: Sequence[str]) -> None:
     from bench.config.catalog import TABLE_1_GROUP
     from generators.weights import required_weights, weights_table
@@ -109,7 +127,10 @@ def _check_names(names: Sequence[str]) -> None:
     for name in names:
         if not required_weights(name):
             available = sorted({TABLE_1_GROUP, *(method for weights in weights_table() for method in weights.methods)})
-            raise ConfigError(f"nothing to fetch for {name!r}. Weights are available for: {', '.join(available)}")
+            raise ConfigError(
+                f"nothing to fetch for {name!r}. Weights are available for: {', '.join(available)}. "
+                "If a plugin file bases this method on one of them, pass --plugin FILE.py"
+            )
 
 
 def _read_custom_models(names: Sequence[str], overrides: Sequence[str]) -> dict[str, str]:

@@ -9,6 +9,7 @@ from bench._system.portability import is_windows
 from bench.config.catalog import Catalog
 from bench.config.profile import Overrides, Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
+from bench.config.subclass_review import review_subclass
 from bench.errors import BenchError
 from bench.execution.executors.budget import estimate_worker_bytes
 from bench.execution.executors.local_workers import describe_worker_ram
@@ -102,13 +103,14 @@ def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str])
         needs = [pipeline.describe(machine.largest_gpu_gb) for pipeline in list_pipeline_memory([name], grid)]
         remarks = [remark for remark in (*warnings, *needs) if not any(remark in reason for reason in reasons)]
         yield from (f"  {line}" for line in dict.fromkeys([*reasons, *remarks]))
+        yield from (f"  {line}" for line in review_subclass(catalog.methods[name], profile, grid.methods[name]))
         yield from (f"  {line}" for line in describe_interpreter(name, grid, catalog))
         if str(grid.methods[name].get("weights", "")).startswith("mini:"):
             yield f"  the profile {profile.name} selects its toy version, not the pretrained model"
-        memory = simulated_gpu_memory(name, grid.methods[name])
+        memory = simulated_gpu_memory(grid.get_base_name(name), grid.methods[name])
         if memory and not warnings and not any(f"; it needs {memory.describe()}" in reason for reason in reasons):
             yield f"  it needs {memory.describe()}"
-        if estimate_ram_gb(name, grid.methods[name]):
+        if estimate_ram_gb(grid.get_base_name(name), grid.methods[name]):
             yield f"  it needs {describe_worker_ram(grid, [name])}"
         yield f"  its videos need at most {disk_gb(name, grid):.3g} GB of disk space"
 
@@ -156,7 +158,7 @@ def _list_memory_warnings(name: str, grid: Grid, machine: Machine) -> list[str]:
 def _describe_ready_method(name: str, grid: Grid, machine: Machine) -> str:
     if warnings := _list_memory_warnings(name, grid, machine):
         return warnings[0]
-    if not estimate_ram_gb(name, grid.methods[name]):
+    if not estimate_ram_gb(grid.get_base_name(name), grid.methods[name]):
         return "can run"
     return f"can run with about {estimate_worker_bytes(grid) / GIGABYTE:.0f} GB of RAM"
 

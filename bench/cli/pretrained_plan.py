@@ -50,7 +50,7 @@ def needs_pretrained_plan(grid: Grid, pending: PendingWork) -> bool:
     will_generate = any(task.kind == "video" and task.cell.external is None for task in pending.tasks)
     if not will_generate and not pending.skip_counts:
         return False
-    return any(simulated_gpu_memory(name, settings) for name, settings in grid.methods.items())
+    return any(simulated_gpu_memory(grid.get_base_name(name), settings) for name, settings in grid.methods.items())
 
 
 class PretrainedPlan:
@@ -114,7 +114,7 @@ class PretrainedPlan:
         yield from self._describe_first_pass()
 
     def _unfused_gb(self, name: str) -> float:
-        return estimate_unfused_gb(name, self._grid.methods[name]) if self._machine else 0.0
+        return estimate_unfused_gb(self._grid.get_base_name(name), self._grid.methods[name]) if self._machine else 0.0
 
     def _is_too_large(self, name: str) -> bool:
         pipeline_gb = self._pipelines[name].smallest_gb if name in self._pipelines else 0.0
@@ -126,12 +126,15 @@ class PretrainedPlan:
         if name in self._needs_start and not simulated_gpu_memory(FIRST_CHUNK, self._grid.first_chunk):
             return False
         uses_no_gpu = self._grid.sources[name].owner == "benchmark" and "device" not in settings
-        return uses_no_gpu or simulated_gpu_memory(name, settings) is not None
+        return uses_no_gpu or simulated_gpu_memory(self._grid.get_base_name(name), settings) is not None
 
     def _gpu_gb(self, name: str, *, offload: bool) -> float:
         """Return the GPU memory for a model and for the first chunks that it still needs; 0 if that is unknown."""
         video = self._grid.profile.video
-        size = max(estimate_gpu_gb(name, self._grid.methods[name], video, offload=offload), self._unfused_gb(name))
+        size = max(
+            estimate_gpu_gb(self._grid.get_base_name(name), self._grid.methods[name], video, offload=offload),
+            self._unfused_gb(name),
+        )
         if offload and name in self._pipelines:
             size = self._pipelines[name].smallest_gb
         if name in self._needs_start:
@@ -237,7 +240,7 @@ def _list_unfinished_cells(work: PreparedWork) -> list[Cell]:
 
 def _assume_hours(grid: Grid, catalog: Catalog, counts: Mapping[str, int]) -> dict[str, float]:
     """Return the hours to generate and score some videos of each pretrained model in `GPU_MINUTES`."""
-    names = [name for name in counts if simulated_gpu_memory(name, grid.methods[name])]
+    names = [name for name in counts if simulated_gpu_memory(grid.get_base_name(name), grid.methods[name])]
     if not names or not grid.profile.run.device.startswith("cuda"):
         return {}
     scoring_minutes = estimate_scoring_seconds(grid, catalog) / 60
@@ -247,7 +250,8 @@ def _assume_hours(grid: Grid, catalog: Catalog, counts: Mapping[str, int]) -> di
         relative_length = _count_chunks(grid, name, grid.profile.video.num_frames) / _count_chunks(
             grid, name, paper_frames
         )
-        minutes = relative_length * GPU_MINUTES[SAME_NETWORKS.get(name, name)] + scoring_minutes
+        base_name = grid.get_base_name(name)
+        minutes = relative_length * GPU_MINUTES[SAME_NETWORKS.get(base_name, base_name)] + scoring_minutes
         hours[name] = counts[name] * minutes / 60
     return hours
 

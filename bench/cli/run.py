@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -27,8 +27,10 @@ from bench.cli.options import (
 )
 
 if TYPE_CHECKING:
+    from bench.cli.progress import ProgressDisplay
     from bench.execution.summary import RunSummary
     from bench.planning.prepare import PreparedWork
+    from bench.reporting.terminal.screen import Screen
     from bench.reporting.terminal.summary import InterimSummary
     from bench.store.records import Record
 
@@ -73,8 +75,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
     Run the same command again to resume. The default profile, mini, uses toy models that run on a CPU.
     """
     from bench.cli.dry_run import describe_dry_run
-    from bench.cli.progress import ProgressDisplay, format_last_line
-    from bench.config.catalog import PAPER_MODELS
+    from bench.cli.progress import format_last_line
     from bench.execution.run import execute
     from bench.planning.changed_files import describe_changed_files
     from bench.planning.options import RunOptions
@@ -94,19 +95,37 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
         return
 
     screen = detect_screen(details=details)
-
     requested = work.grid.metrics if metrics else ()
+    display = _create_display(work, screen, requested, quiet=quiet)
+    try:
+        summary = execute(work, display, is_command_line=click.get_current_context().obj == COMMAND_LINE)
+    except KeyboardInterrupt:
+        if not quiet and work.store.info_or_none() is not None:
+            print_output(f"\n{_format_table(work, screen, requested)}")
+        raise
+    with after_redo():
+        _log_advice(work, summary)
+        bundle = work.grid.profile.whole_table
+        if bundle and not run_options.prompts and Path(bundle).is_file():
+            command = f"python -m bench report {shlex.quote(bundle)} --out page"
+            log_message(f"For precomputed results on all prompts: {command}")
+        if not quiet and (table := _format_table(work, screen, requested)):
+            print_output(table if screen.details else f"\n{table}")
+        print_output(format_last_line(work.store, summary, screen))
+    sys.exit(summary.exit_code)
+
+
+def _create_display(work: PreparedWork, screen: Screen, requested: Collection[str], *, quiet: bool) -> ProgressDisplay:
+    """Return the display of the progress. Its tables import pandas only when they are due."""
+    from bench.cli.progress import ProgressDisplay
+    from bench.config.catalog import PAPER_MODELS
+    from bench.reporting.terminal.screen import detect_screen
 
     @cache
     def create_interim_summary() -> InterimSummary:
         from bench.reporting.terminal.summary import InterimSummary
 
         return InterimSummary(work.store, screen, requested)
-
-    def format_table() -> str:
-        from bench.reporting.terminal.summary import format_run_summary  # The run need not wait for pandas.
-
-        return format_run_summary(work.store, screen, requested)
 
     def format_first_table() -> str:
         from bench.reporting.terminal.summary import format_partial_table_1
@@ -120,29 +139,19 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
 
     # With one video per model, an interim table would only repeat a part of the final one.
     has_interim = not quiet and len({(cell.prompt.id, cell.seed) for cell in work.part.cells}) > 1
-    display = ProgressDisplay(
+    return ProgressDisplay(
         table=(lambda: create_interim_summary().format_if_new()) if has_interim else None,
         first_table=None if quiet else format_first_table,
         first_pass=show_first_pass,
         shares_terminal=work.runs_user_code,
         shows_clock=work.is_shard,
     )
-    try:
-        summary = execute(work, display, is_command_line=click.get_current_context().obj == COMMAND_LINE)
-    except KeyboardInterrupt:
-        if not quiet and work.store.info_or_none() is not None:
-            print_output(f"\n{format_table()}")
-        raise
-    with after_redo():
-        _log_advice(work, summary)
-        bundle = work.grid.profile.whole_table
-        if bundle and not run_options.prompts and Path(bundle).is_file():
-            command = f"python -m bench report {shlex.quote(bundle)} --out page"
-            log_message(f"For precomputed results on all prompts: {command}")
-        if not quiet and (table := format_table()):
-            print_output(table if screen.details else f"\n{table}")
-        print_output(format_last_line(work.store, summary, screen))
-    sys.exit(summary.exit_code)
+
+
+def _format_table(work: PreparedWork, screen: Screen, requested: Collection[str]) -> str:
+    from bench.reporting.terminal.summary import format_run_summary  # The run need not wait for pandas.
+
+    return format_run_summary(work.store, screen, requested, work.table_advice)
 
 
 def _log_advice(work: PreparedWork, summary: RunSummary) -> None:

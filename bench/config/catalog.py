@@ -31,6 +31,8 @@ from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.file_versions import locate_cache_entry
 from bench.config.importing.loading import import_entry_point, import_plugin_file, import_user_module
 from bench.config.importing.scopes import forget_outdated_modules
+from bench.config.inheritance import BUILT_IN_PREFIXES as BUILT_IN_PREFIXES
+from bench.config.inheritance import inherit_from_base
 from bench.config.presets import MODERN_PROFILE, load_presets
 from bench.config.profile import Profile, convert_setting
 from bench.config.sections import CLASS_KEY as CLASS_KEY
@@ -117,7 +119,7 @@ def find_section(plugin: Plugin[Any], profile: Profile) -> Settings:
     """Return the section of a profile that configures a method or metric.
 
     A plugin that has the name of a preset, or of a built-in method or metric, gets only the settings that the user has
-    set. A method with a parent inherits the parent's section.
+    set. A method inherits the section of the method that it names with `class` or `based_on`.
     """
     return _select_section(plugin, getattr(profile, plugin.kind))
 
@@ -130,6 +132,8 @@ def _select_section(plugin: Plugin[Any], sections: Mapping[str, Settings]) -> Se
         section = section.without_built_in()
     if plugin.parent is not None:
         return inherit_section(_select_section(plugin.parent, sections), section)
+    if isinstance(plugin.info, MethodInfo) and plugin.info.based_on:
+        return inherit_from_base(plugin.cls, section, sections)
     return section
 
 
@@ -166,9 +170,6 @@ RESERVED_NAMES = frozenset(
 
 RESERVED_GROUPS = ("ablations",)
 """Names of method groups reserved since 0.1.0."""
-
-BUILT_IN_PREFIXES = ("baselines.", "generators.", "metrics.")
-"""Module prefixes of the built-in methods and metrics."""
 
 
 @dataclass(frozen=True)

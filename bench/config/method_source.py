@@ -16,6 +16,7 @@ from bench.config.discovery import UserModule
 from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.loading import import_entry_point, import_plugin_file, import_user_module
 from bench.config.importing.scopes import get_scope
+from bench.config.inheritance import find_base_class
 from bench.errors import PluginError, TransientStorageError
 from generators.api import MethodInfo
 from generators.paths import exists, is_file
@@ -34,6 +35,7 @@ class MethodSource:
         code: The content of a plugin file or one-file module. The user may edit the file while the command runs.
         files: The Python files of a module in `baselines/`.
         declared_name: The name in the class's `@method`, if a section of the profile gives the method another one.
+        base_name: The name of the method to which `based_on` leads, or "".
     """
 
     owner: Literal["benchmark", "user", "program"]
@@ -44,6 +46,7 @@ class MethodSource:
     code: bytes = b""
     files: tuple[Path, ...] = ()
     declared_name: str = ""
+    base_name: str = ""
 
     def relocate(self) -> MethodSource:
         """Return the source for another machine, whose `baselines/` may be elsewhere, or may lack a one-file module."""
@@ -90,6 +93,11 @@ def locate_method(plugin: Plugin[MethodInfo]) -> MethodSource:
     """Return the source of a method in the catalog."""
     if plugin.parent is not None:
         return replace(locate_method(plugin.root), info=plugin.info, declared_name=plugin.root.info.name)
+    base_name = find_base_class(plugin.cls).info.name if plugin.info.based_on else ""
+    return replace(_locate_code(plugin), base_name=base_name)
+
+
+def _locate_code(plugin: Plugin[MethodInfo]) -> MethodSource:
     scope = get_scope(plugin.cls)
     path = None if scope is None else scope.files.source
     if path is None:

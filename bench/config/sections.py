@@ -74,10 +74,12 @@ def as_section(settings: Settings) -> Section:
 
 
 def inherit_section(parent: Settings, section: Settings) -> Section:
-    """Merge a section over the section of the method that it names with `class`. The title is not inherited."""
+    """Merge a section over that of the method which `class` or `based_on` names. The title is not inherited."""
     inherited = {key: value for key, value in parent.items() if key != "title"}
     own = {key: value for key, value in section.items() if key != CLASS_KEY}
-    values = {CLASS_KEY: section[CLASS_KEY], **merge_tables(inherited, own)}
+    values = merge_tables(inherited, own)
+    if CLASS_KEY in section:
+        values = {CLASS_KEY: section[CLASS_KEY], **values}
     return Section(values, (*as_section(parent).layers, *as_section(section).layers))
 
 

@@ -36,8 +36,9 @@ class Downloads:
         """The disk space of the downloaded files and of their converted copies."""
         return self.size_gb + sum(entry.converted_gb for entry in self.entries)
 
-    def add(self, name: str, errors: Collection[MissingWeightsError]) -> None:
+    def add(self, name: str, errors: Collection[MissingWeightsError], base_name: str = "") -> None:
         """Add the weights that a method or metric lacks, unless some of them cannot be fetched by name."""
+        listed_name = base_name or name
         needed = []
         for error in errors:
             if error.entry is None or error.entry not in required_weights(error.entry.methods[0]):
@@ -46,7 +47,7 @@ class Downloads:
             needed.append(error.entry)
         for entry in needed:
             if entry not in self.entries:
-                self._add_argument(name if name in entry.methods else entry.methods[0])
+                self._add_argument(listed_name if listed_name in entry.methods else entry.methods[0])
 
     def _add_argument(self, name: str) -> None:
         if name not in self.names:
@@ -75,7 +76,8 @@ def find_downloads(grid: Grid, catalog: Catalog, methods: Collection[str], needs
             downloads.unavailable[name] = f"first chunk: {first_chunk_problem}"
             continue
         optional = getattr(catalog.methods[name].cls, "optional_weights", ())
-        downloads.add(name, [error for _, error in missing_weights(name, grid.methods[name], weights_dir, optional)])
+        errors = [error for _, error in missing_weights(name, grid.methods[name], weights_dir, optional)]
+        downloads.add(name, errors, grid.get_base_name(name))
     for name, settings in grid.metrics.items():
         downloads.add(name, [error for _, error in missing_weights(name, settings, weights_dir)])
     return downloads

@@ -161,6 +161,11 @@ class Grid:
         """The values of `Record.redo_id` whose videos `--redo all` does not process again."""
         return (self.resumed_ids | {self.redo_id}) - {""}
 
+    def get_base_name(self, method: str) -> str:
+        """Return the name under which a method's weights, memory and speed are listed. See `MethodInfo.based_on`."""
+        source = self.sources.get(method)
+        return source.base_name if source is not None and source.base_name else method
+
 
 def content_key(parts: Settings) -> str:
     """Return a hash of `parts` as 16 hex digits. The order of the dictionary keys does not matter."""

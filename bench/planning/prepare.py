@@ -9,7 +9,6 @@ Example:
     ['still', 'still']
 """
 
-from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -19,10 +18,10 @@ from typing import Any
 from bench._compat.earlier_presets import PlannedRun, open_results_folder
 from bench._system.console import log_message, muted_messages
 from bench._system.garbage_collection import gc_disabled
-from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog, Plugin, find_plugins, find_section
 from bench.config.profile import Overrides, Profile, Settings, is_set_by_user, load_profile, merge_overrides
 from bench.config.settings import review_settings
+from bench.config.subclass_review import review_subclass
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import select_reference_videos
@@ -57,6 +56,7 @@ from bench.planning.programs import describe_incomplete_programs
 from bench.planning.readiness import describe_load_problems
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
+from bench.planning.reuse.neighbors import advise_joining_table, note_reusable_run
 from bench.planning.reuse.repair import Repair
 from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored, refuse_report_files
 from bench.planning.reuse.stored_videos import adopt_stored_videos
@@ -89,6 +89,7 @@ class PreparedWork:
         store: The results folder.
         shard: This command's 1-based shard number, and the number of shards.
         scale_workers: Whether the number of worker processes may adapt to the machine and the amount of work.
+        table_advice: How to join the table of another results folder with the same first chunks, or "".
     """
 
     grid: Grid
@@ -96,6 +97,7 @@ class PreparedWork:
     store: Store
     shard: tuple[int, int] = (1, 1)
     scale_workers: bool = False
+    table_advice: str = ""
 
     @cached_property
     def pairs(self) -> ReferencePairs:
@@ -159,7 +161,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     # 4. Check the plan, and report what the user should know before it starts.
     check_device_names(grid, catalog)
     notes += note_changed_packages(grid, catalog, store)
-    reuse_notes = note_reusable_run(grid, store) if not out and redo != "all" else ()
+    table_advice = "" if out else advise_joining_table(grid, catalog, store)
+    reuse_notes = note_reusable_run(grid, store, table_advice) if not out and redo != "all" else ()
     grid, format_notes = with_native_formats(grid, catalog, store)
     for note in (*format_notes, *notes, *note_if_too_short(grid, catalog), *release_notes, *reuse_notes):
         log_message(f"note: {note}")
@@ -169,7 +172,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     for warning in (*describe_load_problems(grid.methods, grid), *describe_incomplete_programs(grid, catalog, options)):
         log_message(f"warning: {warning}")
     _check_plugins(grid, catalog, store)
-    return PreparedWork(grid, catalog, store, shard)
+    return PreparedWork(grid, catalog, store, shard, table_advice=table_advice)
 
 
 def _find_default_folder(options: RunOptions) -> str:
@@ -283,7 +286,7 @@ def _choose_scoring_profile(
 
 
 def _check_plugins(grid: Grid, catalog: Catalog, store: Store) -> None:
-    for message in _review_settings(grid, catalog):
+    for message in dict.fromkeys(_review_settings(grid, catalog)):
         log_message(message)
     for warning in (*describe_unused_plugins(grid), *describe_unverified_scores(grid, catalog, store)):
         log_message(f"warning: {warning}")
@@ -303,6 +306,7 @@ def _review_settings(grid: Grid, catalog: Catalog) -> Iterator[str]:
     for plugin, settings in selected:
         where = f"{plugin.kind}.{plugin.info.name}"
         yield from review_settings(plugin.cls, find_section(plugin, profile), settings, where)
+        yield from review_subclass(plugin, profile, settings)
 
 
 def _without_stored_workers(profile: Profile, source: str | None, overrides: Overrides) -> Profile:
@@ -340,20 +344,6 @@ def note_if_too_short(grid: Grid, catalog: Catalog) -> list[str]:
         f"{grid.profile.video.num_frames} frames fit within the shared first chunk of {shared} frames, so "
         f"{', '.join(continuing)} would generate nothing. Set --frames to more than {shared}"
     ]
-
-
-def note_reusable_run(grid: Grid, store: Store) -> tuple[str, ...]:
-    """Return a note that names the neighboring results folder with the most videos of a new grid, if there is one."""
-    if store.exists():
-        return ()
-    planned = {f"{cell.method}/{cell.key}.mkv" for cell in grid.cells}
-    videos = store.path.parent.glob("*/cells/*/*.mkv")
-    runs = Counter(video.parents[2] for video in videos if f"{video.parent.name}/{video.name}" in planned)
-    return tuple(
-        f"{run} already has {count} of these {len(planned)} videos. "
-        f"To reuse them, pass --out {quote_argument(str(run))}"
-        for run, count in runs.most_common(1)
-    )
 
 
 def with_fidelity(profile: Profile, catalog: Catalog, reference: str) -> Profile:

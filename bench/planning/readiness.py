@@ -234,7 +234,7 @@ def skip_reasons(grid: Grid, catalog: Catalog) -> dict[str, str]:
     for name, settings in grid.methods.items():
         optional = getattr(catalog.methods[name].cls, "optional_weights", ()) if settings else ()
         for _, missing in missing_weights(name, settings, weights_dir, optional):
-            reasons.setdefault(name, explain_skipped_method(missing, name, weights_dir))
+            reasons.setdefault(name, explain_skipped_method(missing, grid.get_base_name(name), weights_dir))
     return reasons
 
 
@@ -305,7 +305,7 @@ def describe_missing_hardware(name: str, grid: Grid, machine: Machine) -> Iterat
 
 def _describe_gpu_problem(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
     video, gpu_gb = grid.profile.video, machine.largest_gpu_gb
-    needed_gb, requirement = _find_gpu_requirement(name, grid.methods[name], video, gpu_gb)
+    needed_gb, requirement = _find_gpu_requirement(grid.get_base_name(name), grid.methods[name], video, gpu_gb)
     if _needs_first_chunk(name, grid):
         start_gb, start_requirement = _find_gpu_requirement(FIRST_CHUNK, grid.first_chunk, video, gpu_gb)
         if start_gb > needed_gb:
@@ -315,7 +315,7 @@ def _describe_gpu_problem(name: str, grid: Grid, machine: Machine) -> Iterator[s
     elif gpu_gb is None:
         problem = f'no CUDA GPU, but the profile {grid.profile.name} sets device = "{grid.profile.run.device}"'
         yield f"{problem}; {requirement}" if requirement else problem
-    elif estimate_unfused_gb(name, grid.methods[name]) - MARGIN_GB > gpu_gb:
+    elif estimate_unfused_gb(grid.get_base_name(name), grid.methods[name]) - MARGIN_GB > gpu_gb:
         yield describe_unfused_attention(name, grid.methods[name])
     elif needed_gb > gpu_gb:
         yield requirement
@@ -357,7 +357,7 @@ def warn_of_unfused_attention(methods: Collection[str], grid: Grid) -> list[str]
 def warn_of_tight_memory(method: str, grid: Grid, gpu_gb: float | None) -> Iterator[str]:
     """Yield a warning if a model of Table 1, or its first chunk, fits a GPU only without the margin."""
     for name, settings in _select_with_first_chunk([method], grid).items():
-        memory = simulated_gpu_memory(name, settings)
+        memory = simulated_gpu_memory(grid.get_base_name(name), settings)
         if memory and gpu_gb and memory.offloaded_gb <= gpu_gb < memory.required_gb(offload=True):
             yield (
                 f"{name} needs {memory.describe()}, including a margin of {MARGIN_GB:g} GB, "

@@ -132,7 +132,9 @@ def estimate_generation_gpu_bytes(grid: Grid) -> float:
     if any(cell.start_key for cell in grid.cells):
         sections[FIRST_CHUNK] = grid.first_chunk
     video = grid.profile.video
-    return GIGABYTE * max(estimate_gpu_gb(name, settings, video, offload=True) for name, settings in sections.items())
+    return GIGABYTE * max(
+        estimate_gpu_gb(grid.get_base_name(name), settings, video, offload=True) for name, settings in sections.items()
+    )
 
 
 def estimate_worker_bytes(grid: Grid, methods: Collection[str] | None = None) -> int:
@@ -147,7 +149,7 @@ def estimate_worker_bytes(grid: Grid, methods: Collection[str] | None = None) ->
     resident_bytes = 0.0
     largest_bytes = 0.0  # The methods that do not stay loaded take turns.
     for name in sections.keys() & grid.sources.keys():
-        weights_bytes = GIGABYTE * estimate_ram_gb(name, sections[name])
+        weights_bytes = GIGABYTE * estimate_ram_gb(grid.get_base_name(name), sections[name])
         if grid.sources[name].owner != "benchmark":
             largest_bytes = max(largest_bytes, process_bytes + weights_bytes)
         elif grid.together:

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
+from itertools import chain
 
 from bench._system.console import count_noun, escape_lines, join_words
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
@@ -43,9 +44,11 @@ MAX_TERMINAL_COLUMNS = 8
 """Number of metrics in the table of scores. The page shows all metrics."""
 
 
-def format_run_summary(store: Store, screen: Screen = PIPE, requested: Collection[str] = ()) -> str:
+def format_run_summary(
+    store: Store, screen: Screen = PIPE, requested: Collection[str] = (), table_advice: str = ""
+) -> str:
     """Return the summary of everything in a results folder. See `format_summary`."""
-    return format_summary(build_run_report(gather([store])), screen, requested)
+    return format_summary(build_run_report(gather([store])), screen, requested, table_advice=table_advice)
 
 
 def format_partial_table_1(store: Store, methods: Collection[str], screen: Screen) -> str:
@@ -83,7 +86,12 @@ class InterimSummary:
 
 
 def format_summary(
-    report: Report, screen: Screen = PIPE, requested: Collection[str] = (), *, all_columns: bool = False
+    report: Report,
+    screen: Screen = PIPE,
+    requested: Collection[str] = (),
+    *,
+    all_columns: bool = False,
+    table_advice: str = "",
 ) -> str:
     """Return Table 1 or the scorecard, with the tables that the screen asks for. Empty without scores.
 
@@ -92,13 +100,20 @@ def format_summary(
         screen: Where the text is printed.
         requested: The metrics that the user named. They are shown even if Table 1 or the scorecard lacks them.
         all_columns: Whether the table of scores has all metrics, and not only the main ones.
+        table_advice: Where to find other models. It is the answer if the report has none to compare.
     """
-    if report.table_1 is None:
+    table = report.table_1
+    has_rivals = sum(row.is_model and row.ranked and row.ok > 0 for row in report.rows) > 1
+    advice = "" if has_rivals else table_advice
+    if table is not None and advice:
+        table = replace(table, answer=advice)
+    if table is None:
         paragraphs = _list_scorecard_paragraphs(report, screen, requested, all_columns=all_columns)
+        paragraphs = chain(paragraphs, [screen.wrap(advice)])
     elif screen.width is None and not all_columns:
-        paragraphs = _list_piped_table_1_paragraphs(report.table_1, report, requested)
+        paragraphs = _list_piped_table_1_paragraphs(table, report, requested)
     else:
-        paragraphs = _list_table_1_paragraphs(report.table_1, report, screen, requested)
+        paragraphs = _list_table_1_paragraphs(table, report, screen, requested)
     return escape_lines("\n\n".join(paragraph for paragraph in paragraphs if paragraph))
 
 

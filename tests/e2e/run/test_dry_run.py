@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from bench.errors import ConfigError
+from bench.planning.grid import run_info
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from bench.store.store import Store
@@ -100,3 +101,22 @@ def test_new_folder_points_to_a_run_with_reusable_videos(
     for choice in ({"out": "results/third"}, {"redo": "all"}, {"frames": 17}):
         prepare_run(RunOptions(methods="still,pan", prompts="2", **choice))
         assert "has 2" not in capsys.readouterr().err
+
+
+@pytest.mark.usefixtures("workdir")
+def test_a_lone_method_is_told_of_the_folder_with_its_first_chunks(capsys):
+    table = prepare_run(RunOptions(methods="svd,seine", prompts="1", out="results/table"))
+    table.store.update_info(lambda stored: run_info(table.grid, table.catalog, "table"))
+    for folder in ("table", "unreadable"):
+        Path("results", folder, "starts").mkdir(parents=True, exist_ok=True)
+        Path("results", folder, "starts", f"{table.grid.cells[0].start_key}.json").touch()
+
+    def advise(**options):
+        work = prepare_run(RunOptions(**{"methods": "still", "prompts": "1"} | options))
+        assert str(work.store) != "results/table"
+        assert work.table_advice in capsys.readouterr().err
+        return work.table_advice.partition("pass ")[2]
+
+    assert advise() == advise(methods="truth") == advise(prompts="2") == "--out results/table"
+    assert advise(frames=20) == "--out results/table --frames 240"
+    assert advise(seeds=(1,)) == advise(out="other") == advise(methods="svd,seine", frames=20) == ""

@@ -213,3 +213,13 @@ def test_two_models_with_one_title_are_compared():
 def test_the_answer_follows_a_table_that_scrolls_away():
     text = format_summary(build_mixed_report(), replace(TERMINAL, height=8))
     assert text.index("Svd") < text.index("No clear winner")
+
+
+@pytest.mark.parametrize("screen", [TERMINAL, PIPE])
+def test_the_advice_on_another_folder_replaces_the_answer_of_a_lone_model(screen):
+    lone = build_report(dict(list(TWO_MODELS.items())[:1]))
+    assert "nothing to compare" in format_summary(lone, screen)
+    text = format_summary(lone, screen, table_advice="Join it")
+    assert "Join it" in text
+    assert "nothing to compare" not in text
+    assert "Join it" not in format_summary(build_report(TWO_MODELS), screen, table_advice="Join it")

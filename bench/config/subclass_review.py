@@ -1,0 +1,93 @@
+"""Tell the author of a subclass which settings do not have the values that its code suggests. No value is changed."""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+from collections.abc import Iterator
+from typing import Any
+
+import numpy as np
+
+from bench._system.console import escape_text, join_words
+from bench.config.catalog import Plugin, find_section
+from bench.config.inheritance import (
+    find_base_class,
+    find_shadowed_attributes,
+    has_dataclass_decorator,
+    is_built_in_class,
+    select_inherited_section,
+)
+from bench.config.profile import Profile
+from bench.config.sections import Settings, inherit_section
+from bench.config.settings import construct, shared_settings
+from bench.config.typed_values import get_defaults, read_section
+from generators.api import list_parent_methods
+from generators.supervision.redaction import redact_settings
+
+
+def review_subclass(plugin: Plugin[Any], profile: Profile, settings: Settings) -> list[str]:
+    """Return the notes and warnings on a method or metric with these resolved settings."""
+    if plugin.root.is_built_in:
+        return []
+    messages = [*_note_missed_settings(plugin, profile, settings), *_warn_of_ignored_values(plugin, profile, settings)]
+    return [escape_text(message) for message in messages]
+
+
+def _note_missed_settings(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
+    """Yield a note if a subclass of a built-in model lacks `based_on`, and that option would change its settings."""
+    cls = find_base_class(plugin.cls)
+    parents = [parent for parent in list_parent_methods(cls).values() if is_built_in_class(find_base_class(parent))]
+    if is_built_in_class(cls) or not parents or "info" not in vars(cls):
+        return
+    parent = parents[0]
+    offered = select_inherited_section(parent, parent, profile.methods)
+    inherited = select_inherited_section(plugin.cls, parent, profile.methods)
+    expected = read_section(plugin.cls, inherit_section(inherited, find_section(plugin, profile))).values
+    names = [name for name in offered if name in inherited and name in settings]
+    if missed := [name for name in names if not _has_value(settings[name], expected[name])]:
+        yield (
+            f"note: {cls.info.name} is a subclass of {parent.info.name}, but does not get these settings of "
+            f"[methods.{find_base_class(parent).info.name}]: {join_words(missed)}. "
+            f'To inherit them, add based_on="{parent.info.name}" to its @method'
+        )
+
+
+def _has_value(actual: Any, expected: Any) -> bool:
+    """Return whether a setting has a value. A table may have further keys, and a list equals a tuple."""
+    if isinstance(actual, dict) and isinstance(expected, dict):
+        return all(key in actual and _has_value(actual[key], value) for key, value in expected.items())
+    return np.array_equal(actual, expected)
+
+
+def _warn_of_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
+    """Yield a warning for each class attribute that the dataclass's constructor overwrites with another value."""
+    where = f"{plugin.kind}.{plugin.info.name}"
+    has_base = find_base_class(plugin.cls) is not plugin.cls
+    for owner, field, value in find_shadowed_attributes(plugin.cls):
+        name = field.name
+        repeats_default = np.array_equal(get_defaults(plugin.cls)[name], value)
+        if name not in settings or (repeats_default and not has_base):
+            continue
+        actual = getattr(construct(plugin.cls, settings, where), name, value)  # A constructor may apply it after all.
+        if np.array_equal(actual, value):
+            continue
+        line = _format_declaration(field, value)
+        if has_dataclass_decorator(owner):
+            problem = f"has no type annotation. Write `{line}`"
+        else:
+            problem = f"is not in a dataclass. Put `@dataclass` directly above the class, and write `{line}`"
+        if name in shared_settings(profile.run) and not (has_base and name == "dtype"):
+            problem += f". To take precedence over run.{name}, set {where}.{name}"
+        yield f"warning: {where}: {owner.__name__}.{name} is ignored, because it {problem}"
+
+
+def _format_declaration(field: dataclasses.Field[Any], value: object) -> str:
+    """Return the line that gives a field another default."""
+    annotation = field.type if isinstance(field.type, str) else inspect.formatannotation(field.type)
+    if not annotation.isidentifier() and value is not None:  # The user's file may not import the annotation's names.
+        annotation = type(value).__name__
+    default = repr(redact_settings({field.name: value})[field.name])
+    if isinstance(value, list | dict | set):
+        default = f"dataclasses.field(default_factory=lambda: {default})"
+    return f"{field.name}: {annotation} = {default}"

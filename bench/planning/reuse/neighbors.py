@@ -1,0 +1,60 @@
+"""Find the results folder that a run with a default folder could join instead. The run's own folder never changes."""
+
+from collections import Counter
+from itertools import product
+
+from bench._system.console import count_noun, escape_text
+from bench._system.portability import join_arguments, quote_argument
+from bench.config.catalog import Catalog
+from bench.errors import StoreError
+from bench.planning.grid import Grid, resolve_start_settings, video_keys
+from bench.store.store import Store
+
+
+def note_reusable_run(grid: Grid, store: Store, table_advice: str = "") -> tuple[str, ...]:
+    """Return a note on the neighboring folder with the most videos of a new grid, or else the `table_advice`."""
+    if store.exists():
+        return ()
+    planned = {f"{cell.method}/{cell.key}.mkv" for cell in grid.cells}
+    videos = store.path.parent.glob("*/cells/*/*.mkv")
+    runs = Counter(video.parents[2] for video in videos if f"{video.parent.name}/{video.name}" in planned)
+    if not runs:
+        return (table_advice,) if table_advice else ()
+    run, count = runs.most_common(1)[0]
+    return (
+        f"{run} already has {count} of these {len(planned)} videos. "
+        f"To reuse them, pass --out {quote_argument(str(run))}",
+    )
+
+
+def advise_joining_table(grid: Grid, catalog: Catalog, store: Store) -> str:
+    """Name the neighboring folder in which other models continue the grid's first chunks. Return "" without one."""
+    _, start = resolve_start_settings(catalog, grid.profile)
+    start_keys = set()  # A method that ignores the first chunks has no such keys, but belongs in the same table.
+    for prompt, seed in product(grid.prompts, grid.seeds):
+        _, start_key = video_keys(grid.profile, start, "", {}, prompt, seed)
+        start_keys.add(start_key)
+    files = store.path.parent.glob("*/starts/*.json")
+    shared_chunks = Counter(file.parents[1] for file in files if file.stem in start_keys)
+    del shared_chunks[store.path]
+
+    advice_by_fit = {}
+    for folder, num_shared in sorted(shared_chunks.items()):
+        try:
+            info = Store(str(folder)).info()
+        except StoreError:  # An unreadable folder of another command must not stop this one.
+            continue
+        num_others = len(set(info.methods) - grid.methods.keys())
+        if not num_others:
+            continue
+        num_frames = info.settings.get("video", {}).get("num_frames")
+        has_same_length = num_frames in (None, grid.profile.video.num_frames)
+        options = ["--out", str(folder)]
+        if not has_same_length:
+            options += ["--frames", str(num_frames)]
+        chunks = "the same first chunks" if num_shared == len(start_keys) else f"{num_shared} of these first chunks"
+        advice_by_fit[has_same_length, num_others, num_shared] = (
+            f"{folder} has {count_noun(num_others, 'other model')} with {chunks}. "
+            f"To join that table, pass {join_arguments(options)}"
+        )
+    return escape_text(advice_by_fit[max(advice_by_fit)]) if advice_by_fit else ""
