@@ -106,7 +106,13 @@ class ChunkModel(ABC):
             frames = converter.convert(begin(prompt)(conditioning, seed), conditioning[:1])
             expected = (self.num_frames, *size, 3)
             if frames.shape != expected:
-                raise ValueError(f"{type(self).__name__} returned a chunk of shape {frames.shape}, expected {expected}")
+                message = f"{type(self).__name__} returned a chunk of shape {frames.shape}, expected {expected}"
+                if len(frames) == self.num_frames - num_conditioning:
+                    message += (
+                        ". It seems to omit its conditioning frames, which num_frames includes. "
+                        "Return them first, followed by the new frames"
+                    )
+                raise ValueError(message)
             return frames[num_conditioning:]
 
         yield from continue_video(

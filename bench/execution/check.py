@@ -19,6 +19,7 @@ from bench.config.method_source import locate_method
 from bench.config.presets import list_defined_methods
 from bench.config.profile import Profile, Settings, VideoSettings, is_profile_file
 from bench.config.settings import construct, resolve_settings, shared_settings, with_local_weights
+from bench.config.subclass_review import review_subclass
 from bench.config.typed_values import read_section
 from bench.errors import (
     BenchError,
@@ -30,6 +31,7 @@ from bench.errors import (
     wrap_errors,
 )
 from bench.execution.contracts import NO_REASON, validate_score
+from bench.execution.frame_mistakes import describe_frame_mistake
 from bench.execution.isolation import isolated_state
 from bench.execution.method_process import MethodProcess, Setup
 from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMethod, MethodRunner
@@ -37,7 +39,6 @@ from bench.execution.retries import RetryingMethod
 from bench.identity.comparison import is_checkpoint, strip_location
 from bench.identity.plugin import Identity
 from generators.api import Frames, InitialChunk, MethodInfo, Request
-from generators.frames import CLEARLY_CLOSER, UNRELATED_DISTANCE, picture_distance
 from generators.weights import MissingWeightsError
 from metrics.api import Metric, MetricInfo, Score
 from metrics.runtime.standard_input import withhold_stdin
@@ -59,7 +60,8 @@ SELF_EXPLANATORY_ERRORS = (BenchError, MissingWeightsError)
 """Errors whose message already explains what the plugin did wrong."""
 
 SAMPLE_PROMPT = "a red circle bouncing up and down on grass"
-"""The prompt for all checks. It is also in the vocabulary of the toy models."""
+OTHER_PROMPT = "a striped blue square spinning on sand, the camera pans left"
+"""The prompts of the checks. They are also in the vocabulary of the toy models."""
 
 
 @dataclass(frozen=True)
@@ -133,6 +135,8 @@ def _run_checks(plugin: Plugin[Any], profile: Profile, checks: Iterable[Requirem
                 break  # All other checks would fail with the same error.
             for warning in read_section(plugin.cls, strip_description(find_section(plugin, profile))).warnings:
                 log_message(f"warning: {plugin.kind}.{info.name}.{warning}")
+            for message in review_subclass(plugin, profile, _resolve_section(plugin, profile)):
+                log_message(message)
 
 
 # -- methods ---------------------------------------------------------------------------------------------------------
@@ -149,11 +153,17 @@ def check_method(method: Plugin[MethodInfo], profile: Profile, num_frames: int =
     ]
     for check in _run_checks(method, profile, requirements):
         yield replace(check, note=trial.describe_watched_files()) if check.check == LAST_METHOD_CHECK else check
-    if trial.swaps_red_and_blue():
-        log_message(
-            f"warning: {method.info.name}: its first frame matches the first chunk better with red and blue swapped. "
-            "Frames must be RGB; convert OpenCV's BGR with frames[..., ::-1]"
-        )
+    if mistake := trial.describe_frame_mistake():
+        log_message(f"warning: {method.info.name}: {mistake}")
+
+
+class _Sample(NamedTuple):
+    """The inputs of a test video."""
+
+    prompt: str
+    seed: int
+    num_frames: int
+    start: Frames
 
 
 class _Video(NamedTuple):
@@ -186,21 +196,20 @@ class _MethodTrial:
     def check_determinism(self) -> None:
         alone, _, after_another = self._get_videos()
         if not np.array_equal(alone.frames, after_another.frames):
-            raise MethodFailure("the second video differs; draw noise from a generator seeded with request.seed")
+            raise MethodFailure(
+                "the second video differs; draw noise from a generator seeded with request.seed, "
+                "and keep no state from an earlier video, such as its prompt, its frames or a cache"
+            )
 
     def check_first_chunk(self) -> None:
         if any(video.generation.has_changed_start for video in self._get_videos()):
             raise MethodFailure("the shared first chunk was changed; copy it before writing into it")
 
-    def swaps_red_and_blue(self) -> bool:
-        """Return whether the first new frame resembles a frame of the first chunk, and clearly more so as BGR."""
+    def describe_frame_mistake(self) -> str:
+        """Return the likely mistake in the conversion of the frames, or "" if none shows or no video was finished."""
         if not self._videos:
-            return False
-        first = self._videos[0].frames[:1]
-        shared = np.split(sample_first_chunk(self._profile.video).frames, START_FRAMES)
-        as_rgb = min(picture_distance(first, frame) for frame in shared)
-        as_bgr = min(picture_distance(first[..., ::-1], frame) for frame in shared)
-        return as_bgr < min(UNRELATED_DISTANCE, CLEARLY_CLOSER * as_rgb)
+            return ""
+        return describe_frame_mistake(self._videos[0].frames, sample_first_chunk(self._profile.video).frames)
 
     def describe_watched_files(self) -> str:
         """Name the files whose versions the videos record, or return "" if no video was finished."""
@@ -217,19 +226,22 @@ class _MethodTrial:
         return "\n".join(map(escape_text, filter(None, lines)))
 
     def _get_videos(self) -> list[_Video]:
-        """Return three videos: one from a fresh model, and a short one and the first again from a second model."""
+        """Return three videos: one from a fresh model, and another one and the first again from a second model."""
         if not self._videos and self._error is None:
+            start = sample_first_chunk(self._profile.video).frames
+            sample = _Sample(SAMPLE_PROMPT, 0, self._num_frames, start)
+            other_start = start[:, ::-1, ::-1, ::-1] // 2 + 32  # It differs in motion, colors and contrast.
+            other = _Sample(OTHER_PROMPT, 1, START_FRAMES + 1, other_start)
             try:
-                alone = self._generate([(0, self._num_frames)])
-                self._videos = alone + self._generate([(1, START_FRAMES + 1), (0, self._num_frames)])
+                self._videos = self._generate([sample]) + self._generate([other, sample])
             except MethodFailure as error:
                 self._error = error
         if self._error is not None:
             raise self._error
         return self._videos
 
-    def _generate(self, requests: Sequence[tuple[int, int]]) -> list[_Video]:
-        """Load the method, and generate one video for each seed and length."""
+    def _generate(self, samples: Sequence[_Sample]) -> list[_Video]:
+        """Load the method, and generate one video for each sample."""
         name, run = self._plugin.info.name, self._profile.run
         source = locate_method(self._plugin)
 
@@ -242,27 +254,29 @@ class _MethodTrial:
         method = RetryingMethod(name, self.resolve_settings(), create_runner, video=self._profile.video)
         try:
             with interruptible(), isolated_state(0, run.threads, []):
-                return [self._attempt(method, *request, global_seed) for global_seed, request in enumerate(requests)]
+                return [self._attempt(method, sample, global_seed) for global_seed, sample in enumerate(samples)]
         finally:
             method.runner.unload()
             for warning in set(method.warnings) - self._warnings:
                 log_message(f"warning: {warning}")
             self._warnings.update(method.warnings)
 
-    def _attempt(self, method: RetryingMethod, seed: int, num_frames: int, global_seed: int) -> _Video:
+    def _attempt(self, method: RetryingMethod, sample: _Sample, global_seed: int) -> _Video:
         video = self._profile.video
-        request = Request(SAMPLE_PROMPT, seed, num_frames, video.height, video.width, video.fps)
+        request = Request(sample.prompt, sample.seed, sample.num_frames, video.height, video.width, video.fps)
         num_shared = START_FRAMES if self._plugin.info.continues_start else 0
 
         def generate(runner: MethodRunner) -> _Video:
             chunks: list[Frames] = []
-            attempt = Attempt(request, global_seed, sample_first_chunk(video), num_shared)
+            attempt = Attempt(request, global_seed, InitialChunk(sample.start.copy(), sample.start.copy()), num_shared)
             generation = runner.generate(attempt, lambda frames: chunks.append(frames.copy()))
             return _Video(np.concatenate(chunks), generation)
 
         try:
             return method.run(generate)
         except AttemptFailed as failed:
+            if failed.failure.cause == "unsupported" and sample.prompt != SAMPLE_PROMPT:  # A method may skip prompts.
+                return self._attempt(method, sample._replace(prompt=SAMPLE_PROMPT), global_seed)
             raise MethodFailure(failed.failure.reason) from failed
 
 

@@ -59,10 +59,11 @@ def test_no_registered_method_is_broken() -> None:
 
 
 @pytest.mark.slow
-def test_contract(loaded: LoadedMethod) -> None:
+def test_contract(loaded: LoadedMethod, capsys: pytest.CaptureFixture[str]) -> None:
     findings = list(check_method(loaded.plugin, loaded.profile))
     assert len(findings) == 5
     assert [finding for finding in findings if not finding.ok] == []
+    assert "warning:" not in capsys.readouterr().err
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from baselines.autoregressive import autoregress
+from baselines.autoregressive import ChunkModel, autoregress
 from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed
 
@@ -110,3 +110,15 @@ def test_errors_name_the_invalid_setting() -> None:
     wrong_shape.begin = lambda prompt: lambda conditioning, seed: conditioning  # type: ignore[method-assign]
     with pytest.raises(ValueError, match="shape"):
         list(autoregress(wrong_shape, make_request(240), ramp_chunk()))
+
+
+def test_a_model_that_omits_its_conditioning_frames_is_told_so():
+    class OnlyNew(ChunkModel):
+        conditioning_frames = 2
+
+        def begin(self, prompt):
+            return lambda conditioning, seed: np.repeat(conditioning[-1:], self.num_frames - 2, axis=0)
+
+    frames = np.zeros((16, 8, 8, 3), np.uint8)
+    with pytest.raises(ValueError, match="omit its conditioning frames"):
+        list(OnlyNew().generate(Request("a", 0, 20, 8, 8, 8.0), InitialChunk(frames, frames)))
