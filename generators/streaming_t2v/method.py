@@ -6,7 +6,7 @@ Importing this module does not import torch. The first call to `generate` loads 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from itertools import chain
 from typing import TYPE_CHECKING, ClassVar, Literal
@@ -130,7 +130,9 @@ class StreamingT2V(PipelineSettings):
         base_frames = to_tensor(start.base)
         seed = chunk_seed(request.seed, request.prompt, 1)
         stage = self._stage
-        windows = _stream_windows(stage, request, stage.begin(base_frames, seed), len(start.frames))
+        state = stage.begin(base_frames, seed)
+        anchor = to_tensor(self.choose_anchor_frame(start.base)[None].copy())
+        windows = _stream_windows(stage, request, replace(state, anchor=anchor), len(start.frames))
         chunks: Iterator[Frames] = (to_frames(window.frames) for window in windows)
         refined_size = self._refined_size(request)
         if refined_size is not None:
@@ -141,6 +143,11 @@ class StreamingT2V(PipelineSettings):
             chunks = _skip_frames(map(to_frames, refined), len(start.frames))
         for chunk in chunks:
             yield fit(chunk, request.height, request.width)
+
+    def choose_anchor_frame(self, frames: Frames) -> Frames:
+        """Return the frame [H, W, 3] whose appearance APM preserves, given the first chunk at the base resolution."""
+        anchor: Frames = frames[0]
+        return anchor
 
     def _refined_size(self, request: Request) -> tuple[int, int] | None:
         """Return the refiner's output size (height, width), or None if the video is not refined."""

@@ -77,7 +77,7 @@ def test_example_method_and_metric_in_the_guide_pass_all_checks(
 ) -> None:
     pages = ("add-a-method.md", "add-a-metric.md")
     text = "".join((ROOT / "docs/guides" / page).read_text(encoding="utf-8") for page in pages)
-    method, _signature, metric = re.findall(r"```python\n(.*?)```", text, flags=re.DOTALL)
+    method, _subclass, _signature, metric = re.findall(r"```python\n(.*?)```", text, flags=re.DOTALL)
     for name, source, checks in (("zoom", method, 5), ("brightness", metric, 7)):
         assert len(source.splitlines()) <= 40
         file = tmp_path / f"{name}.py"
@@ -123,6 +123,8 @@ def test_example_persistent_program_in_the_guide_passes_all_checks(
             "the same",
             "seed",
         ),
+        ('yield start.frames[:missing] + len(vars(self).setdefault("text", request.prompt))', "the same", "no state"),
+        ('yield vars(self).setdefault("memory", start.frames)[:missing]', "the same", "no state"),
         (f"start.frames[0] = 0; {VALID_BODY}", "it leaves the shared", "changed"),
         ("import os; os._exit(7)", "it yields uint8", "exit code 7"),
         ("import sys; sys.exit(0)", "it yields uint8", "SystemExit"),
@@ -265,3 +267,12 @@ def test_check_accepts_a_method_that_changes_its_own_process(tmp_path: Path) -> 
     folder = Path.cwd()
     assert failed_checks(tmp_path, METHOD_TEMPLATE.format(name="c", body=body)) == {}
     assert Path.cwd() == folder
+
+
+def test_blank_frames_get_a_warning_and_a_method_may_skip_the_other_prompt(tmp_path, capsys):
+    body = """from generators.api import UnsupportedRequestError
+        if "circle" not in request.prompt:
+            raise UnsupportedRequestError("only circles")
+        yield start.frames[:missing] // 255"""
+    assert failed_checks(tmp_path, METHOD_TEMPLATE.format(name="c", body=body)) == {}
+    assert "warning: c: its frames are blank" in capsys.readouterr().err

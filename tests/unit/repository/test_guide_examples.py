@@ -19,6 +19,7 @@ from bench import score
 from bench.cli import cli
 from bench.inputs.prompt_lists import load_prompts
 from bench.store.ffv1 import VideoWriter
+from bench.store.store import Store
 from generators.mini.grammar import parse
 from generators.mini.renderer import Clip
 from tests.conftest import REPOSITORY
@@ -111,8 +112,22 @@ def test_readme_and_troubleshooting() -> None:
     assert "all intact" in follow("docs/troubleshooting.md")
 
 
-def test_add_a_method() -> None:
-    assert "5 of 5 checks passed" in follow("docs/guides/add-a-method.md", skip="bench report")
+@pytest.mark.usefixtures("shared_imports")
+def test_add_a_method(run_command) -> None:
+    page = "docs/guides/add-a-method.md"
+    assert "5 of 5 checks passed" in follow(page, skip="bench (report|compare)")
+    run, compare = re.findall(r"^python .*results/anchor.*", (REPOSITORY / page).read_text("utf-8"), re.MULTILINE)
+    quick = "--plugin baselines/late_anchor.py --prompts 1 --frames 18 --metrics scuts --executor serial"
+    control = "--set methods.early.class=late_anchor --set methods.early.anchor_index=0"
+    run_command(
+        *split_command(
+            f"{run.replace('late_anchor', 'late_anchor,early')} {quick} {control}".replace("--prompts 6 ", "")
+        )
+    )
+    store = Store("results/anchor")
+    videos = {record.method: b"".join(map(bytes, store.frames(record))) for record in store.records_without_series()}
+    assert videos["early"] == videos["streaming_t2v"] != videos["late_anchor"]
+    assert run_command(*split_command(compare)).out.startswith("late_anchor ")
 
 
 def test_score_your_videos() -> None:
