@@ -1,8 +1,10 @@
 """Log the report's warnings and its deviations from the protocol, before any video is generated or scored."""
 
 from collections import defaultdict
+from itertools import combinations
 
 from bench._system.console import count_noun, escape_text, log_message
+from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.stats.significance import MIN_MEAN_RANK_PROMPTS, fewest_prompts
 from bench.config.catalog import REFERENCE_GROUPS
 from bench.config.protocol import get_protocol
@@ -14,21 +16,26 @@ from bench.planning.readiness import warn_of_unfused_attention
 def log_too_few_prompts(work: PreparedWork) -> None:
     """Log a note if the results folder is going to have several models, but too few prompts to rank any two."""
     grid = work.grid
-    required = fewest_prompts(tests=1)
     references = {name for name, plugin in work.catalog.methods.items() if plugin.info.group in REFERENCE_GROUPS}
     planned = [empty_record(grid, cell, "ok", "") for cell in grid.cells]
     prompts = defaultdict(set)
     for record in (*planned, *work.store.records_without_series()):
         if record.source or record.method not in references:
             prompts[record.method].add(record.prompt_key)
-    if len(prompts) < 2:
+    shared_counts = [len(first & second) for first, second in combinations(prompts.values(), 2)]
+    num_tested_pairs = sum(map(bool, shared_counts))
+    if not num_tested_pairs:
         return
-    _, most_shared, *_ = sorted(map(len, prompts.values()), reverse=True)
-    if most_shared < required:
-        log_message(
-            f"note: {count_noun(most_shared, 'prompt is', 'prompts are')} too few to rank models. "
-            f"Use at least {required} ({MIN_MEAN_RANK_PROMPTS} for Table 1)."
-        )
+    required = fewest_prompts(tests=num_tested_pairs)  # As in the report, whose correction covers all pairs.
+    if max(shared_counts) >= required:
+        return
+    note = (
+        f"note: {count_noun(max(shared_counts), 'prompt is', 'prompts are')} too few to rank models. "
+        f"Use at least {required} to test the differences between {len(prompts)} models."
+    )
+    if grid.metrics.keys() >= set(TABLE_1):
+        note += f" Table 1 can name a clear winner by mean rank from {MIN_MEAN_RANK_PROMPTS} prompts."
+    log_message(note)
 
 
 def log_planned_warnings(work: PreparedWork) -> None:

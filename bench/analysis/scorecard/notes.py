@@ -97,7 +97,7 @@ def _advise_on_prompts(first: ScorecardRow, second: ScorecardRow, tests: pd.Data
     for test in select_tests(tests, [first.model, second.model]).itertuples():
         estimate = describe_prompts_needed(test.difference, test.std, test.prompts, test.equivalent_tests)
         if estimate:
-            return f"Telling {first.model.title} from {second.model.title} takes {estimate}."
+            return f"Telling {first.model.title} from {second.model.title} by their time to failure takes {estimate}."
     return ""
 
 

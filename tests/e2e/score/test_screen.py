@@ -124,12 +124,15 @@ def test_paths_next_to_the_working_directory_are_relative(tmp_path, monkeypatch)
     assert format_path("/a.mkv") == "/a.mkv"
 
 
-@pytest.mark.parametrize(("num_prompts", "is_noted"), [(5, True), (6, False)])
-def test_the_plan_says_if_the_prompts_are_too_few_to_rank_the_folders_models(capsys, num_prompts, is_noted):
-    for model, prompt in np.ndindex(2, num_prompts):
+@pytest.mark.parametrize(
+    ("num_models", "num_prompts", "advice"), [(2, 5, ["6"]), (2, 6, []), (3, 6, ["7"]), (3, 7, []), (5, 8, ["9"])]
+)
+def test_the_plan_says_if_the_prompts_are_too_few_to_rank_the_folders_models(capsys, num_models, num_prompts, advice):
+    for model, prompt in np.ndindex(num_models, num_prompts):
+        Path(f"clips/model{model}").mkdir(exist_ok=True)
         with VideoWriter(Path(f"clips/model{model}/clip{prompt}.mkv"), 8.0) as video:
             video.write(np.full((4, 16, 16, 3), 10 * model + prompt, np.uint8))
     score("clips/model0")
     assert "too few" not in capsys.readouterr().err
-    score("clips/model1")
-    assert ("prompts are too few to rank models. Use at least 6" in capsys.readouterr().err) == is_noted
+    score(*(f"clips/model{model}" for model in range(1, num_models)))
+    assert re.findall(r"too few to rank models. Use at least (\d+)", capsys.readouterr().err) == advice
