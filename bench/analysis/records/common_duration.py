@@ -180,7 +180,7 @@ def _measure_lengths(videos: Sequence[Record]) -> tuple[list[float], str]:
 
 def _describe_cut(finished: Sequence[Record]) -> str:
     lengths, unit = _measure_lengths(finished)
-    return f"The videos differ slightly in length, so all models are compared on the first {min(lengths):.4g} {unit}."
+    return f"The videos differ in length, so all models are compared on the first {min(lengths):.4g} {unit}."
 
 
 def _describe_short_videos(pairs: Sequence[Sequence[Record]]) -> str:

@@ -75,6 +75,8 @@ def judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
         return f"No clear winner: {_explain_lost_lead(top[0], among)}"
     is_ranked_pair = comparisons["first"].isin(ranking.methods) & comparisons["second"].isin(ranking.methods)
     tests = comparisons[is_ranked_pair & (comparisons["metric"] == TIME_TO_FAILURE.name)]
+    favorites = _find_favorites(top, ranking)
+    looks = f"{format_model_list(favorites)} {pluralize(len(favorites), 'looks', 'look')}" if favorites else ""
     if not _count_failed(models):
         claim = _describe_no_failure(models)
     elif all(row.leads for row in top):
@@ -82,10 +84,27 @@ def judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
     elif not tests["prompts"].all():
         return f"{_describe_failed(models)}; the models have different prompts and cannot be ranked"
     elif len(tests) and has_too_few_prompts(tests):
-        return f"{_describe_failed(models)}; too few prompts to rank {names if ranking.left_out else 'the models'}"
+        lack = f"too few prompts to rank {names if ranking.left_out else 'the models'}"
+        if favorites:
+            return f"{looks} {'better' if len(top) == 2 else 'best'}, but there are {lack}"
+        return f"{_describe_failed(models)}; {lack}"
+    elif favorites:
+        others = format_model_list([row.model.title for row in top if row.model.title not in favorites])
+        motion = _describe_motion(top, results)
+        return f"{looks} better than {others}, but not significantly" + (f"; {motion}" if motion else "")
     else:
         claim = f"No clear difference between {names}"
-    return claim + _describe_motion(top, results)
+    motion = _describe_motion(top, results)
+    return f"{claim}, but {motion}" if motion else claim
+
+
+def _find_favorites(tied: Sequence[ScorecardRow], ranking: Ranking) -> list[str]:
+    """Return the titles of the tied models that last longest, unless that is due to stagnation or longer videos."""
+    best = [row for row in tied if row.model.method in ranking.best]
+    others = [row for row in tied if row.model.method not in ranking.best]
+    can_win = all(row.stability is not None and row.stability.can_win for row in best)
+    others_fail = bool(others) and all(_count_failed([row]) for row in others)
+    return [row.model.title for row in best] if can_win and others_fail else []
 
 
 def _describe_winner(ranking: Ranking, titles: Mapping[str, str]) -> str:
@@ -149,7 +168,7 @@ def _describe_motion(tied: Sequence[ScorecardRow], results: Results) -> str:
     """Return a clause on the one of some tied models that moves clearly more than the others, or that stagnates."""
     stagnant = [row.model.title for row in tied if row.stability is not None and row.stability.moving_rivals]
     if stagnant:
-        return f", but {format_model_list(stagnant)} {pluralize(len(stagnant), 'is', 'are')} stagnant"
+        return f"{format_model_list(stagnant)} {pluralize(len(stagnant), 'is', 'are')} stagnant"
     fastest, *others = sorted(tied, key=lambda row: row.motion or 0.0, reverse=True)
     videos = results.finished(fastest.model.method)
     if not all(moves_clearly_more(videos, results.finished(other.model.method)) for other in others):
@@ -158,7 +177,7 @@ def _describe_motion(tied: Sequence[ScorecardRow], results: Results) -> str:
     if not fastest.motion or not second.motion:
         return ""
     factor = fastest.motion / second.motion  # "Moves more" would read as praise, but flicker also counts as motion.
-    return f", but {fastest.model.title} moves {factor:.1f} times as much as {second.model.title}"
+    return f"{fastest.model.title} moves {factor:.1f} times as much as {second.model.title}"
 
 
 def _find_sole_leader(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> TableRow | None:
@@ -188,7 +207,9 @@ def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], co
     if has_too_few_prompts(tests):
         return "Too few prompts to name a winner"
     if not won_columns:
-        return f"No clear winner on {format_metric_list(contests, 'or')}"
+        claim = f"No clear winner on {format_metric_list(contests, 'or')}"
+        best = [row for row in models if all(row.marks.get(column.name) == "best" for column in contests)]
+        return f"{claim}: {best[0].title} looks best, but not significantly" if len(best) == 1 else claim
     if len(won_columns) > MAX_NAMED_WINNERS:
         return "No model wins on every metric"
     (winner, won), *others = won_columns.items()

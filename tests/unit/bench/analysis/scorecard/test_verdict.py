@@ -45,11 +45,23 @@ def list_cells(scorecard):
     ("videos", "verdict"),
     [
         ({"a": [EARLY] * 8, "b": [LATE] * 8}, "B lasts significantly longest (8 prompts, 12 s)."),
-        ({"a": [HOLDS] * 8, "b": [HOLDS] * 7 + [LATE]}, "No clear difference between A and B (8 prompts, 12 s)."),
+        (
+            {"a": [HOLDS] * 8, "b": [HOLDS] * 7 + [LATE]},
+            "A looks better than B, but not significantly (8 prompts, 12 s).",
+        ),
+        ({"a": [LATE, HOLDS] * 4, "b": [HOLDS, LATE] * 4}, "No clear difference between A and B (8 prompts, 12 s)."),
+        (
+            {"a": [STAGNATES] * 8, "b": [HOLDS] * 7 + [LATE]},
+            "No clear difference between A and B, but A is stagnant (8 prompts, 12 s).",
+        ),
+        (
+            {"a": [LATE] * 2, "b": [LATE] * 2},
+            "4 of 4 videos fail; too few prompts to rank the models (2 prompts, 12 s).",
+        ),
         ({"a": [HOLDS] * 9, "b": [HOLDS] * 9, "c": [EARLY] * 9}, "A and B tie for the lead (9 prompts, 12 s)."),
         (
             {"a": [HOLDS] * 4, "b": [EARLY] * 4},
-            "4 of 8 videos fail; too few prompts to rank the models (4 prompts, 12 s).",
+            "A looks better, but there are too few prompts to rank the models (4 prompts, 12 s).",
         ),
         ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, "No failure found (3 prompts, 12 s)."),
         ({"a": [HOLDS] * 2, "b": [STAGNATES] * 2}, "No failure found, but B is stagnant (2 prompts, 12 s)."),
