@@ -42,7 +42,8 @@ class ProgressDisplay(Progress):
     Args:
         table: A function that formats the current results table, or returns "" if it has nothing new to say. It is
             called whenever a part of the run is complete and more work remains.
-        first_table: A function that formats Table 1 of the paper's models. It is called once each has a video.
+        first_table: A function that formats Table 1 of the paper's models. It is called once each has a video,
+            and its result is then the only interim table.
         first_pass: A function that reports on the first video of each large model.
         shares_terminal: Whether a user's code runs. The bar would erase its progress bars and a debugger's prompt, so
             only whole lines are printed.
@@ -126,7 +127,7 @@ class ProgressDisplay(Progress):
             return
         if outcome.task.part == FIRST_TABLE and (self._count < self._total or self._name == FIRST_PASS):
             self._show_first_table()
-        elif self._count < self._total:
+        elif self._count < self._total and self._parts[FIRST_TABLE] <= 0:
             self._show_table()
 
     def withdraw(self, tasks: Sequence[Task]) -> None:
@@ -166,6 +167,7 @@ class ProgressDisplay(Progress):
         with suppress(BenchError, OSError):  # The run itself reports problems with its folder.
             if table := self._first_table():
                 self._print(f"\n{table}\n\n{SAFE_TO_STOP}\n")
+                self._table = None
 
     def _show_table(self) -> None:
         """Print the interim table, unless that would exceed `TABLE_TIME_FRACTION`."""

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from bench.reporting.terminal.screen import detect_screen
 from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import build_text_files
 from tests.support.reports import make_report
@@ -57,9 +58,24 @@ def test_the_second_formula_of_mawe_moves_no_cell_and_follows_the_earlier_remark
     for video in report.results.records:
         mawe = replace(video.scores["mawe"], parts={"paper": 23.67})
         videos.append(replace(video, scores={**video.scores, "mawe": mawe}))
-    header, *rows = format_summary(make_report(report.info, videos)).splitlines()[:3]
+    text = format_summary(make_report(report.info, videos))
+    assert "The mean rank uses MAWE (appendix)" in text
+    assert "The mean rank uses" not in format_summary(report)
+    header, *rows = text.splitlines()[:3]
     old_header, *old_rows = format_summary(report).splitlines()[:3]
     assert header == old_header
     for row, old_row in zip(rows, old_rows, strict=True):
         assert row.startswith(f"{old_row}; ")
         assert row.endswith("; MAWE (appendix) 23.67")
+
+
+def test_a_log_has_one_short_finding_and_the_same_other_cells():
+    faulty = stability_scores(2.0, "oversaturation", stagnation=4.0)
+    report = build_checked_report({"sound": [stability_scores()] * 2, "weak": [faulty] * 2}, mawe={"weak": 1.0})
+    brief, full = (format_summary(report, detect_screen(details=details)) for details in (False, True))
+    brief_rows, full_rows = split_cells(brief)[:3], split_cells(full)[:3]
+    assert brief_rows[2].pop(5) == "saturation 2/2 …"
+    assert full_rows[2].pop(5) == "oversaturation 2/2, stagnant 2/2"
+    assert brief_rows == full_rows
+    assert ["first fail by" in text for text in (brief, full)] == [False, True]
+    assert "a visible fault, not errors" in brief

@@ -148,7 +148,8 @@ def _qualify_leaders(
     clauses = []
     for leader in leaders:
         caveats = []
-        if leader.lacks_videos:
+        is_behind = any(model.ok > leader.ok for model in models)
+        if leader.lacks_videos and (is_behind or leader.failed or leader.skipped):
             caveats.append(f"only {leader.ok}/{leader.expected} videos")
         usual_fraction = median(fraction for method, fraction in stagnation.items() if method != leader.method)
         for kind, count in sorted(useless[leader.method].items()):

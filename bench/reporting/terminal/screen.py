@@ -43,11 +43,13 @@ class Screen:
         width: The number of columns of the terminal, or None for a pipe or a file.
         details: Whether the wide tables and all notes precede the scorecard.
         height: The number of lines of the terminal, or None for a pipe or a file.
+        has_brief_findings: Whether a piped Table 1 has only one short finding per model, and no glossary.
     """
 
     width: int | None = None
     details: bool = True
     height: int | None = None
+    has_brief_findings: bool = False
 
     def wrap(self, text: str) -> str:
         """Break the lines of a text between words. Paths and options stay whole."""
@@ -133,9 +135,9 @@ PIPE = Screen()
 
 
 def detect_screen(*, details: bool = True, stderr: bool = False) -> Screen:
-    """Return the screen of standard output or error. A pipe always gets the details, because programs may read them."""
+    """Return the screen of standard output or error. A pipe always gets all tables, because programs may read them."""
     size = measure_terminal(sys.stderr if stderr else sys.stdout)
-    return PIPE if size is None else Screen(size.columns, details, size.lines)
+    return Screen(has_brief_findings=not details) if size is None else Screen(size.columns, details, size.lines)
 
 
 def shorten(text: str, width: int) -> str:

@@ -15,7 +15,7 @@ from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
 from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, NO_VALUE, ScorecardRow
-from bench.analysis.scorecard.findings import NOT_RANKED, explain_main_cause
+from bench.analysis.scorecard.findings import NOT_RANKED, OMISSION_SIGN, REFERENCE_TITLES, explain_main_cause
 from bench.analysis.sentences.footnotes import ENCODING_SIGN, LEGEND
 from bench.analysis.sentences.names import format_ordinal
 from bench.analysis.titles import display_title, with_display_title
@@ -36,6 +36,7 @@ from bench.reporting.terminal.screen import PIPE, Screen
 from bench.reporting.terminal.table_1 import format_table_1, tabulate_means
 from bench.store.store import Store
 from metrics.api import MetricInfo
+from metrics.motion.mawe_formulas import APPENDIX
 
 TERMINAL_TABLE_FILE = "table1.txt"
 """File name of the text in the folder of a report."""
@@ -111,7 +112,7 @@ def format_summary(
         paragraphs = _list_scorecard_paragraphs(report, screen, requested, all_columns=all_columns)
         paragraphs = chain(paragraphs, [screen.wrap(advice)])
     elif screen.width is None and not all_columns:
-        paragraphs = _list_piped_table_1_paragraphs(table, report, requested)
+        paragraphs = _list_piped_table_1_paragraphs(table, report, screen, requested)
     else:
         paragraphs = _list_table_1_paragraphs(table, report, screen, requested)
     return escape_lines("\n\n".join(paragraph for paragraph in paragraphs if paragraph))
@@ -165,14 +166,20 @@ def _list_table_1_paragraphs(
     yield format_table_1(table, scorecard, screen)
 
 
-def _list_piped_table_1_paragraphs(table: Table1, report: Report, requested: Collection[str]) -> Iterator[str]:
+def _list_piped_table_1_paragraphs(
+    table: Table1, report: Report, screen: Screen, requested: Collection[str]
+) -> Iterator[str]:
     """Yield Table 1 for programs: it starts with its header, its means have no marks, and its title follows it."""
     scorecard = report.scorecard
     metrics = [*map(with_display_title, scorecard.columns), *_find_extra_columns(report, requested)]
     num_hidden = len(select_scored_columns(report)) - len(metrics)
-    yield _format_scores(report, metrics, num_hidden, PIPE, with_failures=scorecard.shows_failures)
+    yield _format_scores(report, metrics, num_hidden, screen, with_failures=scorecard.shows_failures)
     failing = [row.stability for row in scorecard.rows if row.stability is not None and row.stability.main_cause]
     legend = " ".join(dict.fromkeys(map(explain_main_cause, failing)))
+    if screen.has_brief_findings and scorecard.shows_failures:
+        legend = (
+            "`--details` lists all findings, and explains them." if any(row.findings for row in scorecard.rows) else ""
+        )
     notes = [table.baseline_note, scorecard.verdict, legend]
     notes += [*scorecard.review_sentences, *scorecard.warnings]
     notes += [*scorecard.qualifications, *scorecard.notes_on_checks, *scorecard.notes_on_events]
@@ -226,12 +233,15 @@ def _format_scores(
     columns += _count_videos(rows)
     remarks = []
     for row in report.table_1.rows if report.table_1 else report.scorecard.rows:
-        phrases = list(_list_remarks(report, row, metrics, with_failures))
+        findings = row.findings
+        if with_failures:  # The first findings have a column.
+            findings = () if screen.has_brief_findings else findings[MAX_SHOWN_FINDINGS:]
+        phrases = list(_list_remarks(report, row, metrics, with_failures, findings))
         if report.table_1 is not None and screen.width is None:
             phrases += _list_further_remarks(report, report.table_1, row.model)
         remarks.append("; ".join(phrases))
     if with_failures:
-        columns += _tabulate_failures(report, remarks)
+        columns += _tabulate_failures(report, remarks, brief=screen.has_brief_findings)
     columns.append(("", *remarks))
     table = screen.format_table(list(zip(*columns, strict=True)))
     if any(cell.endswith(ENCODING_SIGN) for column in columns for cell in column):
@@ -239,7 +249,12 @@ def _format_scores(
     if num_hidden:
         hidden = count_noun(num_hidden, "more metric is", "more metrics are")
         table += "\n" + screen.wrap(f"{hidden} in the report. `report --metrics` chooses the columns.")
-    notes = screen.wrap("\n".join(report.list_column_notes(metrics)))
+    sentences = report.list_column_notes(metrics)
+    if report.table_1 is not None and screen.width is None:
+        sentences.append(_explain_ranked_mawe(report.table_1, metrics))
+    if with_failures:
+        sentences.append("The column `failed` counts videos with a visible fault, not errors.")
+    notes = screen.wrap("\n".join(filter(None, sentences)))
     return f"{table}\n\n{notes}" if notes else table
 
 
@@ -270,7 +285,7 @@ def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
     return [(title, *map(str, values)) for title, values in counts.items()]
 
 
-def _tabulate_failures(report: Report, remarks: Sequence[str]) -> list[tuple[str, ...]]:
+def _tabulate_failures(report: Report, remarks: Sequence[str], *, brief: bool) -> list[tuple[str, ...]]:
     """Return the columns of the scorecard that follow its means: "failed", any blind review, and "main finding"."""
     scorecard = report.scorecard
     columns = list(zip(*tabulate_scorecard(scorecard), strict=True))[1 + len(scorecard.columns) :]
@@ -278,13 +293,30 @@ def _tabulate_failures(report: Report, remarks: Sequence[str]) -> list[tuple[str
         findings = []
         for row, remark in zip(scorecard.rows, remarks, strict=True):
             placeholder = NO_VALUE if remark else ""  # A program would take the remark for the finding.
-            findings.append(", ".join(row.findings[:MAX_SHOWN_FINDINGS]) or placeholder)  # The remark has the others.
+            text = _format_brief_finding(row) if brief else ", ".join(row.findings[:MAX_SHOWN_FINDINGS])
+            findings.append(text or placeholder)
         columns.append((FINDING_HEADER, *findings))
     return columns
 
 
+def _format_brief_finding(row: ScorecardRow) -> str:
+    """Return a model's first finding with a sign if it has more, or the label of a reference."""
+    if not row.model.is_model:
+        return REFERENCE_TITLES[row.model.block]
+    has_more = any(finding != NOT_RANKED for finding in row.findings[1:])
+    return row.brief_finding + (OMISSION_SIGN if has_more else "")
+
+
+def _explain_ranked_mawe(table: Table1, shown: Sequence[MetricInfo]) -> str:
+    """Say where a piped table has the MAWE of the answer, unless that has a column."""
+    ranked = table.formulas.get(APPENDIX)
+    if ranked is None or any(column.name == ranked.name for column in shown):
+        return ""
+    return f"The mean rank uses {ranked.title} instead, which ends each row."
+
+
 def _list_remarks(
-    report: Report, row: ScorecardRow, columns: Sequence[MetricInfo], has_failure_columns: bool
+    report: Report, row: ScorecardRow, columns: Sequence[MetricInfo], has_failure_columns: bool, findings: Sequence[str]
 ) -> Iterator[str]:
     """Yield a model's marks in Table 1, its medians and findings, and why it is not ranked or not compared."""
     model = row.model
@@ -303,7 +335,6 @@ def _list_remarks(
         yield f"{row.failed_text} failed"
     if row.holds_up:
         yield "no failure found"
-    findings = row.findings[MAX_SHOWN_FINDINGS:] if has_failure_columns else row.findings
     yield from (finding for finding in findings if finding != NOT_RANKED)
     if model.own_start:
         yield "own first frames"

@@ -10,6 +10,7 @@ import pytest
 from bench.cli.progress import ProgressDisplay, show_spinner
 from bench.config.prompt import Prompt
 from bench.execution.summary import RunSummary
+from bench.planning.schedule import FIRST_PASS, FIRST_TABLE
 from bench.planning.task import Outcome, Task
 from bench.reporting.terminal.scores_table import suggest_weightless_options
 from bench.store.cell import Cell
@@ -134,3 +135,13 @@ def test_missing_weights_suggest_a_weightless_setting() -> None:
     assert flow.startswith("To score mawe and seams without that download, use --flow-weights FILE")
     assert "or else --flow dis" in flow
     assert "--set metrics.clip.model=hub:google/siglip" in clip
+
+
+@pytest.mark.parametrize("parts", [(FIRST_TABLE, FIRST_PASS), (FIRST_PASS, FIRST_TABLE)])
+def test_table_1_is_the_only_interim_table(capsys, parts):
+    tasks = [Task("video", CELLS["svd"], part=part) for part in (*parts, "p2", "p3")]
+    display = ProgressDisplay(lambda: "another table", lambda: "first table")
+    with display.phase("videos", tasks, workers=1):
+        for task in tasks:
+            display.done(Outcome(task, "ok", "", 1.0))
+    assert [line for line in capsys.readouterr().err.splitlines() if "table" in line] == ["first table"]

@@ -114,6 +114,13 @@ def test_a_best_model_with_errors_is_named_with_its_number_of_videos():
     assert report.table_1.answer == f"{A_LEADS}, {SURVIVES}. But A has only 11/12 videos."
 
 
+def test_pending_videos_are_no_caveat_if_no_model_has_more():
+    report = build_from_videos(make_scored_videos("a", GOOD, range(1)) + make_scored_videos("b", POOR, range(1)))
+    interim = replace(report, rows=tuple(replace(row, planned=4) for row in report.rows))
+    assert interim.table_1.shows_video_counts
+    assert interim.table_1.answer == report.table_1.answer
+
+
 def test_an_unranked_model_neither_wins_nor_beats_another():
     frozen = Flag("frozen 12/12", "", unranked="all 12 videos are frozen", kind=FlagKind.STATIC)
     report = change_row(build_from_values({"frozen": [0.1] * 12, "a": STEADY, "b": WORSE}), "frozen", flags=(frozen,))
