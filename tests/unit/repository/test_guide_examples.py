@@ -43,7 +43,7 @@ def _empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Work in an empty folder, without cached scores."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    for name in ("prompts.txt", "original.txt", "MovieGenVideoBench.txt"):
+    for name in ("prompts.txt", "original.txt", "MovieGenVideoBench.txt", "moviegenbench_128_refined.txt"):
         Path(name).write_text("\n".join(PROMPTS[:2]))
 
 
@@ -158,7 +158,7 @@ def test_published_tables() -> None:
     write_models("my_videos", "base", "ours")
     for model in ("base", "ours"):
         score(model, "prompts.txt", profile="reward-forcing-60s", out=f"results/{model}")
-    output = follow(page, skip="--import|audit", fails="bench score")  # without weights, no video gets a score
+    output = follow(page, skip="--import|audit", fails="--profile reward-forcing")  # all of its metrics need weights
     assert [line for line in shown_output(page) if line not in output.replace("of 2 s", "of 6 s")] == []
     assert "Ours" in Path("results/paper/protocol.tex").read_text(encoding="utf-8")
 

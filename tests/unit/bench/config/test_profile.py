@@ -9,8 +9,10 @@ import pytest
 
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile, packaged_profiles
+from bench.config.protocol import packaged_protocols
 from bench.errors import ConfigError
 from bench.planning.grid import metric_settings
+from metrics.vbench.totals import QUALITY
 from tests.conftest import REPOSITORY
 
 
@@ -38,6 +40,13 @@ def test_only_vbench_long_protocols_score_reencoded_clips(name: str) -> None:
         for key in settings.keys() & {"reencode", "clip_seconds"}:
             assert bool(settings[key]) == is_long, metric
     assert profile.run.color_conversion == "fast" or not is_long
+
+
+def test_moviegen_128_has_the_seven_quality_dimensions_and_no_published_rows() -> None:
+    protocol = packaged_protocols()["moviegen-128"]
+    assert protocol.published == ()
+    assert protocol.columns.keys() == {*QUALITY, "quality"}
+    assert set(load_profile("moviegen-128").run.metrics) == {*load_profile("vbench-long").run.metrics, "flickering"}
 
 
 @pytest.mark.parametrize("name", ["mini", "mini-refined", "paper"])
@@ -131,7 +140,7 @@ def test_invalid_settings_are_rejected(override: str, words: str) -> None:
 
 
 def test_profile_files_are_validated(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match=r"one of: .*mini, mini-refined, modern, modern-1min, paper"):
+    with pytest.raises(ConfigError, match=r"one of: .*mini, mini-refined, modern, .*paper"):
         load_profile("huge")
     with pytest.raises(ConfigError, match="no profile at"):
         load_profile(str(tmp_path / "missing.toml"))
