@@ -1,7 +1,8 @@
 """Plot a report's scores over video length next to the curves published for StreamingT2V.
 
-The paper's supplement lists StreamingT2V's scores on the first 120 to 220 frames. Scores of toy videos are on a
-different scale, so the plot shows the percentage change relative to 120 frames.
+Section 5.2 of the paper lists StreamingT2V's scores on the first 120 to 220 frames. Scores of toy videos are on a
+different scale, so the plot shows the percentage change relative to 120 frames. MAWE has the appendix's formula,
+which Table 1 ranks, unless the report has only the script's.
 
 Example:
     python -m bench.studies.paper_curves REPORT
@@ -24,9 +25,13 @@ PUBLISHED_SCORES = {
     "mawe": (43.25, 46.92, 46.79, 45.79, 45.84, 45.84),
     "clip": (32.45, 32.30, 32.16, 32.02, 31.89, 31.79),
 }
-"""StreamingT2V's scores on the first `FRAMES` frames. Source: arXiv 2403.14773, supplement."""
+"""StreamingT2V's scores on the first `FRAMES` frames. Source: arXiv 2403.14773 v2, section 5.2."""
 
-TITLES = {"mawe": "MAWE (toys: script), lower is better", "clip": "CLIP, higher is better"}
+TITLES = {
+    "mawe_appendix": "MAWE (appendix), lower is better",
+    "mawe": "MAWE (measured: script), lower is better",
+    "clip": "CLIP, higher is better",
+}
 
 STREAMING_T2V = "streaming_t2v"
 
@@ -44,13 +49,15 @@ def compute_relative_changes(curves: pd.DataFrame, metric: str) -> pd.DataFrame:
 
 
 def draw_curves(curves: pd.DataFrame, models: list[str]) -> Figure:
-    """Draw one panel per metric, with the published StreamingT2V, the toy StreamingT2V, and other models in gray."""
+    """Draw one panel per metric, with the published and the measured StreamingT2V, and other models in gray."""
     figure = Figure(figsize=(9, 3.2), layout="constrained")
-    for axes, (metric, values) in zip(figure.subplots(1, len(PUBLISHED_SCORES)), PUBLISHED_SCORES.items(), strict=True):
+    mawe = "mawe_appendix" if "mawe_appendix" in set(curves.metric) else "mawe"
+    panels = {mawe: PUBLISHED_SCORES["mawe"], "clip": PUBLISHED_SCORES["clip"]}
+    for axes, (metric, values) in zip(figure.subplots(1, len(panels)), panels.items(), strict=True):
         changes = compute_relative_changes(curves, metric)
         axes.plot(changes[[name for name in models if name != STREAMING_T2V]], color="#cbd5e1", linewidth=1)
-        axes.plot([], color="#cbd5e1", label="other toy models")
-        axes.plot(changes[STREAMING_T2V], color="#2563eb", marker="o", label="toy StreamingT2V")
+        axes.plot([], color="#cbd5e1", label="other models")
+        axes.plot(changes[STREAMING_T2V], color="#2563eb", marker="o", label="StreamingT2V, measured")
         paper = [(value / values[0] - 1) * 100 for value in values]
         axes.plot(FRAMES, paper, color="#0f172a", marker="s", linestyle="--", label="StreamingT2V, as published")
         axes.set(title=TITLES[metric], xlabel="on the first n frames", xticks=FRAMES)
