@@ -41,14 +41,11 @@ class StreamingOpenSora(OpenSora):
 
     Attributes:
         memories: Location of a folder with `network/`, which holds the tensors that differ from the base transformer in
-            `weights`. The paper's weights were never published.
+            `weights`. The paper's weights were never published, and this package trains only the toy version.
         image_weights: Location of a folder with `image_encoder/`, which embeds the anchor frame.
     """
 
-    memories: str = (
-        "unreleased:weights of StreamingT2V on OpenSora: train a network with "
-        "`python -m baselines.streaming_opensora.train` and point `memories` at its folder"
-    )
+    memories: str = "unreleased:weights of StreamingT2V on OpenSora: set `memories` to a folder with your own"
     image_weights: str = "hub:PAIR/StreamingT2V"
 
     def __post_init__(self) -> None:

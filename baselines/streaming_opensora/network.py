@@ -273,7 +273,7 @@ class StreamingSTDiT3(DerivedNetwork):
         Args:
             base: State dict of OpenSora's transformer, for a model that was saved without these tensors.
         """
-        remedy = "no pretrained weights exist; train them with `python -m baselines.streaming_opensora.train`"
+        remedy = "no pretrained weights exist; set `memories` to a folder with your own, saved by `save_pretrained`"
         network = load_derived_network(folder, lambda file: cls(read_memory_config(file)), remedy, dtype, device, base)
         return network.requires_grad_(False)
 

@@ -198,7 +198,7 @@ def test_only_tensors_that_differ_from_the_base_are_stored(tmp_path: Path) -> No
 
 
 def test_missing_and_corrupt_files_are_reported(tmp_path: Path) -> None:
-    with pytest.raises(MissingWeightsError, match="no pretrained weights exist"):
+    with pytest.raises(MissingWeightsError, match="no pretrained weights exist; set `memories`"):
         StreamingSTDiT3.load(tmp_path, torch.float32, "cpu")
     untrained_network().save_pretrained(tmp_path)
     (tmp_path / "config.json").write_text('{"pairs": 2}')
@@ -259,8 +259,9 @@ def test_image_encoder_is_extracted_from_the_official_checkpoint(
 
 
 def test_default_weights_are_reported_as_unreleased() -> None:
-    with pytest.raises(MissingWeightsError, match="nobody has released weights of StreamingT2V on OpenSora"):
+    with pytest.raises(MissingWeightsError, match="nobody has released weights of StreamingT2V on OpenSora") as error:
         generate(StreamingOpenSora(**SETTINGS))
+    assert "streaming_opensora.train" not in str(error.value)  # that command trains only the toy
 
 
 def test_conditioning_frames_cannot_be_changed() -> None:
