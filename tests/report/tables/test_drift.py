@@ -240,6 +240,14 @@ def test_a_pair_without_a_test_is_not_counted_among_the_tests(run):
     assert f"| *significant pairs*{' | 0 of 0' * len(DRIFTS)} |" in text
 
 
+def test_first_and_last_windows_cover_five_seconds_at_each_end(run):
+    summary = read(*run).summary
+    falling = summary[summary["method"] == "falling"].set_index("reading")
+    ends = falling.loc[["first", "last"]]
+    assert ends[["start", "stop"]].to_numpy().tolist() == [[0, 50], [150, 200]]
+    assert ends["mean"].tolist() == pytest.approx([100 * (0.515 - 0.0005 * middle) for middle in (24.5, 174.5)])
+
+
 def test_first_and_last_seconds_are_those_of_the_same_videos(survivors):
     rows = rows_of(data_files.tabulate_summaries(read(*survivors))["drift-ends.csv"])
     by = {row["quantity"]: row for row in rows if row["method"] == "falling"}
