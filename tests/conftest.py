@@ -351,5 +351,5 @@ def shared_data(*parts: str) -> Path:
     """Return the path of third-party data in the data folder. Skip the test if it is missing."""
     path = SHARED_DATA.joinpath(*parts)
     if not path.exists():
-        pytest.skip(f"{path} was not found: see LONGVIDEO_TEST_DATA in CONTRIBUTING.md", allow_module_level=True)
+        pytest.skip(f"{path} was not found: see LONGVIDEO_TEST_DATA in tests/golden/README.md", allow_module_level=True)
     return path
