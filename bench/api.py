@@ -387,7 +387,7 @@ def compare(
 
     Args:
         old: A results folder, an s3:// address or a bundle. Append ":MODEL" to select a model: "results/ours:svd".
-            A plain model name selects that model in results/scores.
+            A plain model name selects that model in the latest results folder under results/.
         new: The new version, in the same form.
         metrics: The metrics to compare. Defaults to all metrics in `old` that rank models.
         margin: The largest acceptable loss per metric, such as {"mawe": "5%", "clip": 0.5}.
