@@ -49,7 +49,8 @@ def _list_drawn_metrics(report: Report, points: pd.DataFrame) -> list[MetricInfo
 
 def _describe_means(report: Report, metrics: Sequence[MetricInfo], windows: str) -> str:
     titles = join_words([metric.title for metric in metrics])
-    return f"{titles} {windows}, as means over {describe_prompt_count(report.results)}."
+    basis = "as means over" if any(row.ok > 1 for row in report.rows) else "for"
+    return f"{titles} {windows}, {basis} {describe_prompt_count(report.results)}."
 
 
 def _list_shared_sentences(report: Report, metrics: Sequence[MetricInfo], points: pd.DataFrame) -> list[str]:
