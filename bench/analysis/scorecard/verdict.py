@@ -86,7 +86,7 @@ def judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
     elif len(tests) and has_too_few_prompts(tests):
         lack = f"too few prompts to rank {names if ranking.left_out else 'the models'}"
         if favorites:
-            return f"{looks} {'better' if len(top) == 2 else 'best'}, but there are {lack}"
+            lack = f"{looks} {'better' if len(top) == 2 else 'best'}, but there are {lack}"
         return f"{_describe_failed(models)}; {lack}"
     elif favorites:
         others = format_model_list([row.model.title for row in top if row.model.title not in favorites])

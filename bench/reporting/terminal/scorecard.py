@@ -96,10 +96,17 @@ def _make_room_for_sign(cells: Sequence[str]) -> Sequence[str]:
     return [cell if cell.endswith(ENCODING_SIGN) else f"{cell} " for cell in cells]
 
 
+def _shorten_long_names(sentence: str, screen: Screen) -> str:
+    if screen.width is None:
+        return sentence
+    words = sentence.split(" ")
+    return " ".join(shorten(word, screen.width) if cell_len(word) > screen.width else word for word in words)
+
+
 def format_card(verdict: str, table: Table, notes: Sequence[str], screen: Screen, legend: str = "") -> str:
     """Return a sentence, a table with the legend of its signs, and notes, all within the width of the screen."""
     paragraphs = [
-        screen.wrap(verdict),
+        screen.wrap(_shorten_long_names(verdict, screen)),
         f"{screen.format_table(table)}\n{screen.wrap(legend)}".rstrip(),
         screen.wrap("\n".join(notes)),
     ]

@@ -61,7 +61,7 @@ def list_cells(scorecard):
         ({"a": [HOLDS] * 9, "b": [HOLDS] * 9, "c": [EARLY] * 9}, "A and B tie for the lead (9 prompts, 12 s)."),
         (
             {"a": [HOLDS] * 4, "b": [EARLY] * 4},
-            "A looks better, but there are too few prompts to rank the models (4 prompts, 12 s).",
+            "4 of 8 videos fail; A looks better, but there are too few prompts to rank the models (4 prompts, 12 s).",
         ),
         ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, "No failure found (3 prompts, 12 s)."),
         ({"a": [HOLDS] * 2, "b": [STAGNATES] * 2}, "No failure found, but B is stagnant (2 prompts, 12 s)."),
