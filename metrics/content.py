@@ -121,10 +121,11 @@ class ContentFindings:
 class ContentCheck:
     """The check of one video whose frames arrive in chunks. The result does not depend on the chunk sizes.
 
-    `num_given` is the number of first frames that the model did not generate. If all others are blank, that is no fade.
+    `num_given` is the number of first frames that the model did not generate, or None if that is unknown. If all other
+    frames are blank, they are reported however few or small they are.
     """
 
-    def __init__(self, fps: float, num_given: int = 0) -> None:
+    def __init__(self, fps: float, num_given: int | None = None) -> None:
         self._num_given = num_given
         self._fps = fps
         self._segment_frames = max(MIN_SEGMENT_FRAMES, round(fps * SEGMENT_SECONDS))
@@ -174,7 +175,7 @@ class ContentCheck:
         self._blank_spans.append((start, index + 1))
 
     def _covers_all(self, start: int, stop: int) -> bool:
-        return start <= self._num_given and stop == self._num_frames
+        return self._num_given is not None and start <= self._num_given and stop == self._num_frames
 
     def _is_long(self, start: int, stop: int) -> bool:
         if self._covers_all(start, stop):
