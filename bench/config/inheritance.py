@@ -74,7 +74,7 @@ def apply_declared_defaults(cls: type[Any], parent: type[Any], section: Settings
     return inherit_section(as_section(section).with_values(inherited), declared)
 
 
-def find_shadowed_attributes(cls: type[Any]) -> Iterator[tuple[type[Any], dataclasses.Field[Any], object]]:
+def find_shadowed_attributes(cls: type[Any]) -> Iterator[tuple[type[Any], dataclasses.Field[Any], Any]]:
     """Yield the class, field and value of each attribute that has a field's name, but is not its default."""
     for field in dataclasses.fields(cls):
         for owner in cls.__mro__:

@@ -69,8 +69,8 @@ def _warn_of_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Set
         repeats_default = np.array_equal(get_defaults(plugin.cls)[name], value)
         if name not in settings or (repeats_default and not has_base):
             continue
-        actual = getattr(construct(plugin.cls, settings, where), name, value)  # A constructor may apply it after all.
-        if np.array_equal(actual, value):
+        instance = construct(plugin.cls, settings, where)  # Its constructor may apply the value after all.
+        if _has_value(getattr(instance, name, value), value):
             continue
         line = _format_declaration(field, value)
         if has_dataclass_decorator(owner):
