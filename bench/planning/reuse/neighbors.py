@@ -35,11 +35,11 @@ def advise_joining_table(grid: Grid, catalog: Catalog, store: Store) -> str:
         _, start_key = video_keys(grid.profile, start, "", {}, prompt, seed)
         start_keys.add(start_key)
     files = store.path.parent.glob("*/starts/*.json")
-    shared_chunks = Counter(file.parents[1] for file in files if file.stem in start_keys)
-    del shared_chunks[store.path]
+    folders = {file.parents[1] for file in files if file.stem in start_keys} - {store.path}
 
+    texts = {prompt.text for prompt in grid.prompts}
     advice_by_fit = {}
-    for folder, num_shared in sorted(shared_chunks.items()):
+    for folder in sorted(folders):
         try:
             info = Store(str(folder)).info()
         except StoreError:  # An unreadable folder of another command must not stop this one.
@@ -52,9 +52,11 @@ def advise_joining_table(grid: Grid, catalog: Catalog, store: Store) -> str:
         options = ["--out", str(folder)]
         if not has_same_length:
             options += ["--frames", str(num_frames)]
-        chunks = "the same first chunks" if num_shared == len(start_keys) else f"{num_shared} of these first chunks"
-        advice_by_fit[has_same_length, num_others, num_shared] = (
-            f"{folder} has {count_noun(num_others, 'other model')} with {chunks}. "
-            f"To join that table, pass {join_arguments(options)}"
+        # A table shows only the prompts and seeds of its folder's latest command.
+        has_same_samples = {prompt.text for prompt in info.prompts} == texts and set(info.seeds) == set(grid.seeds)
+        samples = "" if has_same_samples else f"use its {count_noun(len(info.prompts), 'prompt')} and its seeds, and "
+        advice_by_fit[has_same_length, has_same_samples, num_others] = (
+            f"{folder} shares this run's first chunks, and has {count_noun(num_others, 'other model')}. "
+            f"To join that table, {samples}pass {join_arguments(options)}"
         )
     return escape_text(advice_by_fit[max(advice_by_fit)]) if advice_by_fit else ""

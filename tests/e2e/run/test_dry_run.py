@@ -115,8 +115,9 @@ def test_a_lone_method_is_told_of_the_folder_with_its_first_chunks(capsys):
         work = prepare_run(RunOptions(**{"methods": "still", "prompts": "1"} | options))
         assert str(work.store) != "results/table"
         assert work.table_advice in capsys.readouterr().err
-        return work.table_advice.partition("pass ")[2]
+        return work.table_advice.partition("that table, ")[2]
 
-    assert advise() == advise(methods="truth") == advise(prompts="2") == "--out results/table"
-    assert advise(frames=20) == "--out results/table --frames 240"
+    assert advise() == advise(methods="truth") == "pass --out results/table"
+    assert advise(prompts="2") == "use its 1 prompt and its seeds, and pass --out results/table"
+    assert advise(frames=20) == "pass --out results/table --frames 240"
     assert advise(seeds=(1,)) == advise(out="other") == advise(methods="svd,seine", frames=20) == ""
