@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
+from typing import NamedTuple
 
 from bench._compat.native_formats import with_stated_formats
 from bench._system.console import pluralize, to_one_line
@@ -20,7 +21,7 @@ from bench.inputs.known_lists import identify_known_list
 from bench.store.findings.hidden_videos import HiddenVideo, find_foreign_records, find_hidden_videos
 from bench.store.records import Record
 from bench.store.renaming import restore_former_models
-from bench.store.run_info import RunInfo, external_method_info, generated_methods, read_secrets
+from bench.store.run_info import FormerModel, RunInfo, external_method_info, generated_methods, read_secrets
 from bench.store.store import Store, with_current_prompt_ids
 from generators.supervision.redaction import find_secrets
 
@@ -63,38 +64,83 @@ def read_results_folder(store: Store, *, all_runs: bool = False, hidden_rows: Co
         hidden_rows: The values of `HiddenVideo.row` whose videos are included in any case.
     """
     stored_info = store.info()
+    selection = _select_records(store, stored_info, all_runs, hidden_rows)
+    records, outdated_notes = _clean_records(selection.records, store, stored_info)
+    shown = _move_to_rows(records, selection.included)
+    info = _describe_run(stored_info, selection, shown)
+
+    places = {record.key: (store, record) for record in records}
+    notes = (*selection.corruption_notes, *outdated_notes, *_describe_hidden_videos(selection.hidden))
+    definitions = define_rows(info, shown, selection.included)
+    return RunRecords(info, shown, places, notes, hidden=tuple(selection.hidden), definitions=definitions)
+
+
+class _Selection(NamedTuple):
+    """The records that belong in a folder's table, and how they differ from the list in run.json.
+
+    Attributes:
+        unlisted: The records that run.json lacks.
+        foreign: The keys of the records that do not belong to this run.
+        included: The hidden videos that the caller asks for.
+        hidden: The videos that stay hidden.
+        former_models: The value of `RunInfo.former_models`.
+    """
+
+    records: list[Record]
+    unlisted: list[Record]
+    foreign: Collection[str]
+    included: list[HiddenVideo]
+    hidden: list[HiddenVideo]
+    former_models: Mapping[str, FormerModel]
+    corruption_notes: Sequence[str]
+
+
+def _select_records(store: Store, info: RunInfo, all_runs: bool, hidden_rows: Collection[str]) -> _Selection:
     listed, corruption_notes = store.load_records()
     restored, former_models = restore_former_models(store)
-    # Only planning needs the folders, and the locations of files. Local paths must not reach a report or a bundle.
-    info = replace(_upgrade_run_info(stored_info), folders={}, stated_rates={}, history=(), former_models=former_models)
-    info = replace(info, locations=(), unused_sections=None)
     unlisted = [*store.unlisted_records(), *with_current_prompt_ids(restored, info)]
-    foreign = find_foreign_records(info, [*listed, *unlisted])
-    hidden = find_hidden_videos(store, stored_info, [*listed, *unlisted])
-    included = [video for video in hidden if all_runs or video.row in hidden_rows]
-    hidden = [video for video in hidden if not all_runs and video.row not in hidden_rows]
+    candidates = [*listed, *unlisted]
+    foreign = find_foreign_records(info, candidates)
 
-    records = [record for record in (*listed, *unlisted) if record.key not in foreign]
+    included, hidden = [], []
+    for video in find_hidden_videos(store, info, candidates):
+        if all_runs or video.row in hidden_rows:
+            included.append(video)
+        else:
+            hidden.append(video)
+    records = [record for record in candidates if record.key not in foreign]
     records += with_current_prompt_ids([_read_series(store, video.record) for video in included], info)
-    records = [_without_local_paths(_upgrade_record(record, info.profile)) for record in records]
+    return _Selection(records, unlisted, foreign, included, hidden, former_models, corruption_notes)
+
+
+def _clean_records(records: Sequence[Record], store: Store, info: RunInfo) -> tuple[Sequence[Record], Sequence[str]]:
+    """Return upgraded records without local paths, secrets and outdated scores, and notes on those scores."""
+    upgraded = [_without_local_paths(_upgrade_record(record, info.profile)) for record in records]
     store.redactor.add({**find_secrets(), **read_secrets(store.path / "run.json")})  # Earlier releases stored them.
-    records = with_stated_formats(list(map(store.redactor.redact, records)), stored_info)
-    records, outdated_notes = drop_outdated_scores(records, info.reference)
-    places = {record.key: (store, record) for record in records}
-    shown = _move_to_rows(records, included)
+    redacted = [store.redactor.redact(record) for record in upgraded]
+    return drop_outdated_scores(with_stated_formats(redacted, info), info.reference)
 
-    info = _add_unlisted_records(info, unlisted)
-    cells = tuple(cell for cell in info.cells if cell.partition("/")[2] not in foreign)
-    info = _add_hidden_videos(replace(info, cells=cells), included)
-    methods_with_cells = {cell.partition("/")[0] for cell in info.cells}
-    methods = tuple(method for method in info.methods if method in methods_with_cells)
+
+def _describe_run(stored: RunInfo, selection: _Selection, shown: Sequence[Record]) -> RunInfo:
+    """Return the description of a run with the models, prompts and metrics of the shown records."""
+    listed = _add_unlisted_records(_upgrade_run_info(stored), selection.unlisted)
+    own_cells = tuple(cell for cell in listed.cells if cell.partition("/")[2] not in selection.foreign)
+    complete = _add_hidden_videos(replace(listed, cells=own_cells), selection.included)
+    methods_with_cells = {cell.partition("/")[0] for cell in complete.cells}
     unknown_prompts = tuple(record.prompt for record in shown if not record.prompt.text)
-    info = _without_empty_columns(replace(info, methods=methods, prompts=info.prompts + unknown_prompts), shown)
-    if not generated_methods(info):
-        info = _with_current_prompts(info, shown)
-
-    notes = (*corruption_notes, *outdated_notes, *_describe_hidden_videos(hidden))
-    return RunRecords(info, shown, places, notes, hidden=tuple(hidden), definitions=define_rows(info, shown, included))
+    info = replace(
+        _without_empty_columns(complete, shown),
+        methods=tuple(method for method in complete.methods if method in methods_with_cells),
+        prompts=complete.prompts + unknown_prompts,
+        former_models=selection.former_models,
+        # Only planning needs these fields. Local paths must not reach a report or a bundle.
+        folders={},
+        stated_rates={},
+        history=(),
+        locations=(),
+        unused_sections=None,
+    )
+    return info if generated_methods(info) else _with_current_prompts(info, shown)
 
 
 def _read_series(store: Store, record: Record) -> Record:
