@@ -50,7 +50,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     grid, redo_note = resume_redo(work, work.part)
     if redo_note:
         yield redo_note
-    if grid.sources and not grid.redo and (repair := describe_repair(store)):
+    if grid.generates_videos and not grid.redo and (repair := describe_repair(store)):
         yield f"warning: {repair}"
     pending = find_pending_work(grid, work.catalog, store)
     missing = [task.cell.external for task in pending.tasks if task.cell.external and not task.cell.external.content]
@@ -69,7 +69,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         return
     megabytes = _average_megabytes(store)
 
-    only_scores = not grid.sources
+    only_scores = not grid.generates_videos
     names = grid.titles if only_scores else {method: method for method in grid.titles}
     verb = "score" if only_scores else "generate"
     rows = [("model", "videos", f"to {verb}", "to score again", "s/video", "MB/video")]

@@ -27,7 +27,7 @@ from bench.planning.grid import FIRST_CHUNK, Grid, Placement
 def place_plugins(grid: Grid, catalog: Catalog, *, is_command_line: bool) -> Placement:
     """Return the placement of a grid's methods and metrics, and warn about values that cannot reach them."""
     needs_supervision = is_command_line and _needs_supervision(grid)
-    if not grid.sources and not needs_supervision:  # All videos are external.
+    if not grid.generates_videos and not needs_supervision:
         return Placement()
     is_serial = grid.profile.run.executor == "serial"
     is_serial_api_call = is_serial and not is_command_line
@@ -66,7 +66,7 @@ def _needs_supervision(grid: Grid) -> bool:
     """Return whether a command must be able to end or replace its worker."""
     if grid.profile.run.timeout > 0:  # Only another process can end a hang in C code.
         return True
-    if grid.sources and grid.profile.run.device == "cuda":  # Only a new process can generate on another GPU.
+    if grid.generates_videos and grid.profile.run.device == "cuda":  # Only a new process can generate on another GPU.
         return True
     return _has_large_built_in_model(grid)  # The command must outlive a model that the system kills.
 

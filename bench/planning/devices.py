@@ -176,7 +176,7 @@ def require_devices(devices: Iterable[str], cpu_option: str) -> None:
 def require_needed_devices(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> None:
     """Raise ConfigError unless the devices of `list_needed_devices` work."""
     devices = list_needed_devices(grid, catalog, store, tasks)
-    if not grid.sources:  # Nothing is generated.
+    if not grid.generates_videos:
         require_devices(devices, SCORE_ON_CPU)
         return
     require_devices(devices, RUN_ON_CPU)

@@ -157,6 +157,11 @@ class Grid:
     owner: str = ""
 
     @property
+    def generates_videos(self) -> bool:
+        """False if the command only scores videos, which are external or stored."""
+        return bool(self.sources)
+
+    @property
     def redone_ids(self) -> frozenset[str]:
         """The values of `Record.redo_id` whose videos `--redo all` does not process again."""
         return (self.resumed_ids | {self.redo_id}) - {""}

@@ -95,4 +95,4 @@ def expect_seconds(grid: Grid, finished: Iterable[Record]) -> dict[str, float]:
 
 def has_large_models(grid: Grid) -> bool:
     """Return whether a video may take minutes. The first pass is then a phase of its own, and faults end a model."""
-    return bool(grid.sources) and (not grid.together or grid.profile.run.device != "cpu")
+    return grid.generates_videos and (not grid.together or grid.profile.run.device != "cpu")

@@ -23,7 +23,7 @@ from bench.planning.readiness import GIGABYTE
 def choose_slots(grid: Grid) -> list[str | None]:
     """Return the `worker_slots` of a grid's worker processes, without the GPUs that other jobs have filled."""
     run = grid.profile.run
-    gpus = visible_gpus() if run.device == "cuda" and grid.sources else ()
+    gpus = visible_gpus() if run.device == "cuda" and grid.generates_videos else ()
     busy = _find_busy_gpus(grid, gpus)
     free = [gpu for gpu in gpus if gpu not in busy]
     ordered = [*free, *busy]
@@ -44,7 +44,7 @@ def choose_slots(grid: Grid) -> list[str | None]:
 
 def _find_busy_gpus(grid: Grid, gpus: Sequence[str]) -> dict[str, str]:
     """Return why each of several GPUs is too full to generate. A single GPU is always tried."""
-    return find_busy_gpus(gpus, estimate_generation_gpu_bytes(grid)) if len(gpus) > 1 and grid.sources else {}
+    return find_busy_gpus(gpus, estimate_generation_gpu_bytes(grid)) if len(gpus) > 1 and grid.generates_videos else {}
 
 
 def describe_worker_ram(grid: Grid, methods: Collection[str] | None = None) -> str:

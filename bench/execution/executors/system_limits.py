@@ -82,7 +82,7 @@ def _estimate_threads(grid: Grid, pool_size: int) -> int:
     """Return the threads of a worker that uses every pool. A pool's size includes the thread that calls it."""
     sizes = [read_user_size(variables) or pool_size for variables in POOLS]
     pool_threads = sum(min(size, count_visible_cores()) - 1 for size in sizes)
-    if grid.sources:  # A worker that only scores gets no more torch threads than its share of the cores.
+    if grid.generates_videos:  # A worker that only scores gets no more torch threads than its share of the cores.
         pool_threads += grid.profile.run.threads - 1
     threads = THREADS_PER_WORKER + pool_threads
     if grid.placement.own_process:
