@@ -260,7 +260,10 @@ def _holds_starts(name: str) -> bool:
 
 
 def _parse_times(name: str, values: Sequence[Any]) -> Times | None:
-    """Parse a field's values. Return None unless the name or the values state one unit for all of them."""
+    """Parse a field's values. Return None unless the name or the values state one unit for all of them.
+
+    A plain 0 is the same time in every unit, so it needs no unit and does not count as a frame number.
+    """
     words = split_words(name)
     units = set()
     amounts = []
@@ -272,11 +275,14 @@ def _parse_times(name: str, values: Sequence[Any]) -> Times | None:
             continue
         if not re.fullmatch(rf"{NUMBER}(?:[eE][-+]?0?[0-9])?", text):
             return None
-        amounts.append(float(text))
-        if (name == "at" or words & FRAME_WORDS) and amounts[-1].is_integer():
-            units.add("frames" if amounts[-1] else "")
+        amount = float(text)
+        amounts.append(amount)
+        fits_any_unit = amount == 0
+        if (name == "at" or words & FRAME_WORDS) and amount.is_integer():
+            if not fits_any_unit:
+                units.add("frames")
         elif words & SECOND_WORDS:
             units.add("seconds")
-        elif amounts[-1]:
+        elif not fits_any_unit:
             return None
     return None if not amounts or {"frames", "seconds"} <= units else Times(amounts, "seconds" in units)
