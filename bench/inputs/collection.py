@@ -49,6 +49,7 @@ from bench.inputs.pairing.advice import Advisor, warn_of_doubtful_numbers, warn_
 from bench.inputs.pairing.ambiguity import AmbiguityError
 from bench.inputs.pairing.by_pattern import identifies_prompts
 from bench.inputs.prompt_lists import (
+    SETTINGS_EXTENSIONS,
     ListedPrompt,
     attach_score_prompts,
     find_caption_file,
@@ -349,15 +350,30 @@ def _attach_captions(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
         captioned.append(_apply_listed_prompt(video, ListedPrompt(schedule), "caption files", 0) if schedule else video)
     check_embedded_prompts(captioned, inferred=False)
     captioned = [_use_embedded_prompt(video) for video in captioned]
-    missing = [video.path for video in captioned if not video.prompt]
     if several := [video.path for video in captioned if video.has_unread_prompts and not video.prompt]:
         problem = "the stored workflow has several prompts or computes its prompt, so none is used. Pass --prompts"
         log_message(format_warning(_format_file_names(several), [problem]))
-    if 0 < len(missing) < len(captioned):
-        stored_in_files = all(video.paired_by == BY_METADATA for video in captioned if video.prompt)
-        lacking = "prompt in the metadata of" if stored_in_files else "caption file for"
-        log_message(f"warning: no {lacking} {_format_file_names(missing)}; scoring without a prompt")
+    _warn_of_missing_prompts(captioned, files)
     return captioned
+
+
+def _warn_of_missing_prompts(videos: Sequence[VideoEntry], caption_files: Sequence[Path | None]) -> None:
+    """Warn about text captions without a prompt and, if some videos have a prompt, about all videos that lack one."""
+    prompt_sources = {video.paired_by for video in videos if video.prompt}
+    without_file = []
+    empty_files = []
+    for video, file in zip(videos, caption_files, strict=True):
+        if video.prompt:
+            continue
+        if file is None:
+            without_file.append(video.path)
+        elif prompt_sources or file.suffix.lower() not in SETTINGS_EXTENSIONS:
+            empty_files.append(escape_text(str(file)))
+    if empty_files:
+        log_message(f"warning: found no prompt in {abbreviate(empty_files)}; scoring without a prompt")
+    if without_file and prompt_sources:
+        lacking = "prompt in the metadata of" if prompt_sources == {BY_METADATA} else "caption file for"
+        log_message(f"warning: no {lacking} {_format_file_names(without_file)}; scoring without a prompt")
 
 
 def _use_embedded_prompt(video: VideoEntry) -> VideoEntry:

@@ -47,11 +47,11 @@ from bench.inputs.prompt_schedules import (
 )
 from bench.inputs.schedule_checks import check_schedules, split_at_bars
 from bench.inputs.schedule_rows import assemble_schedules
+from bench.inputs.tables.captions import Caption, parse_caption
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.comments import starts_with_hash
 from bench.inputs.tables.file_formats import decode_text, read_file_bytes
 from bench.inputs.tables.reader import MAX_TEXT_LENGTH, TABLE_EXTENSIONS, Row, build_row, read_table
-from bench.inputs.tables.text_prompts import parse_caption
 from bench.inputs.times import find_time_labels
 from bench.inputs.unread_fields import describe_unread_fields, format_warning, read_video_rows
 from bench.store.files import is_visible
@@ -79,6 +79,8 @@ SETTINGS_EXTENSIONS = (".json", *YAML_EXTENSIONS)
 MAX_FILE_NAME_LENGTH = 255
 
 MAX_CAPTION_PROBLEMS = 3
+
+MAX_QUOTED_LENGTH = 60
 
 _FILE_EXTENSION = re.compile(r"\.[A-Za-z]\w{1,4}$")
 """An extension such as `.mp4` or `.jsonl`, which tells a file name from a sentence."""
@@ -423,46 +425,62 @@ def read_caption_files(files: Sequence[Path], *, needs_prompts: bool = False) ->
     """
     schedules = []
     problems_by_file = {}
-    removed_by_file = {}
+    captions = {}
     for file in files:
-        schedule, problems, removed = _read_caption_file(file, needs_prompt=needs_prompts)
+        schedule, problems, caption = _read_caption_file(file, needs_prompt=needs_prompts)
         schedules.append(schedule)
         if problems:
             problems_by_file[escape_text(str(file))] = problems
-        if removed:
-            removed_by_file[escape_text(str(file))] = removed
-    if removed_by_file:
-        kinds = list(dict.fromkeys(kind for found in removed_by_file.values() for kind in found))
-        log_message(f"note: {abbreviate(list(removed_by_file), 1)}: read without {join_words(kinds)}")
+        if caption is not None:
+            captions[escape_text(str(file))] = caption
+    _log_caption_findings(captions)
     if problems_by_file:
         problems = list(dict.fromkeys(problem for found in problems_by_file.values() for problem in found))
         log_message(format_warning(abbreviate(list(problems_by_file), 1), problems[:MAX_CAPTION_PROBLEMS]))
     return schedules
 
 
-def _read_caption_file(file: Path, *, needs_prompt: bool) -> tuple[Schedule, list[str], list[str]]:
-    """Return a caption file's prompts, a sentence on each part that is not used, and the kinds of removed markup."""
+def _log_caption_findings(captions: Mapping[str, Caption]) -> None:
+    """Log the removed text and the doubtful lines of all captions, given by file name. Each kind gets one message."""
+    if names := [name for name, caption in captions.items() if caption.removed]:
+        kinds = list(dict.fromkeys(kind for name in names for kind in captions[name].removed))
+        log_message(f"note: {abbreviate(names, 1)}: read without {join_words(kinds)}")
+    if names := [name for name, caption in captions.items() if caption.settings]:
+        line = captions[names[0]].settings[0][:MAX_QUOTED_LENGTH]
+        log_message(
+            f"warning: {abbreviate(names, 1)}: {line!r} looks like a setting, but is read as part of the prompt. "
+            "Delete the settings, or pass a list as --prompts"
+        )
+    if names := [name for name, caption in captions.items() if caption.unclear]:
+        line = captions[names[0]].unclear[0][:MAX_QUOTED_LENGTH]
+        log_message(
+            f"warning: {abbreviate(names, 1)}: {line!r} is not used, because it follows a negative prompt or settings. "
+            "If it is part of the prompt, move it above them"
+        )
+
+
+def _read_caption_file(file: Path, *, needs_prompt: bool) -> tuple[Schedule, list[str], Caption | None]:
+    """Return a caption file's prompts, a sentence on each field that is not used, and its content if it is text."""
     if schedule := read_generator_file(file, one_video=True):
-        return schedule, [], []
+        return schedule, [], None
     if file.suffix.lower() in SETTINGS_EXTENSIONS:
-        return *_read_settings_file(file), []
+        return *_read_settings_file(file), None
     name = f"caption file {escape_text(str(file))}"
     text, _ = decode_text(read_file_bytes(file, name), name)
     if len(text) > MAX_TEXT_LENGTH:
         raise ConfigError(f"{name} has {len(text):,} characters, but the limit is {MAX_TEXT_LENGTH:,}. Shorten it")
-    removed: list[str] = []
     if text.lstrip().startswith("{"):  # Either settings in JSON, or a structured caption that stays whole.
         schedule, problems = _read_settings_file(file) if '"prompt"' in text else ((), [])
         if schedule:
-            return schedule, problems, []
+            return schedule, problems, None
+        caption = Caption(text)
     else:
-        prompt, removed = parse_caption(text)
-        if needs_prompt and removed and not prompt:
-            log_message(f"warning: {name} has only {join_words(removed)}, so its whole text is used. Add the prompt")
-            removed = []
-        else:
-            text = prompt
-    return parse_schedule({"prompt": " ".join(text.split())}, name), [], removed
+        caption = parse_caption(text)
+    if needs_prompt and caption.removed and not caption.prompt:
+        kinds = join_words(caption.removed)
+        log_message(f"warning: {name} has only {kinds}, so its whole text is used. Add the prompt")
+        caption = Caption(text)
+    return parse_schedule({"prompt": " ".join(caption.prompt.split())}, name), [], caption
 
 
 def _read_settings_file(file: Path) -> tuple[Schedule, list[str]]:

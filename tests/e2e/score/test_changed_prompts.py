@@ -12,6 +12,7 @@ import pytest
 
 from bench import load
 from bench.cli import main
+from bench.inputs.tables.captions import Caption
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import Record
 from bench.store.store import Store
@@ -182,7 +183,7 @@ def test_video_whose_caption_is_now_cleaned_counts_once(
         Path(f"{name}.txt").write_text(f"a red fox\nNegative prompt: blurry\nSteps: 20, Seed: {seed}\n")
     command = ["score", "a.mkv", "b.mkv", "--plugin", "plugin.py", "--metrics", "words", "--out", "out"]
     with monkeypatch.context() as earlier_release:
-        earlier_release.setattr("bench.inputs.prompt_lists.parse_caption", lambda text: (text, []))
+        earlier_release.setattr("bench.inputs.prompt_lists.parse_caption", Caption)
         assert call(*command) == 0
     assert load("out").prompt.nunique() == 2
     assert call(*command) == 0

@@ -294,13 +294,16 @@ def test_random_suffix_after_the_prompt_is_ignored(tmp_path: Path) -> None:
 
 
 def test_caption_file_provides_the_prompt(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    for name in ("a", "b", "c"):
+    for name in ("a", "b", "c", "d"):
         (tmp_path / f"{name}.mp4").touch()
     for name, text in (("a.txt", "a cat\nsleeps\n"), ("b.mp4.txt", "a café"), ("c.json", '{"steps": 20}')):
         (tmp_path / name).write_text(text, "utf-8")
     entries = collect([str(tmp_path)], "", "")
-    assert get_prompts_by_stem(entries) == {"a": "a cat sleeps", "b": "a café", "c": ""}
-    assert capsys.readouterr().err == "warning: no caption file for c.mp4; scoring without a prompt\n"
+    assert get_prompts_by_stem(entries) == {"a": "a cat sleeps", "b": "a café", "c": "", "d": ""}
+    assert capsys.readouterr().err.splitlines() == [
+        f"warning: found no prompt in {tmp_path / 'c.json'}; scoring without a prompt",
+        "warning: no caption file for d.mp4; scoring without a prompt",
+    ]
     assert {*get_prompts_by_stem(collect([f"{tmp_path}/*.mp4"], "a dog", "")).values()} == {"a dog"}
 
 
@@ -543,7 +546,7 @@ def test_caption_ends_at_its_negative_prompt_with_a_note(workdir: Path, capsys: 
 )
 def test_plain_caption_stays_whole(workdir: Path, capsys: pytest.CaptureFixture[str], text: str) -> None:
     assert read_as_caption(text) == " ".join(text.split())
-    assert "read without" not in capsys.readouterr().err
+    assert "a.txt" not in capsys.readouterr().err
 
 
 def test_lone_prompt_heading_is_the_title_of_a_list(workdir: Path) -> None:
@@ -565,3 +568,37 @@ def test_caption_folder_with_a_lone_negative_prompt_warns(workdir: Path, capsys:
     assert read_as_caption("Negative prompt: blur") == ""
     assert [entry.text for entry in read_prompts(str(workdir))] == ["Negative prompt: blur"]
     assert "has only negative prompts" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("text", "prompt", "warning"),
+    [
+        ("Negative prompt:\nblurry\nPrompt:\na fox", "a fox", ""),
+        ("Negative prompt: blurry,\na fox", "a fox", ""),
+        ("A fox.\nNegative prompt: blurry,\n\nIt jumps.", "A fox. It jumps.", ""),
+        ("a fox\nNegative prompt: blurry\n\n1980s look\nSteps: 20, Seed: 4", "a fox", ""),
+        ("Prompt: a fox\nNegative prompt: blurry,\nstatic\n\nSeed: 4\nSampler: Euler a", "a fox", ""),
+        ("Prompt: a coat\nLens: 35mm\nModel: a tall man", "a coat Lens: 35mm Model: a tall man", ""),
+        ("Negative: blur\nA shop.\nText: SALE", "A shop. Text: SALE", ""),
+        ("1980s car\nNegative: blur,\n1990s look", "1980s car", ""),
+        ("A scoreboard.\nHome: 3", "A scoreboard. Home: 3", ""),
+        ("cfg: 5.0\nnegative_prompt: blurry\nprompt: a fox", "cfg: 5.0 prompt: a fox", "a.txt: 'cfg: 5.0' looks"),
+        ("Prompt: a fox\nSeed: 41", "a fox Seed: 41", "a.txt: 'Seed: 41' looks"),
+        ("prompt=a fox\nsampler=euler", "a fox sampler=euler", "a.txt: 'sampler=euler' looks"),
+        ("[Prompt]\na fox\nSize: 8x8\n[Negative Prompt]\nblur", "a fox Size: 8x8", "a.txt: 'Size: 8x8' looks"),
+        ("a fox\nNegative prompt: blurry\nin snow", "a fox", "a.txt: 'in snow' is not used"),
+        ("Prompt: a fox\nNegative: blur\nPrompt: a cat", "a fox", "a.txt: 'Prompt: a cat' is not used"),
+        ("a fox\nSteps: 2, Seed: 4\na cat\nSteps: 2, Seed: 5", "a fox", "a.txt: 'a cat' is not used"),
+        ("Negative prompt: blurry", "", "no prompt in a.txt"),
+    ],
+)
+def test_caption_gives_its_prompt_or_a_warning(workdir, capsys, text, prompt, warning):
+    assert read_as_caption(text) == prompt
+    messages = capsys.readouterr().err
+    assert messages.count("warning:") == bool(warning)
+    assert warning in messages
+
+
+def test_timed_caption_continues_after_a_negative_prompt(workdir):
+    read_as_caption("0-5s: rain\nNegative prompt: blur\n5-9s: sun\nNegative prompt: blur")
+    assert [segment.text for segment in collect(["a.mp4"], "", "")[0].texts] == ["rain", "sun"]
