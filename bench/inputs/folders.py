@@ -22,6 +22,7 @@ from bench._system.portability import quote_argument, quote_folder_entries
 from bench.errors import ConfigError
 from bench.inputs.file_names import select_prompt_folders
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
+from bench.inputs.thumbnails import drop_thumbnails
 from bench.store.files import is_visible, read_error
 from generators.paths import exists, is_dir, is_file, is_symlink
 from metrics.decoding.arrays import array_videos
@@ -150,8 +151,7 @@ def _scan_folder(folder: Path) -> Sequence[str]:
     except OSError as cause:
         raise read_error(Path(cause.filename or folder), cause) from cause
     videos = [file for file in files if file.suffix.lower() in VIDEO_EXTENSIONS or _is_broken_link(file)]
-    video_stems = {video.stem for video in videos}  # An image with the same name as a video is its thumbnail.
-    images = [file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS and file.stem not in video_stems]
+    images = drop_thumbnails([file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS], videos)
     if videos and images:
         globs = " ".join(sorted({quote_argument(str(folder / f"*{video.suffix}")) for video in videos}))
         raise ConfigError(
@@ -161,7 +161,7 @@ def _scan_folder(folder: Path) -> Sequence[str]:
         )
     if images and not (images[0].suffix.lower() in ANIMATED_IMAGE_EXTENSIONS and _is_animated(images[0])):
         return []
-    paths = list(map(str, videos or images or filter(_contains_images, entries)))
+    paths = list(map(str, videos or images or filter(_contains_frames, entries)))
     if not paths:
         paths = [video for entry in entries for video in _scan_folder(entry)]
     if not paths:  # Arrays next to other videos are usually latents or features, so they are the last resort.
@@ -183,6 +183,13 @@ def _is_animated(path: Path) -> bool:
 
 def _contains_images(folder: Path) -> bool:
     return any(entry.suffix.lower() in IMAGE_EXTENSIONS for entry in list_visible_entries(folder))
+
+
+def _contains_frames(folder: Path) -> bool:
+    entries = list_visible_entries(folder)
+    images = [entry for entry in entries if entry.suffix.lower() in IMAGE_EXTENSIONS]
+    videos = [entry for entry in entries if entry.suffix.lower() in VIDEO_EXTENSIONS]
+    return bool(drop_thumbnails(images, videos))
 
 
 def _find_table(folder: Path, stems: Collection[str]) -> Path | None:

@@ -90,6 +90,27 @@ def test_folder_is_either_one_video_or_a_folder_of_videos(tmp_path: Path) -> Non
     assert [video.path for video in collect([str(tmp_path)], "", "")] == [str(tmp_path)]
 
 
+@pytest.mark.parametrize("subfolder", ["", "videos"])
+@pytest.mark.parametrize("image", ["{}.png", "{}.thumb.jpg", "{}.mp4.jpg", "{}_frame0.png", "cover-{}.webp"])
+def test_thumbnails_are_ignored(tmp_path: Path, subfolder: str, image: str) -> None:
+    folder = tmp_path / subfolder
+    folder.mkdir(exist_ok=True)
+    for stem in ("1", "1_2"):
+        (folder / f"{stem}.mp4").touch()
+        (folder / image.format(stem)).touch()
+    assert {Path(video.path).name for video in collect([str(tmp_path)], "", "")} == {"1.mp4", "1_2.mp4"}
+
+
+def test_frames_that_are_named_after_a_video_are_not_thumbnails(tmp_path: Path) -> None:
+    folder = tmp_path / "fox"
+    folder.mkdir()
+    for name in ("fox.mp4", "fox_1.png", "fox_2.png"):
+        (folder / name).touch()
+    assert [video.path for video in collect([str(tmp_path)], "", "")] == [str(folder)]
+    with pytest.raises(ConfigError, match="both videos"):
+        collect([str(folder)], "", "")
+
+
 def test_mistyped_or_empty_folder_is_named_in_the_error(tmp_path: Path) -> None:
     good, empty, typo = tmp_path / "good", tmp_path / "empty", tmp_path / "wan2.1"
     for folder in (good, empty):
