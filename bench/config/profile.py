@@ -385,6 +385,8 @@ def _resolve_aliases(merged: dict[str, Any], newest: Settings) -> None:
 @lru_cache(maxsize=32)
 def _parse_toml(text: str) -> dict[str, Any]:
     """Parse a profile once, although a command loads it and its parents many times."""
+    if "\0" in text:  # UTF-16 without a byte order mark can be decoded as UTF-8.
+        raise ValueError("it contains NUL bytes; save the file as UTF-8")
     return tomllib.loads(text)
 
 
@@ -400,6 +402,8 @@ def _read_toml(source: str) -> dict[str, Any]:
         raw = copy.deepcopy(_parse_toml(file.read_text(encoding="utf-8-sig")))
     except FileNotFoundError:
         raise ConfigError(f"no profile at {source}. {choices}") from None
+    except UnicodeDecodeError as cause:
+        raise ConfigError(f"profile {source} cannot be read: {cause}. Save the file as UTF-8") from cause
     except (OSError, UnicodeError) as cause:
         raise ConfigError(f"profile {source} cannot be read: {cause}") from cause
     except (ValueError, RecursionError) as cause:

@@ -156,6 +156,13 @@ def test_profile_files_are_validated(tmp_path: Path) -> None:
         load_profile(str(broken))
 
 
+@pytest.mark.parametrize(("encoding", "name"), [("utf-16", "a"), ("utf-16-le", "a"), ("cp1252", "é"), ("gbk", "万相")])
+def test_a_profile_in_another_encoding_gets_advice(tmp_path: Path, encoding: str, name: str) -> None:
+    (tmp_path / "own.toml").write_text(f'extends = "mini"\nname = "{name}"\n', encoding=encoding)
+    with pytest.raises(ConfigError, match=r"own\.toml.* the file as UTF-8"):
+        load_profile(str(tmp_path / "own.toml"))
+
+
 def test_a_profile_extends_another(tmp_path: Path) -> None:
     (tmp_path / "below.toml").write_text('extends = "mini"\nname = "below"\n[methods.svd]\nnum_frames = 9\n')
     (tmp_path / "above.toml").write_text(
