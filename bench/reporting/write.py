@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 import pandas as pd
 
-from bench._system.console import log_message
+from bench._system.console import abbreviate, log_message
 from bench._system.portability import make_relative
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
@@ -48,6 +48,7 @@ from bench.reporting.tables import latex, protocol
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.tables.formatting import TABLE_1_FILE
 from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_table, format_table_1_latex
+from bench.reporting.tables.tex_characters import find_rejected_characters
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
 from bench.store.files import path_exists
@@ -170,12 +171,23 @@ def _write_tables(
         texts |= vbench_files.build_vbench_files(report.with_whole_videos)
     for name, text in texts.items():
         folder.write_text(name, text)
+    _log_rejected_characters(texts)
     with folder.replacing(parquet.PARQUET_FILE) as temporary:
         parquet.write_parquet(report.with_whole_videos, temporary)
     if options.xlsx:
         sheets = {sheet: tables[name] for sheet, name in WORKBOOK_SHEETS.items()}
         with folder.replacing(workbook.WORKBOOK_FILE) as temporary:
             workbook.write_workbook(sheets, temporary)
+
+
+def _log_rejected_characters(texts: Mapping[str, str]) -> None:
+    """Log a note if pdfLaTeX cannot compile the LaTeX files among these texts, which are given by file name."""
+    source = "\n".join(text for name, text in texts.items() if name.endswith(".tex"))
+    if rejected := find_rejected_characters(source):
+        log_message(
+            f"note: the LaTeX tables have characters that pdfLaTeX rejects: {abbreviate(list(map(repr, rejected)))}. "
+            "Use XeLaTeX or LuaLaTeX with a font that has them. To rename a model, pass `report --methods NAME=TITLE`."
+        )
 
 
 def find_highlighted_model(report: Report, name: str) -> str:

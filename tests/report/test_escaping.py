@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import csv
 import io
+import os
+import subprocess
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -17,6 +19,8 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
 from bench.reporting.export.csv_text import format_csv, strip_control_characters
+from bench.reporting.tables.tex_characters import SYMBOLS, find_rejected_characters
+from bench.reporting.tables.tex_source import PREAMBLE, escape_latex
 from bench.reporting.templates import escape_markdown
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -86,3 +90,25 @@ def test_xlsx_without_openpyxl_fails_before_any_work(store: Store, monkeypatch: 
 
 def test_markdown_escapes_math_and_strikethrough() -> None:
     assert escape_markdown("$x$ ~~y~~") == r"\$x\$ \~\~y\~\~"
+
+
+@pytest.mark.parametrize(
+    ("title", "source", "has_note"),
+    [("λ≤1 e\u0301", r"$\lambda$$\leq$1 é", False), ("万相", "万相", True)],
+)
+def test_a_title_suits_pdflatex_or_gets_a_note(store, capsys, title, source, has_note):
+    report = write_report(store, options=ReportOptions(methods=f"svd={title}")).parent
+    assert source in (report / "paper-table.tex").read_text(encoding="utf-8")
+    assert ("pdfLaTeX" in capsys.readouterr().err) == has_note
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("pdflatex")
+def test_all_symbols_and_latin_letters_without_a_note_compile(tmp_path):
+    letters = [chr(code) for code in range(0xA0, 0x180) if not find_rejected_characters(chr(code))]
+    body = escape_latex("".join([*SYMBOLS, *letters]))
+    document = rf"\documentclass{{article}}{PREAMBLE.removeprefix('%')}\begin{{document}}{body}\end{{document}}"
+    (tmp_path / "all.tex").write_text(document, encoding="utf-8")
+    command = ["pdflatex", "-interaction=nonstopmode", "-halt-on-error", "-no-shell-escape", "-draftmode", "all.tex"]
+    environment = {**os.environ, "TEXMFVAR": str(tmp_path), "HOME": str(tmp_path)}
+    subprocess.run(command, cwd=tmp_path, env=environment, check=True)

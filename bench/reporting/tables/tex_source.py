@@ -15,15 +15,17 @@ Example:
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 
-from bench._system.console import escape_text, to_one_line
+from bench._system.console import escape_text, normalize_nfc, to_one_line
 from bench.analysis.sentences.footnotes import ENCODING_SIGN, LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
 from bench.reporting.tables.formatting import FEWER_VIDEOS, HAS_MEDIAN
+from bench.reporting.tables.tex_characters import SYMBOLS
 from bench.reporting.tables.tex_layout import SmallPrint, TexRow, TexTable, fit_to_page, fits_one_column, is_tall
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
 
 _LATEX_ESCAPES = str.maketrans(
     {
+        **SYMBOLS,
         "\\": r"\textbackslash{}",
         "&": r"\&",
         "%": r"\%",
@@ -59,7 +61,7 @@ _LATEX_ESCAPES = str.maketrans(
 
 def escape_latex(text: str) -> str:
     """Escape text so that LaTeX prints it literally."""
-    return escape_text(text.replace("\n", " ")).translate(_LATEX_ESCAPES)
+    return escape_text(normalize_nfc(text).replace("\n", " ")).translate(_LATEX_ESCAPES)
 
 
 def render_tex_tables(tables: Sequence[TexTable]) -> str:
