@@ -257,7 +257,7 @@ def _read_records(grid: Grid, store: Store) -> Iterator[Record]:
     """Yield the full records of a grid, with their extra columns in the order of the manifest."""
     for cell in grid.cells:
         if (record := store.find(cell)) is not None:
-            yield replace(store.redactor.redact(record), extra=dict(cell.external.extra) if cell.external else {})
+            yield replace(store.redactor.redact(record), extra=cell.extra)
 
 
 def _finish(

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import hashlib
 import unicodedata
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 from functools import lru_cache
 
 from bench._system.console import normalize_nfc
@@ -149,10 +149,12 @@ class PromptSet:
     Attributes:
         label: The name shown in tables: a built-in set's name, `PAPER_LABEL`, or the name of the user's file.
         prompts: At least one prompt, with unique ids, in the order of the file.
+        extra: The list's further columns, by prompt id and then by name.
     """
 
     label: str
     prompts: tuple[Prompt, ...]
+    extra: Mapping[str, Mapping[str, str]] = field(default_factory=dict, compare=False)
 
 
 def prompts_fingerprint(texts: Iterable[str]) -> str:

@@ -22,6 +22,7 @@ from bench.inputs.embedded import (
     check_embedded_prompts,
     pair_by_embedded_prompts,
 )
+from bench.inputs.extra_columns import merge_extra_columns
 from bench.inputs.file_names import extract_alphanumerics, find_prompts_in_names
 from bench.inputs.folders import (
     DiscoveredVideos,
@@ -48,6 +49,7 @@ from bench.inputs.pairing import (
 from bench.inputs.pairing.advice import Advisor, warn_of_doubtful_numbers, warn_of_strays
 from bench.inputs.pairing.ambiguity import AmbiguityError
 from bench.inputs.pairing.by_pattern import identifies_prompts
+from bench.inputs.pairing.repeated_prompts import find_lines
 from bench.inputs.prompt_lists import (
     SETTINGS_EXTENSIONS,
     ListedPrompt,
@@ -286,7 +288,8 @@ def _match_by_id(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], 
             return []
         unresolved = [key for key in video_ids if not key or len({p.comparison_key for p in by_id.get(key, [])}) != 1]
         if not unresolved:
-            return [by_id[key][0] for key in video_ids]
+            extra = {key: merge_extra_columns(row.prompt_extra for row in rows) for key, rows in by_id.items()}
+            return [replace(by_id[key][0], prompt_extra=extra[key]) for key in video_ids]
     problem = "several prompts" if unresolved[0] in by_id else "no prompt"
     raise ConfigError(
         f"{label} has {problem} with the id {unresolved[0]!r}, which the manifest uses. Give each prompt the same id "
@@ -398,6 +401,7 @@ def _apply_listed_prompt(
         seed=video.seed or seed,
         style=entry.style or video.style,
         tags=entry.tags,
+        prompt_extra=entry.prompt_extra,
         paired_by=paired_by,
         listed=list_size,
     )
@@ -480,11 +484,13 @@ def _pair_models(
     else:
         embedded = {model: [videos[index].embedded_prompt for index in indices] for model, indices in models}
         pairings = _infer_pairings(embedded, listing, prompts)
-    for (_, indices), (_, pairing) in zip(models, pairings, strict=True):
+    for (_, indices), (model, pairing) in zip(models, pairings, strict=True):
+        rows_by_video = dict(zip(indices, find_lines(model, listing, pairing), strict=True))
         lines = [first_line_by_text[text] for text in pairing.texts]
         for line, index, seed in sorted(zip(lines, indices, pairing.seeds or [""] * len(lines), strict=True)):
             video = _apply_listed_prompt(videos[index], prompts[line], pairing.rule, len(first_line_by_text), seed)
-            paired.append(replace(video, in_list_order=pairing.by_position))
+            extra = merge_extra_columns(prompts[row].prompt_extra for row in rows_by_video[index])
+            paired.append(replace(video, in_list_order=pairing.by_position, prompt_extra=extra))
     check_embedded_prompts(paired, inferred=True)
     if not name_pattern and any(pairing.rule != BY_METADATA for _, pairing in pairings):
         check_batches(pairings, listing)

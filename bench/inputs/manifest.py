@@ -8,10 +8,9 @@ Example:
     'a red ball, then a blue one'
 """
 
-import json
 import os
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -20,6 +19,7 @@ from urllib.parse import unquote
 from bench._system.console import escape_text, log_message
 from bench._system.urls import find_url
 from bench.errors import ConfigError
+from bench.inputs.extra_columns import format_extra_value
 from bench.inputs.file_names import extract_alphanumerics, tokenize_name
 from bench.inputs.folders import VIDEO_EXTENSIONS
 from bench.inputs.prompt_schedules import (
@@ -82,6 +82,7 @@ class VideoEntry:
         has_unread_prompts: True if that metadata has several prompts, or computes its prompt.
         in_list_order: True if the prompt was inferred only from the order of the files.
         switches: `texts` with its times in frames, once `bench.planning.external` has read the video's header.
+        prompt_extra: the further columns of the prompt list, by name.
     """
 
     path: str
@@ -104,6 +105,15 @@ class VideoEntry:
     in_list_order: bool = field(default=False, compare=False)
     switches: Switches = field(default=Switches(), compare=False)
     has_unread_prompts: bool = field(default=False, compare=False)
+    prompt_extra: Mapping[str, str] = field(default_factory=dict, compare=False)
+
+    @property
+    def all_extra(self) -> tuple[tuple[str, str], ...]:
+        """The further columns of the manifest, followed by those that only the prompt list has."""
+        columns = dict(self.extra)
+        for name, value in self.prompt_extra.items():
+            columns.setdefault(name, value)
+        return tuple(columns.items())
 
     @property
     def model_folder(self) -> Path:
@@ -158,7 +168,7 @@ def _parse_row(row: Row) -> VideoEntry:
         method=values.get("method", ""),
         seed=normalize_integer(values.get("seed", "")),
         extra=tuple(
-            (name, _format_extra_value(value))
+            (name, format_extra_value(value))
             for name, value in row.columns.items()
             if value is not None and normalize_column_name(name) not in CORE_COLUMNS
         ),
@@ -167,12 +177,6 @@ def _parse_row(row: Row) -> VideoEntry:
         texts=schedule if len(schedule) > 1 else (),
         style=values.get("style", ""),
     )
-
-
-def _format_extra_value(value: object) -> str:
-    """Convert a value to a valid UTF-8 string. Lists and objects become JSON."""
-    text = json.dumps(value, ensure_ascii=False) if isinstance(value, dict | list) else str(value)
-    return text.encode("utf-8", "backslashreplace").decode()
 
 
 # -- Locating the files ------------------------------------------------------------------------------------------------

@@ -18,10 +18,12 @@ from pathlib import Path
 from typing import TypeVar
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
+from bench._system.containers import group_by
 from bench._system.portability import get_stem
 from bench._system.urls import require_local_input
 from bench.config.prompt import DIMENSION_PREFIX, Prompt, PromptSet, normalize_prompt
 from bench.errors import ConfigError
+from bench.inputs.extra_columns import merge_extra_columns, read_extra_columns
 from bench.inputs.generator_files import (
     DITCTRL_FILE,
     DITCTRL_VIDEO_NAME,
@@ -98,6 +100,7 @@ class ListedPrompt:
         where: the entry's location, for error messages.
         style: the phrase that names the style, or an empty string.
         cells: the entry's other short values, by column. One of them may name its video.
+        prompt_extra: the columns that are only copied to the results, by name.
     """
 
     texts: Schedule
@@ -107,6 +110,7 @@ class ListedPrompt:
     where: str = ""
     style: str = ""
     cells: Mapping[str, str] = field(default_factory=dict, compare=False)
+    prompt_extra: Mapping[str, str] = field(default_factory=dict, compare=False)
 
     @property
     def text(self) -> str:
@@ -154,8 +158,8 @@ def load_prompts(
     schedules = split_at_bars([entry.texts for entry in listed], switch_every)
     check_schedules(schedules, switch_every)
     all_entries = [replace(entry, texts=schedule) for entry, schedule in zip(listed, schedules, strict=True)]
-    first_occurrences = {entry.comparison_key: entry for entry in reversed(all_entries)}
-    entries = [entry for entry in all_entries if first_occurrences[entry.comparison_key] is entry]
+    occurrences = group_by(all_entries, lambda entry: entry.comparison_key)
+    entries = [first for first, *_ in occurrences.values()]
     if num_repeats := len(all_entries) - len(entries):
         log_message(
             f"note: {label} repeats {num_repeats} of its prompts. Each is generated once; use --seeds for more samples"
@@ -166,6 +170,7 @@ def load_prompts(
     if note := next(filter(None, unit_notes), ""):
         log_message(f"note: {label}: {note}")
     prompts: dict[str, Prompt] = {}
+    extra = {}
     for number, entry in enumerate(entries, start=1):
         prompt_id = _sanitize_id(entry.id) or f"p{number:03d}"
         if prompt_id in prompts:
@@ -178,7 +183,8 @@ def load_prompts(
         changes = compute_text_changes(entry.texts, fps, switch_every, entry.where, num_frames)
         prompt = Prompt(prompt_id, entry.text, entry.tags, score_prompt=entry.score_prompt, style=entry.style)
         prompts[prompt_id] = Switches.of(entry.texts, changes).apply(prompt)
-    return PromptSet(label, tuple(prompts.values()))
+        extra[prompt_id] = merge_extra_columns(row.prompt_extra for row in occurrences[entry.comparison_key])
+    return PromptSet(label, tuple(prompts.values()), extra)
 
 
 def read_prompts(
@@ -214,7 +220,7 @@ def list_lines_with_comments(label: str) -> list[str]:
 
 
 def attach_score_prompts(source: str | Sequence[str], entries: Sequence[EntryT], noun: str) -> list[EntryT]:
-    """Give each entry the score prompt, tags and style from the same line of a second list.
+    """Give each entry the score prompt, tags, style and further columns from the same line of a second list.
 
     Args:
         source: the second list. If it is empty, the entries are returned unchanged.
@@ -240,6 +246,7 @@ def attach_score_prompts(source: str | Sequence[str], entries: Sequence[EntryT],
             score_prompt=prompt.text,
             tags=tuple(dict.fromkeys(entry.tags + prompt.tags)),
             style=prompt.style or entry.style,
+            prompt_extra={**prompt.prompt_extra, **entry.prompt_extra},
         )
         for entry, prompt in zip(entries, score_prompts, strict=True)
     ]
@@ -362,6 +369,7 @@ def _parse_row(row: Row) -> ListedPrompt:
         score_prompt=str(row.known.get("score_prompt", "")).strip(),
         where=row.where,
         style=style,
+        prompt_extra=read_extra_columns(row),
         cells={
             name: cell for name, cell in cells.items() if len(cell) <= MAX_FILE_NAME_LENGTH and cell != schedule[0].text
         },

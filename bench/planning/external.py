@@ -232,7 +232,7 @@ def _build_cells(
             hashed.marks,
             num_frames=options.num_frames,
             seams=options.seams,
-            extra=assignment.video.extra,
+            extra=assignment.video.all_extra,
             max_damaged=options.max_damaged,
             fps=assignment.video.fps or options.fps,
             wanted=_target_format(assignment.video, options),

@@ -254,8 +254,8 @@ def empty_record(grid: Grid, cell: Cell, status: Status, reason: str) -> Record:
     title = grid.titles[cell.method]
     record = Record(cell.key, cell.method, title, cell.prompt, cell.seed, status, reason, release=current_release())
     if cell.external is None:
-        return replace(record, unkeyed_settings=grid.unkeyed_settings.get(cell.method, {}))
-    return replace(record, source=cell.external.path, content=cell.external.content, extra=dict(cell.external.extra))
+        return replace(record, unkeyed_settings=grid.unkeyed_settings.get(cell.method, {}), extra=cell.extra)
+    return replace(record, source=cell.external.path, content=cell.external.content, extra=cell.extra)
 
 
 def failed_record(grid: Grid, cell: Cell, failure: Failure) -> Record:
@@ -297,7 +297,7 @@ def choose_prompts(
         raise ConfigError(f"--prompts {selection or count}: choose 1 to {available} prompts from {prompt_set.label}")
     if count == available:
         return prompt_set
-    return PromptSet(f"first {count} of {prompt_set.label}", prompt_set.prompts[:count])
+    return replace(prompt_set, label=f"first {count} of {prompt_set.label}", prompts=prompt_set.prompts[:count])
 
 
 def _select_protocol_prompts(prompt_set: PromptSet, profile: Profile) -> PromptSet:
@@ -306,7 +306,8 @@ def _select_protocol_prompts(prompt_set: PromptSet, profile: Profile) -> PromptS
     if not lines:
         return prompt_set
     log_message(f"note: the profile {profile.name} selects {len(lines)} of the {len(prompt_set.prompts)} prompts")
-    return PromptSet(f"{len(lines)} of {prompt_set.label}", tuple(prompt_set.prompts[line] for line in lines))
+    selected = tuple(prompt_set.prompts[line] for line in lines)
+    return replace(prompt_set, label=f"{len(lines)} of {prompt_set.label}", prompts=selected)
 
 
 def _warn_about_late_switches(prompt_set: PromptSet, num_frames: int) -> None:
@@ -361,7 +362,8 @@ def plan(
         for number, (prompt, seed) in enumerate(product(prompt_set.prompts, seeds)):
             key, start_key = video_keys(profile, start_identity, name, generator_settings, prompt, seed)
             start_key = start_key if reads_start else ""
-            cells.append(Cell(key, name, prompt, seed, start_key, counts_flops=number == 0))
+            extra = tuple(prompt_set.extra.get(prompt.id, {}).items())
+            cells.append(Cell(key, name, prompt, seed, start_key, counts_flops=number == 0, prompt_extra=extra))
     sources = {name: locate_method(catalog.methods[name]) for name in names}
     sources[FIRST_CHUNK] = locate_class(
         first_chunk_class(catalog, profile), from_section=CLASS_KEY in profile.first_chunk
@@ -465,7 +467,7 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
             for name in grid.methods
         },
         release=current_release(),
-        columns=column_order([name for name, _ in video.extra] for video in videos),
+        columns=column_order(list(cell.extra) for cell in grid.cells),
         reference=grid.reference,
         profile_named=grid.profile_named,
         named_metrics=grid.named_metrics,

@@ -483,7 +483,7 @@ def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: Task
     A score that this command would compute in the same way is assigned to this command's profile.
     """
     profile = grid.profile.name
-    updates: dict[str, Any] = {}
+    updates: dict[str, Any] = {"extra": cell.extra}
     other_scores = {name: score for name, score in record.scores.items() if score.profile not in ("", profile)}
     if equivalent := [
         name
@@ -500,7 +500,6 @@ def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: Task
         updates |= {"title": grid.titles[cell.method], "prompt": cell.prompt}
         if not grid.is_stored:  # Only a path that the user names assigns a file to a model.
             updates["source"] = cell.external.path
-        updates["extra"] = dict(cell.external.extra)
         if cell.external.fps and record.status == "ok" and not is_resampled(record):
             updates["fps"] = cell.external.fps
         if record.status == "ok" and cell.external.by_position != (record.by_position or ()):

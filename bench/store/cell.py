@@ -24,7 +24,7 @@ class ExternalVideo:
         marks: The fingerprint of its files' metadata when they were hashed; see `HashedFiles`.
         num_frames: The number of leading frames to read, or None for all.
         seams: The first frame of each chunk after the first, or () if unknown. Seams past the end are ignored.
-        extra: Additional manifest columns, as (name, value).
+        extra: Further columns of the manifest or the prompt list, as (name, value).
         max_damaged: The maximum number of corrupt frames, or None to count them without a limit.
         fps: The frame rate that the user specified, or 0 to use the file's.
         wanted: The resolution and frame rate to convert to while reading, or None for no conversion.
@@ -57,6 +57,7 @@ class Cell:
         counts_flops: Whether FLOPs are counted. This is true for each method's first cell in the grid.
         external: The external video, or None for a generated one.
         unavailable: Why a stored video cannot get new scores, or "". See `bench.planning.reuse.stored_grid`.
+        prompt_extra: Further columns of the prompt list of a generated video, as (name, value).
     """
 
     key: str
@@ -67,3 +68,9 @@ class Cell:
     counts_flops: bool = False
     external: ExternalVideo | None = None
     unavailable: str = ""
+    prompt_extra: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def extra(self) -> dict[str, str]:
+        """The value of `Record.extra`."""
+        return dict(self.prompt_extra if self.external is None else self.external.extra)

@@ -204,7 +204,7 @@ class Record:
         memory: The offloading that was enabled after an out-of-memory error (see `bench.execution.retries`).
         source: The absolute path of an external video (a file or a folder of images), or "" for a generated one.
         content: The hash of an external video's frames (`metrics.features.cache.content_hash`).
-        extra: Additional manifest columns, by name.
+        extra: Further columns of the manifest or the prompt list, by name.
         damaged: The number of frames that the decoder marked as corrupt or could not decode.
         flags: Short remarks on an external video: corruption in its file, an assumed frame rate, or truncation.
         lost: The reason for each process that died while it worked on this cell, in order. It is usually empty.

@@ -103,7 +103,7 @@ class RunInfo:
         cells: "method/key" of every video, ordered by model.
         method_infos: The descriptions of the methods by name. It is empty in runs of earlier releases.
         release: The release of the latest command that listed videos, or "" in runs of earlier releases.
-        columns: The names of additional manifest columns, in order. Records store their values by name.
+        columns: The names in `Record.extra`, in order. Records store their values by name.
         reference: The name of the model that the others are compared with, or "".
         profile_named: Whether a `score` command named its profile. It is false in runs of earlier releases.
         named_metrics: The metrics that any command requested by name. It is empty in runs of earlier releases.

@@ -11,7 +11,7 @@ Columns:
 - file: the video's path within the results folder, or the full path of an external video.
 - score_prompt: the prompt used for scoring, if it differs from `prompt`.
 - broken: how the video is broken from its start (a key of `metrics.content.KINDS`), or "" if it is not or is unchecked.
-- extra.NAME: additional columns of a manifest.
+- extra.NAME: additional columns of a manifest or a prompt list.
 """
 
 from collections.abc import Iterable
@@ -29,7 +29,7 @@ from bench.store.run_info import column_order
 from bench.store.store import Store
 
 EXTRA_PREFIX = "extra."
-"""The prefix of columns copied from a manifest."""
+"""The prefix of columns copied from a manifest or a prompt list."""
 
 TYPES = {
     **dict.fromkeys(("key", "method", "title", "prompt_id", "prompt"), "str"),
@@ -59,7 +59,7 @@ def build_videos_table(sources: Sources) -> pd.DataFrame:
 
 
 def _list_extra_columns(sources: Sources) -> list[str]:
-    """Return the columns copied from manifests that some video has, in the order of the manifests."""
+    """Return the copied columns that some video has, in the order of their files."""
     names_per_video = [tuple(record.extra) for record in sources.records]
     present = set(chain.from_iterable(names_per_video))
     order = column_order([sources.info.columns, *names_per_video])

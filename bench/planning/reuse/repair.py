@@ -77,11 +77,10 @@ class Repair:
             )
         if not self._mixed:
             log_message("note: all selected videos continue their stored first chunks")
-        cells = [
-            replace(cell, counts_flops=_has_flops(self._records[cell.key]))
-            for cell in grid.cells
-            if cell.key in self._records
-        ]
+        cells = []
+        for cell in grid.cells:
+            if record := self._records.get(cell.key):
+                cells.append(replace(cell, counts_flops=_has_flops(record), prompt_extra=tuple(record.extra.items())))
         listed_metrics = {metric.name for metric in self._info.metrics}
         metrics = {name: settings for name, settings in grid.metrics.items() if name in listed_metrics}
         wrong_starts = {key: record.start for key, record in self._mixed.items()}

@@ -233,3 +233,31 @@ def test_videos_without_prompts_are_paired_by_file_name(workdir, capsys):
     for record in Results(gather([Store("out")])).records:
         groups.setdefault(record.prompt_key, []).append(f"{record.method}/{Path(record.source).stem}")
     assert sorted(groups.values()) == [["a/0", "b/0"], ["a/1", "b/1"], ["a/2"], ["b/3"]]
+
+
+@pytest.mark.parametrize(
+    ("names", "table", "expected"),
+    [
+        ("0 1", "prompt,category\na fox,wild\na tram,", ["wild", None]),
+        ("0 1 2", "prompt,category\na fox,wild\na tram,city\na fox,snow", ["wild", "city", "snow"]),
+        ("fox tram", "prompt,category\na fox,wild\na tram,city\na fox,snow", ["wild; snow", "city"]),
+        ("a b", "file,prompt,category\nb.mp4,a fox,wild\na.mp4,a fox,snow", ["snow", "wild"]),
+        ("a", "id,prompt_index,prompt,category\na,0,rain,3d\na,1,sun,3d", ["3d"]),
+    ],
+)
+def test_videos_get_the_further_columns_of_their_prompts(workdir, names, table, expected):
+    Path("p.csv").write_text(table)
+    videos = sorted(collect([f"{name}.mp4" for name in names.split()], "p.csv", ""), key=lambda video: video.path)
+    assert [dict(video.all_extra).get("category") for video in videos] == expected
+
+
+@pytest.mark.parametrize("command", ["score a.npy --fps 8", "run --methods truth --frames 4"])
+def test_further_columns_reach_the_results_without_changing_a_key(workdir, run_command, command):
+    np.save("a.npy", np.zeros((4, 32, 32, 3), np.uint8))
+    for category in ("shapes", "toys"):
+        Path("p.csv").write_text(f"prompt,category\na red circle bouncing up and down on grass,{category}\n")
+        run_command(f"{command} --prompts p.csv --metrics scuts --executor serial --out out")
+        assert bench.load("out")["extra.category"].tolist() == [category]
+    run_command("score --metrics flickering --executor serial --out out")
+    assert set(bench.load("out")["extra.category"]) == {"toys"}
+    assert len(list(Path("out/cells").glob("*/*.json"))) == 1

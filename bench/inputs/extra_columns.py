@@ -1,0 +1,49 @@
+"""Carry the further columns of a prompt list, such as `category`, to the results. They are not part of any key.
+
+Example:
+    >>> merge_extra_columns([{"category": "animal", "level": "1"}, {"category": "snow", "level": "1"}])
+    {'category': 'animal; snow', 'level': '1'}
+"""
+
+import json
+from collections.abc import Iterable, Mapping
+
+from bench.inputs.tables.reader import Row
+
+
+def read_extra_columns(row: Row) -> dict[str, str]:
+    """Return the values of a row that the benchmark does not use, except binary data such as a dataset's images."""
+    columns = {}
+    for name, value in row.unread.items():
+        if name not in row.columns or _is_binary(value):  # Markup that was removed from a line is not a column.
+            continue
+        has_value_per_segment = isinstance(value, list) and not isinstance(row.columns[name], list)
+        values = value if has_value_per_segment else [value]
+        columns[format_extra_value(name)] = _join_distinct(
+            format_extra_value(item) for item in values if item is not None
+        )
+    return columns
+
+
+def merge_extra_columns(rows: Iterable[Mapping[str, str]]) -> dict[str, str]:
+    """Combine the columns of the rows that have the same prompt."""
+    values: dict[str, list[str]] = {}
+    for row in rows:
+        for name, value in row.items():
+            values.setdefault(name, []).append(value)
+    return {name: _join_distinct(cells) for name, cells in values.items()}
+
+
+def format_extra_value(value: object) -> str:
+    """Convert a value to a valid UTF-8 string. Lists and objects become JSON."""
+    text = json.dumps(value, ensure_ascii=False, default=str) if isinstance(value, dict | list) else str(value)
+    return text.encode("utf-8", "backslashreplace").decode()
+
+
+def _join_distinct(values: Iterable[str]) -> str:
+    return "; ".join(dict.fromkeys(values))
+
+
+def _is_binary(value: object) -> bool:
+    parts = value.values() if isinstance(value, dict) else [value]
+    return any(isinstance(part, bytes) for part in parts)
