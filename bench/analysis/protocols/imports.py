@@ -117,6 +117,11 @@ def is_measured(score: StoredScore | None) -> bool:
     return score is not None and score.value is not None and "imported" not in score.settings
 
 
+def is_imported(score: StoredScore) -> bool:
+    """Return whether a score has an imported value."""
+    return score.value is not None and "imported" in score.settings
+
+
 def merge_results(run: ImportedResults, row: str, results: ResultsFile) -> ImportedResults:
     """Merge a result file into a run. A video keeps its measured scores, and otherwise the latest import counts.
 

@@ -6,13 +6,15 @@ A metric's `window` gives the value. The series are cut too, so that curves and 
 
 import inspect
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from bench._system.console import join_words, log_message
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY
+from bench.analysis.protocols.imports import ImportedResults
+from bench.analysis.records.imported_lengths import omit_imports
 from bench.analysis.records.sources import Sources
 from bench.analysis.temporal import switch_scores
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE_LONG
@@ -120,8 +122,10 @@ def _shorten_with_notes(
     sources: Sources, limits: Mapping[str, int], classes: Mapping[str, type[Any]], *, extent: str
 ) -> Sources:
     """Shorten each video to its number of frames in `limits`, and add notes that name the `extent`."""
-    if all(record.num_frames <= limits.get(record.key, record.num_frames) for record in sources.records):
+    longer = [record for record in sources.records if record.num_frames > limits.get(record.key, record.num_frames)]
+    if not longer:
         return sources
+    sources = _without_imports(sources, {record.method for record in longer})
     errors: list[PluginError] = []
     shortened = shorten_sources(sources, limits, classes, errors)
     if errors:
@@ -147,6 +151,16 @@ def _shorten_with_notes(
     if lost_titles:
         notes.append(f"For {join_words(lost_titles)}, score the videos again with `{option}`{explanation}.")
     return replace(shortened, notes=(*sources.notes, *notes))
+
+
+def _without_imports(sources: Sources, methods: Collection[str]) -> Sources:
+    """Return the sources without the imported scores of these methods, and warn if they had any."""
+    means = sources.imported.means if sources.imported else {}  # A bundle has imported scores only in its records.
+    kept = omit_imports(ImportedResults(sources.info, sources.records, means), methods)
+    for warning in kept.warnings:
+        log_message(f"warning: {warning}")
+    imported = replace(sources.imported, means=kept.means) if sources.imported else None
+    return replace(sources, records=kept.records, imported=imported, notes=(*sources.notes, *kept.warnings))
 
 
 def shorten_sources(

@@ -14,6 +14,7 @@ from bench.analysis.protocols.imports import (
     save_results,
 )
 from bench.analysis.protocols.result_files import check_scale, load_results
+from bench.analysis.records.imported_lengths import omit_imports_of_longer_files
 from bench.analysis.records.results_folder import RunRecords, read_results_folder
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.errors import ConfigError
@@ -45,8 +46,10 @@ def merge_imports(
             omitted.append(f"Imported results are not shown: {error}.")
     for model, path in map(parse_import_argument, files):
         merged = merge_results(merged, _find_current_name(model, info), load_results(path))
+    has_matching_file = bool(merged.means)
+    merged = omit_imports_of_longer_files(merged, run)
     warnings = tuple(dict.fromkeys(map(without_backticks, (*omitted, *merged.warnings))))
-    if not merged.means:  # No imported result is shown.
+    if not has_matching_file:
         return None, warnings
     return merged, warnings
 

@@ -3,9 +3,10 @@
 import json
 from dataclasses import replace
 
+import numpy as np
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.common_duration import keep_common_duration
 from bench.analysis.records.imported_scores import save_imports
@@ -14,6 +15,7 @@ from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting.export.vbench_files import build_vbench_files
+from bench.store.external_videos import truncation_flag
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
@@ -203,3 +205,27 @@ def test_imported_scores_survive_the_cut_to_a_common_duration(tmp_path):
     sources = gather([store], imports=[f"a={file}", f"b={file}"])
     common = keep_common_duration(sources, {}).sources
     assert {video.scores["dynamic_degree"].value for video in common.records} == {0.5}
+
+
+@pytest.mark.parametrize("options", [ReportOptions(frames=32), ReportOptions(seconds=4)])
+def test_a_shortened_model_loses_its_imported_scores(tmp_path, capsys, options):
+    store = write_run(tmp_path / "run", {"a": {}, "b": {}})
+    for index, video in enumerate(store.records()):
+        store.save(replace(video, fps=8.0, num_frames=32 if index else 64))
+    file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (0.5,)), "aesthetic_quality")
+    result = build_full_report(select_frames(gather([store], imports=[f"a={file}", f"b={file}"]), options), options)
+    assert means(result, "aesthetic_quality") == {"a": None, "b": 0.5}
+    assert sum("aesthetic_quality" in row.values for row in result.protocol.rows) == 1
+    assert "are not shown" in capsys.readouterr().err
+    assert "score the videos again" not in " ".join(result.notes)
+
+
+@pytest.mark.parametrize(("length", "value", "warns"), [(64, None, True), (32, 100, False), (None, 100, True)])
+def test_an_import_needs_videos_that_were_scored_to_their_end(tmp_path, length, value, warns):
+    store = write_run(tmp_path / "run", {"ours": {}}, ["fox"])
+    store.save(replace(store.records()[0], source=str(tmp_path / "fox.npy"), flags=(truncation_flag(32),)))
+    if length:
+        np.save(tmp_path / "fox.npy", np.zeros((length, 8, 8, 3), np.uint8))
+    result = report(store, write_long(tmp_path / "a.json", {"fox": [1]}))
+    assert result.protocol.rows[0].values.get("dynamic_degree") == value
+    assert bool(warnings(result)) == warns
