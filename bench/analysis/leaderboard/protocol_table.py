@@ -129,7 +129,8 @@ def protocol_table(
     measured = tuple(protocol_row(protocol, results, row) for row in finished_rows)
     titles_by_deviation: dict[str, list[str]] = {}
     for row, measured_row in zip(finished_rows, measured, strict=True):
-        for deviation in find_deviations(protocol, results.info, results.finished(row.method), measured_row.values):
+        records = results.finished(row.method)
+        for deviation in find_deviations(protocol, results.info, records, measured_row.values, measured_row.imported):
             titles_by_deviation.setdefault(deviation, []).append(row.title)
     deviations = []
     for deviation, titles in titles_by_deviation.items():

@@ -8,7 +8,7 @@ Example:
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from typing import Any
 
 from bench._system.console import count_noun, join_words, pluralize
@@ -39,7 +39,11 @@ LOCATION_SETTINGS = ("device", "flow_weights", "weights", "long_weights", "head"
 
 
 def find_deviations(
-    protocol: Protocol, info: RunInfo, records: Sequence[Record], values: Mapping[str, float]
+    protocol: Protocol,
+    info: RunInfo,
+    records: Sequence[Record],
+    values: Mapping[str, float],
+    imported: Collection[str] = (),
 ) -> Iterator[str]:
     """Yield each deviation of one model from a protocol, as a clause.
 
@@ -48,14 +52,22 @@ def find_deviations(
         info: The description of the run.
         records: The model's finished videos.
         values: The model's values, by column of the protocol.
+        imported: The columns whose values our own metrics did not compute.
     """
     used = {record.prompt.text_hash for record in records}
     prompts = [prompt for prompt in info.prompts if prompt.text_hash in used]
     yield from _prompt_deviations(protocol.asked, prompts, Counter(record.prompt_key for record in records))
     shapes = [(record.num_frames, stated_rate(record), (record.width, record.height)) for record in records]
     yield from _all_video_deviations(protocol, shapes)
-    yield from protocol.differs
-    yield from _dimension_deviations(protocol, [record.prompt for record in records])
+    totals = {formula.name for formula in protocol.totals}
+    measured = [name for name in protocol.columns if name in values and name not in imported]
+    has_only_imports = bool(imported) and totals.issuperset(measured)
+    if not has_only_imports:
+        yield from protocol.differs
+        yield from _dimension_deviations(protocol, [record.prompt for record in records])
+    for name in measured:
+        if note := protocol.columns[name].note:
+            yield f"{protocol.columns[name].title}: {note}"
     yield from _column_deviations(protocol, records, values)
     yield from _speed_deviations(protocol, records, values)
     yield from _color_deviations(protocol, _list_color_conversions(protocol, records))
@@ -94,14 +106,11 @@ def _dimension_deviations(protocol: Protocol, prompts: Sequence[Prompt]) -> Iter
 
 
 def _column_deviations(protocol: Protocol, records: Sequence[Record], values: Mapping[str, float]) -> Iterator[str]:
-    """Yield the notes of columns that are measured differently, and the columns without a value by reason."""
+    """Yield the columns without a value, by reason."""
     totals = {formula.name for formula in protocol.totals}
     empty_columns: dict[str, list[str]] = {}
     for name, column in protocol.columns.items():
-        if name in values:
-            if column.note:
-                yield f"{column.title}: {column.note}"
-        elif name not in totals:
+        if name not in values and name not in totals:
             empty_columns.setdefault(_explain_empty_column(protocol, name, records), []).append(column.title)
     for reason, titles in empty_columns.items():
         yield f"{reason}: {', '.join(titles)}"

@@ -229,3 +229,18 @@ def test_an_import_needs_videos_that_were_scored_to_their_end(tmp_path, length, 
     result = report(store, write_long(tmp_path / "a.json", {"fox": [1]}))
     assert result.protocol.rows[0].values.get("dynamic_degree") == value
     assert bool(warnings(result)) == warns
+
+
+@pytest.mark.parametrize(
+    ("profile", "dimension", "caveat"),
+    [
+        ("vbench-long", "background_consistency", "DreamSim"),
+        ("vbench", "temporal_flickering", "static videos"),
+        ("vbench", "temporal_flickering", "mean over all videos"),
+    ],
+)
+def test_only_measured_scores_have_the_caveats_of_our_metrics(tmp_path, profile, dimension, caveat):
+    store = write_run(tmp_path / "run", {"ours": MEASURED, "theirs": {}}, profile=profile)
+    file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (0.9,)), dimension)
+    (deviation,) = (text for text in report(store, f"theirs={file}").protocol.deviations if caveat in text)
+    assert deviation.lower().startswith("ours: ")
