@@ -31,7 +31,7 @@ from __future__ import annotations
 
 import os
 import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from fractions import Fraction
 from pathlib import Path
@@ -84,7 +84,8 @@ def score(
     Warns:
         UserWarning: If the file is readable but has defects, such as "2 damaged frames" or "completeness unknown", if
             a metric is skipped because its weights are missing, or if a video that is scored for degradation is broken
-            or partly blank. See `VideoScores.broken` and `VideoScores.warnings`.
+            or partly blank. See `VideoScores.broken` and `VideoScores.warnings`. Also if a model that was trained on
+            English gets a prompt in a non-Latin script.
 
     Raises:
         VideoError: If the file is not a readable video.
@@ -99,6 +100,7 @@ def score(
     if num_frames is not None and num_frames < 2:
         raise SettingError(f"num_frames must be 2 or more, not {num_frames!r}: a video has at least two frames")
     metrics_by_name = resolve_metrics(metrics, profile)
+    _warn_of_unreadable_prompt(prompt, metrics_by_name)
     feature_cache = FeatureCache(default_folder()) if cache else None
     conversion = color_conversion or find_profile_color_conversion(profile)
     result = score_file(video, metrics_by_name, prompt, seams, num_frames, feature_cache, color_conversion=conversion)
@@ -153,6 +155,7 @@ def score_frames(
     if not isinstance(fps, float | int | Fraction | np.number) or not min_fps <= float(fps) <= max_fps:
         raise SettingError(f"fps must be a number from {min_fps:g} to {max_fps:g}, not {fps!r}")
     metrics_by_name = resolve_metrics(metrics, profile)
+    _warn_of_unreadable_prompt(prompt, metrics_by_name)
     rate = fps if isinstance(fps, AssumedFps) else float(fps)
     scorer = VideoScorer({}, prompt, rate)
     with withhold_stdin():
@@ -179,6 +182,17 @@ def score_frames(
     )
     _add_time_to_failure(scores, num_frames, rate)
     return _apply_content_check("the video", scores)
+
+
+def _warn_of_unreadable_prompt(prompt: str, metrics: Mapping[str, object]) -> None:
+    from metrics.alignment.languages import is_mostly_non_latin, reads_only_english
+
+    for name, instance in metrics.items():
+        if reads_only_english(name, getattr(instance, "__dict__", {})) and is_mostly_non_latin(prompt):
+            problem = (
+                f"{name} is unreliable for a prompt in a non-Latin script, because its model was trained on English"
+            )
+            warnings.warn(f"{problem}: pass a translation", stacklevel=3)
 
 
 def _add_time_to_failure(scores: VideoScores, num_frames: int, fps: float) -> None:

@@ -53,6 +53,7 @@ from bench.planning.grid import (
 )
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.programs import describe_incomplete_programs
+from bench.planning.prompt_languages import predict_unreadable_prompts
 from bench.planning.readiness import describe_load_problems
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
@@ -289,6 +290,8 @@ def _check_plugins(grid: Grid, catalog: Catalog, store: Store) -> None:
     for message in dict.fromkeys(_review_settings(grid, catalog)):
         log_message(message)
     for warning in (*describe_unused_plugins(grid), *describe_unverified_scores(grid, catalog, store)):
+        log_message(f"warning: {warning}")
+    for warning in predict_unreadable_prompts(grid, catalog):
         log_message(f"warning: {warning}")
 
 

@@ -8,6 +8,7 @@ from bench._system.console import join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import GUARD_METRICS, MAWE, MAWE_APPENDIX, MAWE_SCRIPT, STILLNESS
+from bench.analysis.protocols.imports import is_measured
 from bench.analysis.ranking.flags import FlagKind, detect_static
 from bench.analysis.ranking.mismatches import (
     FLOW,
@@ -27,8 +28,10 @@ from bench.config.profile import Settings
 from bench.identity.mixtures import describe_mixed_videos
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.planning.conversions.sentences import describe_converted_videos, describe_stretched_videos
+from bench.planning.prompt_languages import describe_unreadable_prompts
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
+from metrics.alignment.languages import reads_only_english
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
 from metrics.features.hub_models import HUB_PREFIX
@@ -99,6 +102,21 @@ def warn_about_scores(
 ) -> Iterator[str]:
     """Yield the warnings of `write_caveats`, except the one on toy models."""
     yield from write_warnings(rows, columns, records, _read_scoring(rows, columns, records), advise=advise)
+    yield from warn_of_unreadable_prompts(columns, records, advise=advise)
+
+
+def warn_of_unreadable_prompts(
+    columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool
+) -> Iterator[str]:
+    """Yield a warning for each column in which an English model has scored prompts in another script."""
+    for column in columns:
+        metric = column_metric(column.name)
+        prompts = []
+        for record in records:
+            score = record.scores.get(metric)
+            if score is not None and is_measured(score) and reads_only_english(metric, score.settings):
+                prompts.append(record.prompt)
+        yield from describe_unreadable_prompts(without_backticks(column.title), prompts, advise=advise)
 
 
 def list_skipped_checks(

@@ -11,7 +11,7 @@ from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import NO_VALUE, write_legend
-from bench.analysis.sentences.caveats import list_skipped_checks
+from bench.analysis.sentences.caveats import list_skipped_checks, warn_of_unreadable_prompts
 from bench.analysis.sentences.detector import find_detector_accuracies
 from bench.analysis.sentences.footnotes import (
     ENCODING_SIGN,
@@ -294,6 +294,7 @@ def _list_caveats(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
         describe_toys(report.rows, columns, report.results.records),
         report.shortening_note,
         *list_skipped_checks(report.rows, columns, report.results.records),
+        *warn_of_unreadable_prompts(columns, report.results.records, advise=False),
         *report.describe_uncut(columns),
         *explain_excused_degradation(report.rows, columns),
         "Broken videos count as failed." if any(row.broken for row in report.rows) else "",

@@ -118,3 +118,12 @@ def test_the_plan_leaves_the_note_on_the_ground_truth_to_the_table(run_command):
     plan = run_command(f"{TINY} --methods truth --dry-run")
     assert "truth" in plan.out
     assert "loops by design" not in plan.err
+
+
+@pytest.mark.parametrize("command", ["score clip.mp4", "run --methods still"])
+def test_the_plan_says_that_clip_cannot_read_a_prompt(run_command, command):
+    write_clip(Path("clip.mp4"))
+    plan = f"{command} --prompts 'лиса бежит' --dry-run --metrics"
+    assert run_command(f"{plan} clip").err.count("English translations with `--score-prompt`") == 1
+    assert "English" not in run_command(f"{plan} clip --score-prompt 'a fox runs'").err
+    assert "English" not in run_command(f"{plan} scuts").err

@@ -8,7 +8,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from metrics import score_frames
 from metrics.alignment.clip import ZERO_NORM_REASON, ClipScore
+from metrics.alignment.languages import is_mostly_non_latin, reads_only_english
 from metrics.api import PromptSchedule
 from metrics.errors import WeightsError
 from metrics.features.base import VideoFacts
@@ -129,3 +131,38 @@ def test_frames_are_encoded_in_batches_of_16(network):
     """Another batch size would change the last digits of stored scores."""
     batches = network.begin("a ball").prepare(np.zeros((35, 8, 8, 3), np.uint8))
     assert [len(batch) for batch in batches] == [16, 16]
+
+
+@pytest.mark.parametrize(
+    "prompt",
+    ["一只熊猫在 Times Square 弹吉他", "Лиса бежит, 4k", "ثعلب يركض", '"여우"', PromptSchedule("rain", ((8, "晴れ"),))],
+)
+def test_prompts_in_other_scripts_are_found(prompt):
+    assert is_mostly_non_latin(prompt)
+
+
+@pytest.mark.parametrize(
+    "prompt", ["", "A sign: “北京欢迎你”", "A lantern with 福 on it", "Phở ở Huế", "ｆｏｘ 🦊🦊🦊"]
+)
+def test_latin_prompts_may_have_foreign_characters(prompt):
+    assert not is_mostly_non_latin(prompt)
+
+
+@pytest.mark.parametrize(
+    ("settings", "expected"),
+    [
+        ({"model": "hub:google/siglip-base-patch16-224", "weights": "unused"}, True),
+        ({"model": "ViT-B-32", "weights": "/models/vit_base_patch32_clip_224.openai"}, True),
+        ({"model": "ViT-B-32", "weights": "/models/mine"}, False),
+        ({"model": "ViT-B-16-SigLIP2"}, False),
+        ({"model": "hub:OFA-Sys/chinese-clip-vit-base-patch16"}, False),
+    ],
+)
+def test_only_known_models_count_as_english(settings, expected):
+    assert reads_only_english("clip", settings) == expected
+
+
+@pytest.mark.filterwarnings("error:clip is unreliable")
+def test_score_frames_warns_before_it_loads_an_english_model():
+    with pytest.raises(UserWarning, match="trained on English"):
+        score_frames(np.zeros((2, 8, 8, 3), np.uint8), 8, "一条鲨鱼", "clip")

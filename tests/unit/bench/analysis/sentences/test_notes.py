@@ -12,6 +12,7 @@ from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.config.prompt import Prompt
 from bench.reporting.tables.latex import format_results_latex
+from bench.reporting.tables.paper_table import format_paper_table
 from bench.reporting.templates import format_results_markdown
 from bench.reporting.terminal.summary import format_summary
 from bench.store.records import StoredScore
@@ -162,3 +163,15 @@ def test_only_a_metric_from_a_plugin_file_justifies_the_advice_to_load_it(name, 
     metric = replace(info.metrics[0], name=name, version=version)
     _, notes = load_report_catalog(replace(info, metrics=(metric,), plugins=("mine.py",), release=release), ())
     assert len(notes) == num_notes
+
+
+@pytest.mark.parametrize("score_prompt", ["", "a shark"])
+def test_every_table_says_that_clip_cannot_read_a_prompt(score_prompt: str) -> None:
+    data = report_from_scores({"a": [1.0]})
+    prompt = Prompt("p0", "一条鲨鱼", score_prompt=score_prompt)
+    record = replace(
+        data.results.records[0], prompt=prompt, scores={"clip": StoredScore(23.0, settings={"model": "ViT-B-32"})}
+    )
+    data = make_report(replace(data.info, metrics=(CLIP,), prompts=(prompt,)), [record])
+    for write in (format_summary, format_results_markdown, format_results_latex, format_paper_table):
+        assert ("trained on English" in write(data)) == (not score_prompt)

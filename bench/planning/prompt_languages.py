@@ -1,0 +1,28 @@
+"""Warn about prompts that a metric's English model cannot read, with the same sentence in the plan and the report."""
+
+from collections.abc import Iterable, Iterator
+
+from bench._system.console import count_noun
+from bench.config.catalog import Catalog
+from bench.config.prompt import Prompt
+from bench.planning.grid import Grid
+from metrics.alignment.languages import is_mostly_non_latin, reads_only_english
+
+
+def describe_unreadable_prompts(title: str, prompts: Iterable[Prompt], *, advise: bool = True) -> Iterator[str]:
+    """Yield a warning if some prompts are not in Latin script. `title` names a metric that reads only English."""
+    texts = {prompt.text_hash: prompt.scored_text for prompt in prompts}
+    if count := sum(map(is_mostly_non_latin, texts.values())):
+        advice = " Pass English translations with `--score-prompt`." if advise else ""
+        yield (
+            f"{title} is unreliable for {count_noun(count, 'prompt')} in a non-Latin script, because its model was "
+            f"trained on English.{advice}"
+        )
+
+
+def predict_unreadable_prompts(grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield the warning for each metric that a command is about to score."""
+    for name, settings in grid.metrics.items():
+        plugin = catalog.metrics[name]
+        if plugin.is_built_in and reads_only_english(name, settings):
+            yield from describe_unreadable_prompts(plugin.info.title, (cell.prompt for cell in grid.cells))
