@@ -256,6 +256,11 @@ def _explain_other_mean(results: ResultsFile, matched: Mapping[str, Record], dim
     )
 
 
+def is_imported_column(metric: MetricInfo) -> bool:
+    """Return whether a column has only imported scores. It may have the name of one of our metrics."""
+    return metric.unit == "imported"
+
+
 def _imported_column(dimension: str) -> MetricInfo:
     title = dimension.replace("_", " ").capitalize()
     description = f"{title}, imported from VBench's results; not measured here."

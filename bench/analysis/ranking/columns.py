@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
+from bench.analysis.protocols.imports import is_imported_column
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.results import Results
 from bench.analysis.temporal.switch_scores import find_excused_metrics
@@ -51,7 +52,7 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
 def _with_current_definition(metric: MetricInfo, results: Results) -> MetricInfo:
     """Return a built-in metric in the words of this release, if the stored scores are of its current version."""
     current = results.classes.get(metric.name)
-    if current is None or not metric.is_built_in or not current.info.is_built_in:
+    if current is None or is_imported_column(metric) or not metric.is_built_in or not current.info.is_built_in:
         return metric
     return replace(metric, definition=current.info.definition) if current.info.version == metric.version else metric
 

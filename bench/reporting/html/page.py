@@ -19,6 +19,7 @@ from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
+from bench.analysis.protocols.imports import is_imported_column
 from bench.analysis.sentences.footnotes import describe_intervals
 from bench.analysis.sentences.outcomes import count_first_failures, name_first_failure
 from bench.analysis.temporal.breaks import KINDS
@@ -43,7 +44,7 @@ from bench.reporting.tables.legend import explain_signs
 from bench.reporting.templates import create_environment
 from bench.store.records import describe_status
 from metrics.api import MetricInfo
-from metrics.cards import load_cards
+from metrics.cards import MetricCard, load_cards
 
 SCRIPTS = ("tables.js", "players.js", "failures.js", "compare.js", "judge.js", "review.js")
 """The page's scripts in execution order. They are not ES modules, which browsers do not load from disk."""
@@ -214,7 +215,7 @@ def _describe_details(report: Report) -> dict[str, object]:
     if report.protocol is not None:
         protocol_variables = protocol.build_template_context(report.protocol)
     return {
-        "definitions": load_cards(),
+        "definitions": _select_cards(report),
         "break_summaries": list(summarize_break_kinds(report.results.breaks).itertuples()),
         "differences": list(differences.itertuples()),
         "problems": list(list_missing_results(report).items()),
@@ -277,3 +278,9 @@ def _format_timestamp(time: str) -> str:
 
 def _read_asset(file: str) -> str:
     return resources.files("bench.reporting").joinpath("page", file).read_text(encoding="utf-8")
+
+
+def _select_cards(report: Report) -> dict[str, MetricCard]:
+    """Return the cards by metric name. They describe our implementations, so imported columns have none."""
+    imported = {metric.name for metric in report.info.metrics if is_imported_column(metric)}
+    return {name: card for name, card in load_cards().items() if name not in imported}

@@ -14,6 +14,7 @@ from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
+from bench.reporting import write_report
 from bench.reporting.export.vbench_files import build_vbench_files
 from bench.store.external_videos import truncation_flag
 from bench.store.records import StoredScore
@@ -244,3 +245,10 @@ def test_only_measured_scores_have_the_caveats_of_our_metrics(tmp_path, profile,
     file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (0.9,)), dimension)
     (deviation,) = (text for text in report(store, f"theirs={file}").protocol.deviations if caveat in text)
     assert deviation.lower().startswith("ours: ")
+
+
+@pytest.mark.usefixtures("blank_figures")
+def test_an_imported_column_is_not_defined_as_our_metric(store, tmp_path):
+    file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (0.9,)), "background_consistency")
+    page = write_report(store, options=ReportOptions(imports=[file])).read_text(encoding="utf-8")
+    assert "results; not measured here.</dd>" in page
