@@ -79,9 +79,11 @@ class VideoNames:
         return sorted(folders, key=lambda path: positions.get(stores[path].info().name, len(judged_runs)))
 
     def _find_key(self, name: str, folders: Sequence[Path]) -> str | None:
-        """Return the current key of a video. Pages up to 0.9.0 numbered the versions in the order of `folders`."""
-        if name in self._by_version_key:
-            return self._by_version_key[name]
+        """Return the current key of a video, or None if the name is unknown."""
+        return self._by_version_key.get(name) or self._find_numbered_key(name, folders)
+
+    def _find_numbered_key(self, name: str, folders: Sequence[Path]) -> str | None:
+        """Look up a stored key, which may have a number. Pages up to 0.9.0 numbered versions in the folders' order."""
         stored_key, number = (name, 1) if name in self._by_stored_key else split_numbered_key(name)
         places = self._sources.places
         versions = sorted(self._by_stored_key.get(stored_key, []), key=lambda key: folders.index(places[key][0].path))

@@ -12,14 +12,23 @@ Subfolders tell equal seeds apart only if both results folders keep a prompt's s
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
 from bench._system.containers import group_by
 from bench._system.portability import parse_stored_path, remove_common_folder
 from bench.store.records import Record
 
 Subfolder = tuple[str, ...]
-Sample = tuple[str, Subfolder, str | int]
-"""A prompt, a subfolder, and a file name or a seed."""
+
+ANY_SUBFOLDER: Subfolder = ()
+
+
+@dataclass(frozen=True)
+class _Hashes:
+    """The hashes of a model's videos by prompt, subfolder and file name, and by prompt, subfolder and seed."""
+
+    by_name: Mapping[tuple[str, Subfolder, str], set[str]]
+    by_seed: Mapping[tuple[str, Subfolder, int], set[str]]
 
 
 def find_replacements(first: Sequence[Record], other: Sequence[Record]) -> set[str]:
@@ -29,14 +38,14 @@ def find_replacements(first: Sequence[Record], other: Sequence[Record]) -> set[s
     hashes = _group_hashes(other, depth, _match_subfolders(first, other, depth))
     shared = {record.video_sha256 for record in first} & {record.video_sha256 for record in other}
     replacements: set[str] = set()
-    for sample in hashes.keys() & first_hashes.keys():
-        _, _, name_or_seed = sample
-        old, new = first_hashes[sample], hashes[sample]
-        if isinstance(name_or_seed, int):
-            if old - shared:  # An added file shifts the automatic seeds of the shared videos.
-                replacements |= new - shared
-        elif len(old) == len(new) == 1:  # A bundle has no subfolders, so its file names may repeat.
+    for name in hashes.by_name.keys() & first_hashes.by_name.keys():
+        old, new = first_hashes.by_name[name], hashes.by_name[name]
+        if len(old) == len(new) == 1:  # A bundle has no subfolders, so its file names may repeat.
             replacements |= new - old
+    for seed in hashes.by_seed.keys() & first_hashes.by_seed.keys():
+        old, new = first_hashes.by_seed[seed], hashes.by_seed[seed]
+        if old - shared:  # An added file shifts the automatic seeds of the shared videos.
+            replacements |= new - shared
     return replacements
 
 
@@ -59,17 +68,14 @@ def _match_subfolders(first: Sequence[Record], other: Sequence[Record], depth: i
     return {_get_subfolder(record, depth): subfolders[record.video_sha256, record.seed] for record in shared}
 
 
-def _group_hashes(
-    records: Sequence[Record], depth: int, renamed: Mapping[Subfolder, Subfolder]
-) -> dict[Sample, set[str]]:
-    """Return the hashes of the videos by file name, and also by seed."""
-    hashes: dict[Sample, set[str]] = defaultdict(set)
+def _group_hashes(records: Sequence[Record], depth: int, renamed: Mapping[Subfolder, Subfolder]) -> _Hashes:
+    hashes = _Hashes(by_name=defaultdict(set), by_seed=defaultdict(set))
     for record in records:
         subfolder = _get_subfolder(record, depth)
         subfolder = renamed.get(subfolder, subfolder)
-        hashes[record.prompt_key, subfolder, parse_stored_path(record.source).name].add(record.video_sha256)
-        hashes[record.prompt_key, subfolder, record.seed].add(record.video_sha256)
+        hashes.by_name[record.prompt_key, subfolder, parse_stored_path(record.source).name].add(record.video_sha256)
+        hashes.by_seed[record.prompt_key, subfolder, record.seed].add(record.video_sha256)
         is_seed_stated = record.by_position is not None and "seed" not in record.by_position
         if is_seed_stated or depth == 0:
-            hashes[record.prompt_key, (), record.seed].add(record.video_sha256)
+            hashes.by_seed[record.prompt_key, ANY_SUBFOLDER, record.seed].add(record.video_sha256)
     return hashes

@@ -23,22 +23,22 @@ def describe_changed_videos(
 
     With `shows_paths`, the caller puts each record's path beside its scores, so every overwritten path is named.
     """
-    replaced, changed, overwritten = set(), set(), set()
+    unscored_in_copy, unscored, stale_paths = set(), set(), set()
     external = [(store, record) for store, record in videos if record.source]
     for (store, _), own in group_by(external, lambda video: (video[0], video[1].method)).items():
         for path, record in _find_changed_files(store, [record for _, record in own]):
             is_place = path == store.relocation.get_place(record)
             needs_scores = is_place and not any(other.scored_files.find_successor(record, path) for other in stores)
             if needs_scores and path != record.source and video_exists(record.source):
-                replaced.add(path)
+                unscored_in_copy.add(path)
             elif needs_scores:
-                changed.add(path)
+                unscored.add(path)
             elif shows_paths and path == record.source:
-                overwritten.add(path)
+                stale_paths.add(path)
     findings = (
-        (replaced, "video was", "videos were", "replaced in this copy of the project", ADVICE),
-        (changed, "video has", "videos have", "changed since scoring", ADVICE),
-        (overwritten, "file was", "files were", "overwritten", "The earlier videos' rows still have these paths."),
+        (unscored_in_copy, "video was", "videos were", "replaced in this copy of the project", ADVICE),
+        (unscored, "video has", "videos have", "changed since scoring", ADVICE),
+        (stale_paths, "file was", "files were", "overwritten", "The earlier videos' rows still have these paths."),
     )
     return [
         f"{count_noun(len(paths), singular, plural)} {event}: {escape_text(abbreviate(sorted(paths), 3))}. {remark}"
