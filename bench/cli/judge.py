@@ -97,14 +97,17 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], report_folder: Path | 
 
 def _apply_judgements(files: Sequence[Path], sources: Sources, *, remove: bool) -> None:
     """Add or remove pairwise judgments."""
-    from bench.analysis.human_eval.judgements import remove_judgements, save_judgements
+    from bench.analysis.human_eval.judgements import describe_imports, remove_judgements, save_judgements
 
-    for file in files:
-        if remove:
+    if remove:
+        for file in files:
             removed = sum(remove_judgements(file, folder) for folder in sources.folders)
             click.echo(f"{removed} judgments of {escape_text(str(file))} removed")
-        else:
-            save_judgements(file, sources, sources.stores[0].path)
+    elif files:
+        run = sources.stores[0].path
+        copies = {file: save_judgements(file, sources, run) for file in files}
+        for message in describe_imports(copies, sources, run):
+            log_message(message)
 
 
 def _apply_reviews(reviews: Mapping[Path, Review], sources: Sources, *, remove: bool) -> None:

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from PIL import Image
 
+from bench.analysis.human_eval.export_versions import ORIGINS
 from bench.analysis.human_eval.judgements import read_saved_exports
 from bench.analysis.records.reviews import read_stored_reviews
 from bench.analysis.records.sources import Sources
@@ -65,6 +66,7 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str | None, targe
         shared = redactor.redact_record(round_series(record, COMPACT_DIGITS) if is_compact else record)
         files[f"cells/{record.method}/{record.key}.json"] = encode_json(shared, compact=is_compact)
     for path, export in read_saved_exports(sources).items():
+        export.pop(ORIGINS, None)  # The hashes would confirm a guess of a local path.
         files[f"judgements/{path.name}"] = json.dumps(export, indent=1).encode()
     for review in read_stored_reviews(sources):
         files[review.file_name] = review.to_json().encode()

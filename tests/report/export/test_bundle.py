@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import json
+import random
+import shlex
 import shutil
 import zipfile
+from collections import Counter
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,6 +22,7 @@ from bench.analysis.human_eval.judgements import (
     fit_judgements,
     load_saved_judgements,
     read_judgements,
+    remove_judgements,
     save_judgements,
 )
 from bench.analysis.leaderboard.options import ReportOptions
@@ -330,7 +334,7 @@ def test_a_different_answer_with_a_stored_id_gets_a_warning(
     for number, (word, is_conflict) in enumerate((("a", False), ("A", False), ("b", True))):
         (tmp_path / f"{number}.csv").write_text(f"id,a,b,answer\n1,one-fox,two-fox,{word}\n")
         main(["judge", str(tmp_path / f"{number}.csv"), "--out", str(store.path)])
-        assert ("1 answer has the `id` of a different stored answer" in capsys.readouterr().err) == is_conflict
+        assert ("different answers under the same `id`" in capsys.readouterr().err) == is_conflict
 
 
 @pytest.mark.slow
@@ -514,20 +518,145 @@ def test_a_shared_id_does_not_delete_the_other_answers_of_a_file(
 ) -> None:
     for numbers in ([1, 2], later):
         answers = [{"id": f"{number:0{digits}}", "a": "one-fox", "b": "two-fox", "answer": "a"} for number in numbers]
-        main(["judge", str(write_export(tmp_path / "answers.json", *answers)), "--out", str(store.path)])
+        main(["judge", str(write_export(tmp_path / f"{sum(numbers)}.json", *answers)), "--out", str(store.path)])
     assert len(load_saved_judgements(gather([store]))[0]) == total
 
 
+def write_table(path: Path, rows: str) -> Path:
+    """Write answers on one pair of videos, from rows such as "1,a 2,b,alice"."""
+    path.write_text("\n".join(["a,b,ID,Answer,rater", *(f"one-fox,two-fox,{row}" for row in rows.split())]))
+    return path
+
+
+def import_table(store: Store, path: Path, rows: str) -> str:
+    """Import a table, and return all answers that count afterwards."""
+    main(["judge", str(write_table(path, rows)), "--out", str(store.path)])
+    return join_answers(store)
+
+
+def join_answers(*stores: Store) -> str:
+    return "".join(sorted(judgement.answer for judgement in load_saved_judgements(gather(stores))[0]))
+
+
 @pytest.mark.usefixtures("without_report")
-def test_an_edited_table_counts_once_and_its_deleted_rows_can_be_withdrawn(
+@pytest.mark.parametrize(
+    ("rows", "counted", "warns"),
+    [
+        ("1,a,ann 1,b,bob 1,b,cy 1,b,cy 2,b,ann 2,b,bob", "abbbb", True),
+        ("1,a,ann 1,A,bob 2,b,ann", "ab", False),
+        (",a ,a NA,b NA,b", "aabb", False),
+    ],
+)
+def test_every_distinct_row_counts_if_an_id_has_different_answers(
+    store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str], rows: str, counted: str, warns: bool
+) -> None:
+    assert import_table(store, tmp_path / "j.csv", rows) == counted
+    messages = capsys.readouterr().err
+    assert f"read {len(rows.split())} rows, of which {len(counted)} count" in messages
+    assert ("warning" in messages) == warns
+
+
+@pytest.mark.usefixtures("without_report")
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [("1,a ,a 2,b ,b", "1,a ,a"), (",b", ",a ,a"), ("1,a 2,a", "x1,a x2,a"), ("1,a 1,b", "1,a,ann 2,a,bob")],
+)
+def test_an_edited_table_replaces_its_earlier_version(
+    store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str], before: str, after: str
+) -> None:
+    earlier = save_judgements(write_table(tmp_path / "j.csv", before), gather([store]), store.path)
+    assert import_table(store, tmp_path / "j.csv", after) == "aa"
+    assert "warning" not in capsys.readouterr().err
+    assert (earlier.parent / "replaced" / earlier.name).is_file()
+
+
+@pytest.mark.usefixtures("without_report")
+@pytest.mark.parametrize(
+    ("name", "rows", "counted"),
+    [("bob", "1,a 2,a", "aaab"), ("bob", "1,a,bob", "aab"), ("bob", "1,a", "ab"), ("ann", "3,a 4,a", "aaab")],
+)
+def test_another_table_loses_nothing_until_the_advice_is_followed(
+    store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str, rows: str, counted: str
+) -> None:
+    import_table(store, tmp_path / "ann.csv", "1,a,ann 2,b,ann")
+    assert import_table(store, tmp_path / f"{name}.csv", rows) == counted
+    stored_copy = capsys.readouterr().err.partition("`judge --remove`: ")[2].splitlines()[0]
+    main(["judge", "--remove", *shlex.split(stored_copy), "--out", str(store.path)])
+    assert join_answers(store) == "a" * len(rows.split())
+
+
+@pytest.mark.usefixtures("without_report")
+def test_a_later_export_of_a_tool_adds_only_its_new_rows(store: Store, tmp_path: Path) -> None:
+    import_table(store, tmp_path / "monday.csv", "1,a,ann 1,b,bob")
+    assert import_table(store, tmp_path / "friday.csv", "1,a,ann 1,b,bob 1,b,cy") == "abb"
+
+
+@pytest.mark.usefixtures("without_report")
+def test_equal_tables_of_two_people_both_count_after_renumbering(store: Store, tmp_path: Path) -> None:
+    for name, rows, counted in (("ann", "1,a", "a"), ("bob", "1,a", "a"), ("bob", "2,a", "aa"), ("ann", "3,a", "aa")):
+        assert import_table(store, tmp_path / f"{name}.csv", rows) == counted
+
+
+def test_the_page_s_exports_of_two_judges_may_have_one_path(store: Store, tmp_path: Path) -> None:
+    for number in range(2):
+        answer = {"id": f"{number:016x}", "a": "one-fox", "b": "two-fox", "answer": "a"}
+        save_judgements(write_export(tmp_path / "judgements.json", answer), gather([store]), store.path)
+    assert join_answers(store) == "aa"
+
+
+@pytest.mark.usefixtures("without_report")
+@pytest.mark.parametrize("edited", ["j.csv", "copy/j.csv"])
+def test_a_table_can_be_edited_in_a_copy_of_the_project(store: Store, tmp_path: Path, edited: str) -> None:
+    import_table(store, tmp_path / "j.csv", "1,a 2,b")
+    copy = Store(shutil.copytree(store.path, tmp_path / "copy" / "run"))
+    assert import_table(copy, tmp_path / edited, "1,a 2,a") == "aa"
+    assert (join_answers(store), join_answers(store, copy), join_answers(copy, store)) == ("ab", "aa", "aa")
+
+
+@pytest.mark.usefixtures("without_report")
+def test_a_table_that_an_earlier_release_stored_is_not_counted_again_in_silence(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    table = tmp_path / "j.csv"
-    rows = ["id,a,b,answer", "1,one-fox,two-fox,a", ",one-fox,two-fox,a", "2,one-fox,two-fox,b", ",one-fox,two-fox,b"]
-    for lines in (rows, rows[:3]):
-        table.write_text("\n".join(lines))
-        main(["judge", str(table), "--out", str(store.path)])
-        assert len(load_saved_judgements(gather([store]))[0]) == 4
-    stored_copy = capsys.readouterr().err.partition("`judge --remove`: ")[2].splitlines()[0]
-    main(["judge", "--remove", stored_copy, "--out", str(store.path)])
-    assert [judgement.answer for judgement in load_saved_judgements(gather([store]))[0]] == ["a", "a"]
+    (store.path / "judgements").mkdir()
+    write_export(store.path / "judgements" / "old.json", {"id": "1", "a": "one-fox", "b": "two-fox", "answer": "a"})
+    assert import_table(store, tmp_path / "j.csv", "x1,a") == "aa"
+    assert "old.json" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_random_tables_count_each_person_s_answer_once(store: Store, tmp_path: Path, seed: int) -> None:
+    rng = random.Random(seed)
+    sources = gather([store])
+    tables: dict[str, list[dict[str, object]]] = {}
+
+    def draw_row(team: str, number: int) -> dict[str, object]:
+        prompt = rng.choice(PROMPTS).id
+        answer = rng.choice(["a", "b", "tie"])
+        return {"id": number, "rater": f"{team} {number}", "a": f"one-{prompt}", "b": f"two-{prompt}", "answer": answer}
+
+    for step in range(60):
+        team = rng.choice(["red", "green", "blue"])
+        file = tmp_path / f"{team}.csv"
+        action = rng.choice(["edit", "edit", "renumber", "repeat", "remove"]) if team in tables else "create"
+        if action == "create":
+            tables[team] = [draw_row(team, number) for number in range(rng.randint(2, 6))]
+        elif action == "edit":
+            tables[team] = [*rng.sample(tables[team], rng.randint(1, len(tables[team]))), draw_row(team, 1000 + step)]
+            tables[team][0]["answer"] = rng.choice(["a", "b", "tie"])
+        elif action == "renumber":
+            first, rows_per_id = rng.choice([0, 1, 100]), rng.choice([0, 1, 3])
+            for number, row in enumerate(tables[team]):
+                row["id"] = first + number // rows_per_id if rows_per_id else ""
+        if action == "remove":
+            remove_judgements(file, store.path)
+            del tables[team]
+        else:
+            pd.DataFrame(tables[team]).to_csv(file, index=False)
+            save_judgements(file, sources, store.path)
+        expected = Counter[tuple[object, object]]()
+        for rows in tables.values():
+            choices = [(row["rater"] if row["id"] == "" else row["id"], row["a"], row["answer"]) for row in rows]
+            ids_identify_answers = len(set(choices)) == len({choice[0] for choice in choices})
+            expected.update(choice[1:] for choice in (set(choices) if ids_identify_answers else choices))
+        judgements, _ = load_saved_judgements(sources)
+        assert Counter((judgement.first.key, judgement.answer) for judgement in judgements) == expected, (step, action)

@@ -150,7 +150,7 @@ def test_human_evaluation() -> None:
     for judge in ("alice", "bob"):
         answers = pd.DataFrame([{"a": keys["base"], "b": keys["ours"], "answer": "b", "id": judge}])
         answers.to_json(f"{judge}.json", orient="records")
-    assert follow("docs/guides/human-evaluation.md", skip="bench (score|report|judge review)").startswith("ours: +")
+    assert "\nours: +" in follow("docs/guides/human-evaluation.md", skip="bench (score|report|judge review)")
 
 
 def test_published_tables() -> None:
