@@ -69,7 +69,8 @@ class Monitor:
         prompt count once, so a padded sampler does not shift the mean. A resumed training run replaces the videos that
         an earlier, ended process of the same rank logged for the same step and prompt. In a process group, or if the
         prompts are divided differently among the ranks, it also replaces the other ranks' videos of that prompt.
-        Prompts that are not logged again keep their videos, and a warning names them.
+        Their files move to `replaced/` beside `logged/`. Prompts that are not logged again keep their videos, and a
+        warning names them.
 
         The result covers the videos logged so far. For the mean of all ranks, call `log(step, [])` after a barrier.
 

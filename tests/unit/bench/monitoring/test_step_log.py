@@ -182,3 +182,39 @@ def test_a_corrupt_log_is_named_and_no_video_is_deleted(log):
     with pytest.raises(CorruptFileError, match=r"log\.json"):
         launch(log, "new", ["a"])
     assert [file.read_text() for file in log.folder.glob("*.mkv")] == ["old0a"]
+
+
+def test_seeds_that_count_up_from_the_rank_are_not_a_sweep(log):
+    for run, shares in (("old", ["aa", "bb"]), ("new", ["aabb"])):
+        writers = [Writer(f"{run}{rank}", rank, time.time(), len(shares)) for rank in range(len(shares))]
+        for writer, prompts in zip(writers, shares, strict=True):
+            videos = [NewVideo(log.folder / str(n), prompt, f"{writer.id}{n}") for n, prompt in enumerate(prompts)]
+            for video in videos:
+                video.path.write_text(video.sha256)
+            log.add(videos, 42 + writer.rank, writer)
+    assert stored(log) == ["new00", "new01", "new02", "new03"]
+    assert not log.describe_imbalance()
+
+
+@pytest.mark.parametrize("seed", [lambda rank: None, lambda rank: 0, lambda rank: rank])
+def test_the_replaced_videos_of_other_ranks_are_kept_with_one_note(log, capsys, seed):
+    launch(log, "old", ["a", "bc"], seed)
+    launch(log, "new", ["abc"], seed)
+    assert stored(log) == ["new0a", "new0b", "new0c"]
+    assert sorted(file.read_text() for file in log.replaced_folder.iterdir()) == ["old1b", "old1c"]
+    assert capsys.readouterr().err.count(str(log.replaced_folder)) == 1
+
+
+def test_padding_with_one_seed_gets_one_note_for_all_steps(tmp_path, capsys):
+    for step in ("step_1", "step_2"):
+        log = StepLog(tmp_path, step)
+        log.folder.mkdir(parents=True)
+        launch(log, "run", ["ac", "ba"], seed=lambda rank: 0)
+        assert [file.read_text() for file in log.replaced_folder.iterdir()] == ["run0a"]
+    assert capsys.readouterr().err.count("note:") == 1
+
+
+def test_an_identical_video_of_another_rank_is_not_kept_twice(log):
+    for rank in (0, 1):
+        add(log, new_process(str(rank), rank), "same", seed=0)
+    assert not log.replaced_folder.exists()
