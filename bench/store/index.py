@@ -30,7 +30,7 @@ INDEX_FILE = ".index"
 """The name of the index file in the results folder."""
 
 MIN_READS_TO_SAVE = 100
-"""The index is saved only if a command had to read this many files. Reading fewer takes no noticeable time."""
+"""`Index.save` writes only if a command had to read this many files. Reading fewer takes no noticeable time."""
 
 BYTES_PER_READ = 2**20
 """A large video counts as one more file for each of these."""
@@ -57,6 +57,7 @@ class Index:
     def __init__(self, path: Path | None) -> None:
         self._path = path
         self._num_reads = 0
+        self._has_new_hashes = False
 
     @cached_property
     def _content(self) -> _IndexContent:
@@ -91,6 +92,7 @@ class Index:
         if entry is None or not marks or entry.marks != marks:
             entry = self._content.videos[name] = hash_video(path, num_frames)
             self._num_reads += 1 + size_on_disk(path) // BYTES_PER_READ
+            self._has_new_hashes |= bool(entry.marks)
         return entry
 
     @retry_transient
@@ -108,11 +110,21 @@ class Index:
         return has_stored_size(path, record) and self.hash_if_readable(Path(path), None).sha256 == record.video_sha256
 
     def save(self) -> None:
-        """Write the index file if many files had to be read. If writing fails, the next command reads them again.
+        """Write the index file if many files had to be read."""
+        if self._num_reads >= MIN_READS_TO_SAVE:
+            self._write()
+
+    def save_hashes(self) -> None:
+        """Write the index file if a video had to be hashed."""
+        if self._has_new_hashes:
+            self._write()
+
+    def _write(self) -> None:
+        """Write the index file. If writing fails, the next command reads the files again.
 
         Very recent files are left out, because they could change again without getting a new timestamp.
         """
-        if self._path is None or self._num_reads < MIN_READS_TO_SAVE:
+        if self._path is None:
             return
         records = {
             name: (state, record)

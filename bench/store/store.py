@@ -354,6 +354,10 @@ class Store:
         """Save the index, which speeds up the next command; see `bench.store.index`."""
         self._index.save()
 
+    def save_video_hashes(self) -> None:
+        """Save the index only if a video was hashed. Reading records alone leaves the folder unchanged."""
+        self._index.save_hashes()
+
     def _check_size(self, record: Record | None) -> None:
         """Raise CorruptFileError if a record's generated video is missing or has the wrong size."""
         if record is None or record.status != "ok" or record.source or not self.checks_video_sizes:

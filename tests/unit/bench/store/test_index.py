@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import shutil
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from bench import load
 from bench.errors import CorruptFileError
 from bench.store import index
 from bench.store import store as stores
+from bench.store.files import file_digest
 from bench.store.records import Record, StoredScore, read_record
 from bench.store.store import Store
 from tests.support.stores import PROMPTS, info, record, run
@@ -120,3 +124,17 @@ def test_one_large_video_is_worth_an_index(tmp_path, monkeypatch):
     store.hash_video(video, None)
     store.save_index()
     assert (tmp_path / index.INDEX_FILE).exists()
+
+
+@pytest.mark.parametrize("is_writable", [True, False])
+def test_load_hashes_a_video_once_if_it_can_save_the_index(tmp_path, monkeypatch, capsys, is_writable):
+    video = tmp_path / "video.y4m"
+    video.write_bytes(bytes(20_000))
+    fields = {"source": str(video), "video_bytes": 20_000, "video_sha256": file_digest(video)}
+    store = run(tmp_path / "run", info("a", ["svd"]), {"svd": 4.0}, **fields)
+    monkeypatch.setattr(index, "hash_video", Mock(wraps=index.hash_video))
+    if not is_writable:
+        monkeypatch.setattr(Path, "touch", Mock(side_effect=OSError(errno.EROFS, "Read-only file system")))
+    assert load(store.path).equals(load(store.path))
+    assert index.hash_video.call_count == (1 if is_writable else 2)
+    assert not capsys.readouterr().err
