@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar
@@ -39,11 +39,13 @@ def _api_call(*, reads_only: bool = False) -> Iterator[None]:
 
     A call that only reads results works next to such files. Other calls run the user's code, which may import them.
     """
+    from bench._system.shared_contexts import take_turns
     from bench.config.environment import file_backend, offline, reject_shadowed_packages, use_our_packages
 
     if not reads_only:
         reject_shadowed_packages()
-    with use_our_packages(), offline(), file_backend():
+    turn = take_turns() if reads_only else nullcontext()
+    with turn, use_our_packages(), offline(), file_backend():
         yield
 
 

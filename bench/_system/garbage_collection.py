@@ -50,7 +50,8 @@ def gc_disabled() -> Iterator[None]:
     While thousands of records are loaded, the collector rescans the earlier ones, which takes a third of the time.
     """
     was_enabled = gc.isenabled()
-    gc.disable()
+    if was_enabled:  # Otherwise, another thread may be about to enable it for good.
+        gc.disable()
     try:
         yield
     finally:

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from bench import load
+from bench._system import shared_contexts
 from bench.analysis.records.sources import gather
 from bench.analysis.scores import COLUMNS, Scores
+from bench.config.environment import offline
 from bench.errors import BenchError, ConfigError, StoreError
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -97,3 +103,29 @@ def test_importing_the_package_imports_no_pandas() -> None:
     code = "import bench, bench.cli, sys; print([m for m in ('pandas', 'torch', 'numpy') if m in sys.modules])"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == "[]"
+
+
+def test_a_load_may_outlast_the_call_of_another_thread(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("HF_HUB_OFFLINE", raising=False)
+    before = dict(os.environ)
+
+    def end_other_call(*_: object, **__: object) -> str | None:
+        other_call.close()
+        return os.environ.get("HF_HUB_OFFLINE")
+
+    monkeypatch.setattr("bench.analysis.scores.load_scores", end_other_call)
+    with ExitStack() as other_call:
+        other_call.enter_context(offline())
+        assert load("results") == "1"
+    assert dict(os.environ) == before
+
+
+def test_threads_take_turns_to_load(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    def try_from_another_thread(*_: object, **__: object) -> bool:
+        return pool.submit(shared_contexts._READING_LOCK.acquire, blocking=False).result()
+
+    with ThreadPoolExecutor() as pool:
+        assert all(map(load(store.path).equals, pool.map(load, [store.path] * 4)))
+        monkeypatch.setattr(shared_contexts, "_READING_LOCK", threading.RLock())
+        monkeypatch.setattr("bench.analysis.scores.load_scores", try_from_another_thread)
+        assert load(store.path) is False
