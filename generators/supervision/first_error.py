@@ -28,6 +28,9 @@ MAX_DESCRIPTION_LENGTH = 1600
 MAX_QUOTED_LINES = 100
 """The number of lines that are kept of an error's traceback."""
 
+MAX_EVIDENCE_LENGTH = 100_000
+"""Only the beginning and the end of a longer message are searched for the cause of a failure."""
+
 NO_OUTPUT = "last output: nothing"
 
 TERMINAL_CODE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f]")
@@ -36,7 +39,7 @@ RANK_PREFIX = re.compile(r"(\[(rank|default)\d+\]: ?|\d{1,3}: )+")
 """Starts each line of one process among several, as written by torch.distributed, `torchrun --tee` and `srun -l`."""
 
 REMARK = re.compile(
-    r"^\W*(?i:hint|tip|note|info|debug|warn(ing)?)\b|^\W*[WI]\d{3,4} |\b(WARN(ING)?|INFO|DEBUG)\b|\w+Warning: "
+    r"^\W*(?i:hint|tip|note|info|debug|warn(ing)?)\b|^\W*[WI]\d{3,4} |\b(WARN(ING)?|INFO|DEBUG)\b|\wWarning: "
 )
 """A line with a hint, a warning or a progress message, also in the formats of `logging` and glog."""
 
@@ -50,7 +53,7 @@ ADVICE = re.compile(
 
 TRAILING_HINT = re.compile(r"\b(hint|tip|note): .*", re.IGNORECASE)
 
-SENTENCE_END = re.compile(r"(?<=[.!?;|])\s+|\s+(?=\((?:hint|tip|note|if|try|use)\b)", re.IGNORECASE)
+SENTENCE_END = re.compile(r"(?<=[.!?;|])\s+|(?<!\s)\s+(?=\((?:hint|tip|note|if|try|use)\b)", re.IGNORECASE)
 
 RECOVERY = re.compile(r"\b(retrying|trying again|fall(ing|s)? back|continuing|ignor(ed|ing))\b", re.IGNORECASE)
 
@@ -61,20 +64,21 @@ FRAME = re.compile(r'\s+File ".*", line \d+')
 CHAIN = ("During handling of the above exception", "The above exception was the direct cause", "Exception in thread")
 """Announces an exception that does not replace the previous one."""
 
+# The following patterns see every line. With `match`, `a|.*b` is many times faster than `^a|b` with `search`.
 NOISE = re.compile(
-    r"Traceback \(most recent call last\)|\(most recent call first\)|^Extension modules: |^frame #\d"
-    r"|^[WI]\d{4} .*torch/distributed/(elastic|run)"
-    r"|^objc\[\d+\]: Class AVF\w+ is implemented in both "  # macOS, in every process with both PyAV and OpenCV
+    r".*Traceback \(most recent call last\)|.*\(most recent call first\)|Extension modules: |frame #\d"
+    r"|[WI]\d{4} .*torch/distributed/(elastic|run)"
+    r"|objc\[\d+\]: Class AVF\w+ is implemented in both "  # macOS, in every process with both PyAV and OpenCV
 )
 
-ERROR = re.compile(r"^([\w.]+\.)?(_?[A-Z]\w*Error|\w*Exception)(:|$)|^\S+: error: ")
+ERROR = re.compile(r"([\w.]+\.)?(_?[A-Z]\w*Error|\w*Exception)(:|$)|\S+: error: ")
 NATIVE_ERROR = re.compile(
-    r"^(terminate called |Fatal Python error|Segmentation fault|Bus error|double free|free\(\)|malloc\(\))"
-    r"|Assertion .* failed|^\*\*\* .* \*\*\*: terminated"
+    r"(terminate called |Fatal Python error|Segmentation fault|Bus error|double free|free\(\)|malloc\(\))"
+    r"|.*Assertion .* failed|\*\*\* .* \*\*\*: terminated"
 )
 """An error of C++, a CUDA kernel or the C library. A program cannot handle it, so no later error replaces it."""
 
-LOGGED_ERROR = re.compile(r"\b(ERROR|FATAL|CRITICAL)\b|^\W*([Ee]rror|[Ff]atal)\b")
+LOGGED_ERROR = re.compile(r"(?=.*ERROR|.*FATAL|.*CRITICAL).*\b(ERROR|FATAL|CRITICAL)\b|\W*([Ee]rror|[Ff]atal)\b")
 
 CONSEQUENCE = re.compile(r"CalledProcessError|ProcessExitedException|BrokenPipeError|SignalException|ChildFailedError")
 LOST_PEER = re.compile(
@@ -82,10 +86,10 @@ LOST_PEER = re.compile(
 )
 """These two match errors that only say that another process has failed."""
 
-COMMAND_ARGUMENTS = re.compile(r"(?<=Command '\[)('[^']*'), .*(?=\]' )")
+COMMAND_ARGUMENTS = re.compile(r"(Command '\['[^']*'), .*(?=\]' )")
 """The arguments that a `CalledProcessError` repeats. They hold the prompt, which says nothing about the failure."""
 
-LAUNCHER_SUMMARY = re.compile(r"\bfailed \(exitcode: (-?\d+)\) local_rank")
+LAUNCHER_SUMMARY = re.compile(r"failed \(exitcode: (-?\d+)\) local_rank")
 """Starts torchrun's summary, whose only news is this exit code. Two lines of equals signs enclose the rest."""
 
 
@@ -96,14 +100,14 @@ def remove_hints(text: str) -> str:
         >>> remove_hints("ValueError: 80 is no valid length. If you run out of memory, use 41.")
         'ValueError: 80 is no valid length.'
     """
-    text = COMMAND_ARGUMENTS.sub(r"\1, ...", text)
+    text = COMMAND_ARGUMENTS.sub(r"\1, ...", _shorten(text, MAX_EVIDENCE_LENGTH))
     lines = [TRAILING_HINT.sub("", line).rstrip() for line in text.splitlines() if not _is_remark(line)]
     sentences = [sentence for line in lines for sentence in SENTENCE_END.split(line)]
     return " ".join(sentence for sentence in sentences if sentence and not ADVICE.search(sentence))
 
 
 def _is_remark(line: str) -> bool:
-    return not ERROR.search(line) and bool(REMARK.search(line) or RECOVERY.search(line))
+    return not ERROR.match(line) and bool(REMARK.search(line) or RECOVERY.search(line))
 
 
 @dataclass
@@ -129,7 +133,7 @@ class ErrorFinder:
     def read(self, text: str) -> None:
         """Read more output, which must end with a whole line."""
         for raw_line in text.splitlines():
-            line = COMMAND_ARGUMENTS.sub(r"\1, ...", TERMINAL_CODE.sub("", raw_line))[:MAX_LINE_LENGTH]
+            line = _clean_line(raw_line)
             self._raw_lines.append(line)
             prefix = match[0] if (match := RANK_PREFIX.match(line)) else ""
             line = line.removeprefix(prefix).rstrip()
@@ -139,7 +143,7 @@ class ErrorFinder:
                     self._last_lines.append(f"a rank failed (exitcode: {summary[1]})")
             elif self._summary_borders_left:
                 self._summary_borders_left -= line.startswith("=====")
-            elif line and not NOISE.search(line):
+            elif line and not NOISE.match(line):
                 self._read_line(self._ranks[prefix.strip()], line)
 
     def describe(self) -> str:
@@ -173,7 +177,7 @@ class ErrorFinder:
         if line.startswith((*CHAIN, IGNORED_EXCEPTION)):
             rank.announcement = line
             return
-        is_exception = ERROR.search(line) or (rank.is_in_traceback and re.match(r"[\w.]+(:|$)", line))
+        is_exception = ERROR.match(line) or (rank.is_in_traceback and re.match(r"[\w.]+(:|$)", line))
         rank.is_in_traceback = False
         announcement = rank.announcement
         if is_exception:
@@ -183,14 +187,14 @@ class ErrorFinder:
         if CONSEQUENCE.search(line) or LOST_PEER.search(line):
             self._last_lines.append(line)
             return
-        continues_error = rank.error and (announcement or not is_exception or NATIVE_ERROR.search(rank.error[0]))
+        continues_error = rank.error and (announcement or not is_exception or NATIVE_ERROR.match(rank.error[0]))
         if continues_error:
             if len(rank.error) < LAST_LINES:
                 rank.error.append(line.strip())
-        elif is_exception or NATIVE_ERROR.search(line):
+        elif is_exception or NATIVE_ERROR.match(line):
             self._last_lines.clear()
             self._begin_error(rank, line)
-        elif not self._first_error and LOGGED_ERROR.search(line) and not _is_remark(line):
+        elif not self._first_error and LOGGED_ERROR.match(line) and not _is_remark(line):
             self._begin_error(rank, line)
         self._last_lines.append(line.strip())
 
@@ -200,6 +204,14 @@ class ErrorFinder:
         if not self._first_error:
             self._first_error = rank.error  # The same list, which gets the following lines.
             self._first_traceback = "\n".join(self._raw_lines)
+
+
+def _clean_line(line: str) -> str:
+    if not line.isprintable():
+        line = TERMINAL_CODE.sub("", line)
+    if "Command" in line:
+        line = COMMAND_ARGUMENTS.sub(r"\1, ...", line)
+    return line[:MAX_LINE_LENGTH]
 
 
 def _shorten(text: str, length: int) -> str:

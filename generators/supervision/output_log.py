@@ -73,7 +73,7 @@ class OutputLog:
                 self._add_output(pending[:end])
 
     def write_line(self, line: bytes) -> None:
-        """Add a whole line from another stream of the child process, without splitting an unfinished line."""
+        """Add whole lines from another stream of the child process, without splitting an unfinished line."""
         with self._lock:
             self._add_output(line + b"\n")
 

@@ -34,13 +34,19 @@ SECRET_NAME = re.compile(
 AMBIGUOUS_NAME = re.compile(r"(?i)(key|token|pass|auth|bearer|cookie)(_?\d)?$|(credentials?|secrets|keys)(\.\w+)?$")
 """Matches `fal_key`, but also `eos_token`. Outside the environment, the value must therefore look like a key too."""
 
+NAME_PARTS = ("key", "token", "pass", "secret", "auth", "bearer", "cookie", "credential")
+"""Every secret or ambiguous name contains one of these. Looking for them is much faster than a regular expression."""
+
+NAME_END = r"""[\w-]{,200}+[ "'=:]++[\w+/.~%-]{9}"""
+"""Follows such a part in an `ASSIGNMENT`. It rules out ordinary output such as `512 tokens/s`."""
+
 PUBLIC_NAME = re.compile(r"(?i)[-_](file|path|dir|env|name)$|(cache|ckpt|checkpoint|dict)[-_]?key$")
 
 KEY_SHAPE = re.compile(
     r"(?i)(?![/.])(?=[\w+/=.:~%-]{10,}$)"  # At least ten characters that are no path, with one of these:
     r"(sk-"  # a common prefix of keys,
-    r"|.*(?=[a-z]*\d)[a-z\d]{12}"  # a long run of letters and digits,
     r"|.*([a-z]{32}|(?=[a-z]{16})(?-i:[A-Z]*([a-z]+[A-Z]+){4}))"  # more letters or changes of case than a name has,
+    r"|.*(?=[a-z]*\d)[a-z\d]{12}"  # a long run of letters and digits,
     r"|(?!.*_).*(\d[a-z]*){4}).*"  # or a run with four digits, unless it is a name such as `pool3_2048`.
 )
 
@@ -58,6 +64,9 @@ PREFIXED_KEY = re.compile(
     r"|AKIA[A-Z\d]{16})"
 )
 """A key with a well-known prefix, which is a secret under any name and in any text."""
+
+KEY_PREFIX = re.compile(r"hf_|gh[opsur]_|r8_|sk-|github_pat_|glpat-|wandb_v1_|xox[bp]-|AIza|AKIA")
+"""Finds the places where `PREFIXED_KEY` can match, which is much faster than trying all places."""
 
 URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)([^/\s@]+)@")
 
@@ -184,11 +193,26 @@ def _find_in_setting(name: str, text: str, *, is_variable: bool = False) -> Mapp
 
 def _find_in_text(text: str) -> dict[str, str]:
     """Return the keys with a known prefix or after their name. Source code such as `api_key=self.api_key` has none."""
-    found = dict.fromkeys(PREFIXED_KEY.findall(text), "key")
-    for name, value in ASSIGNMENT.findall(text):
+    matches = (PREFIXED_KEY.match(text, prefix.start()) for prefix in KEY_PREFIX.finditer(text))
+    found = {match[0]: "key" for match in matches if match}
+    for name, value in _find_suspect_assignments(text):
         is_clear_name = name == "Bearer" or (SECRET_NAME.search(name) and not name.isalpha())
         is_code = re.fullmatch(r"[A-Za-z_.]+|[/.].*", value)  # A variable or a path.
-        looks_like_key = KEY_SHAPE.fullmatch(value) and _is_secret(name, value)
+        looks_like_key = _is_secret(name, value) and KEY_SHAPE.fullmatch(value)
         if looks_like_key or (is_clear_name and not is_code and not PUBLIC_NAME.search(name)):
             found[value] = name
     return found
+
+
+def _find_suspect_assignments(text: str) -> list[tuple[str, str]]:
+    """Return each distinct name and value in a text whose name may be that of a secret."""
+    lowercase = text.lower()
+    if not any(part in lowercase and re.search(part + NAME_END, lowercase) for part in NAME_PARTS):
+        return []
+    assignments = dict.fromkeys(ASSIGNMENT.findall(text))
+    suspect_names = set(filter(_has_name_part, {name for name, _ in assignments}))
+    return [(name, value) for name, value in assignments if name in suspect_names]
+
+
+def _has_name_part(name: str) -> bool:
+    return any(part in name.lower() for part in NAME_PARTS)

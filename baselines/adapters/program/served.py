@@ -119,17 +119,26 @@ class _Listener:
         if self._unfinished_line and (not output or len(self._unfinished_line) > MAX_LINE_BYTES):
             lines.append(self._unfinished_line)
             self._unfinished_line = b""
+        other_lines: list[bytes] = []
         for line in lines:
             message = parse_message(line)
+            if not message:
+                other_lines.append(line)
+                continue
+            self._log_lines(other_lines)
+            other_lines = []
             if "error" in message:
                 self.log.write_note(line.decode("utf-8", "replace"))
-            if message:
-                self.messages.put(message)
-            else:
-                self.log.write_line(line)
+            self.messages.put(message)
+        self._log_lines(other_lines)
         if not output:
             self._end_stream()
             self.messages.put({})
+
+    def _log_lines(self, lines: list[bytes]) -> None:
+        """Redact and write lines together, which is much faster than one by one."""
+        if lines:
+            self.log.write_line(b"\n".join(lines))
 
 
 class ServedProgram:

@@ -9,7 +9,7 @@ import pytest
 from baselines.adapters.program.process_group import ProgramError
 from bench.errors import sanitize
 from bench.failures.causes import find_cause
-from generators.supervision.first_error import ErrorFinder
+from generators.supervision.first_error import MAX_EVIDENCE_LENGTH, ErrorFinder, remove_hints
 
 OUT_OF_MEMORY = "torch.OutOfMemoryError: CUDA out of memory. Tried to allocate 2.00 GiB."
 
@@ -165,3 +165,10 @@ def test_a_chain_of_exceptions_is_one_error() -> None:
 def test_the_first_and_the_last_of_many_errors_are_reported() -> None:
     output = "".join(traceback(f"ValueError: {number}") for number in range(1000))
     assert read(output).describe() == "ValueError: 0; then ValueError: 999"
+
+
+def test_only_the_ends_of_a_huge_message_are_evidence():
+    evidence = remove_hints(f"RuntimeError: {'0.5 ' * MAX_EVIDENCE_LENGTH}out of memory")
+    assert evidence.startswith("RuntimeError")
+    assert evidence.endswith("out of memory")
+    assert len(evidence) < 2 * MAX_EVIDENCE_LENGTH

@@ -99,7 +99,9 @@ def test_short_keys_are_found_by_a_clear_name_or_by_their_shape(argv, key):
     assert key not in redact(f"401 for {key}", find_secrets({"argv": argv}, {}))
 
 
-@pytest.mark.parametrize("prefix", ["hf_", "ghp_", "github_pat_", "glpat-", "r8_", "sk-", "sk-proj-", "AIza", "xoxb-"])
+@pytest.mark.parametrize(
+    "prefix", ["hf_", "ghp_", "github_pat_", "glpat-", "r8_", "sk-", "sk-proj-", "AIza", "xoxb-", "wandb_v1_"]
+)
 @pytest.mark.parametrize("text", ["{}", "https://{}@example.org/a.git", "?next=t%3D{}", r"'denied\n{}'", "\x1b[31m{}"])
 def test_a_key_with_a_known_prefix_is_a_secret_anywhere(prefix, text):
     key = prefix + "madeUp" * 6
@@ -127,3 +129,16 @@ def test_a_name_that_resembles_a_prefixed_key_stays(text):
 def test_an_env_table_has_the_same_secrets_as_the_environment():
     table = {"MY_TOKEN": "made-up-horse", "ATTN_BACKEND": "flash_attn"}
     assert [*find_secrets({"env": table}, environment={})] == ["made-up-horse"]
+
+
+@pytest.mark.parametrize(
+    "name", ["Key", "token", "passwd", "SECRET", "Authorization", "bearer", "cookie", "credentials"]
+)
+def test_every_kind_of_name_reveals_a_key_in_a_text(name):
+    assert redact(f"{name}={KEY}", {}) == f"{name}=${name.upper()}"
+
+
+def test_ordinary_output_skips_the_slow_patterns(monkeypatch):
+    for name in ("ASSIGNMENT", "PREFIXED_KEY"):
+        monkeypatch.setattr(f"generators.supervision.redaction.{name}", None)
+    assert redact(f"loss=0.123456789 for {KEY}", {KEY: "mine"}) == "loss=0.123456789 for $MINE"
