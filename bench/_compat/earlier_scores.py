@@ -154,7 +154,7 @@ def _build_run_info(folder: Path, records: Sequence[Record]) -> RunInfo:
         profile="",
         settings={},
         provenance={},
-        cells=tuple(f"{record.method}/{record.key}" for record in records),
+        cells=tuple(record.cell_name for record in records),
         method_infos={name: external_method_info(name, title) for name, title in titles.items()},
         release=UNNAMED_RELEASES[0],
     )

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from bench._system.console import to_one_line
+from bench.store.cell_names import format_cell_name
 from bench.store.records import Record
 from bench.store.run_info import FormerModel, RunInfo
 from bench.store.store import Store
@@ -43,7 +44,7 @@ def _describe_former_model(info: RunInfo, successor: str, records: Sequence[Reco
 
 def _has_stayed_in_place(info: RunInfo, successor: str, record: Record) -> bool:
     """Return whether a record's model was renamed only to tell its folder apart from another."""
-    if f"{successor}/{record.key}" in info.cells:  # Moved videos get new keys.
+    if format_cell_name(successor, record.key) in info.cells:  # Moved videos get new keys.
         return True
     if successor not in info.folders:
         return False

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from bench._system.containers import group_by
 from bench.errors import CorruptFileError
+from bench.store.cell_names import format_cell_name
 from bench.store.files import list_visible
 from bench.store.folder import Folder
 from bench.store.index import Index
@@ -63,7 +64,7 @@ def may_be_displaced(record: Record, info: RunInfo) -> bool:
 
 def _read_records(method: str, files: Folder, index: Index) -> dict[str, Record]:
     """Return a model's valid records by the names of their cells, oldest first."""
-    cells = [f"{method}/{path.stem}" for path in list_visible(files.path / "cells" / method, "*.json")]
+    cells = [format_cell_name(method, path.stem) for path in list_visible(files.path / "cells" / method, "*.json")]
     records = {}
     for cell in sorted(cells, key=lambda cell: files.modification_time(f"cells/{cell}.json")):
         with suppress(CorruptFileError):  # `verify` reports corrupt records.

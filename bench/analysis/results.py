@@ -24,6 +24,7 @@ from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.windows import WINDOW_READINGS
+from bench.store.cell_names import get_method
 from bench.store.records import Record
 from generators.api import MethodInfo
 from metrics.motion.mawe_formulas import FORMULAS
@@ -135,7 +136,7 @@ class Results:
 
     def count_pending(self, method: str) -> int:
         """Return the number of a model's planned videos that have not been attempted yet."""
-        planned = sum(cell.partition("/")[0] == method for cell in self.info.cells)
+        planned = sum(get_method(cell) == method for cell in self.info.cells)
         return max(0, planned - sum(record.method == method for record in self.records))
 
     def shared_frames(self, record: Record) -> int:

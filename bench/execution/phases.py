@@ -193,7 +193,7 @@ def log_tracebacks(records: Iterable[Record], store: Store) -> str:
     for record in records:
         for subject, failure in (("video", record.find_failure()), *record.latest_scores.items()):
             if failure is not None and failure.traceback:
-                entries.append(f"{record.method}/{record.key}, {subject}: {failure.reason}\n{failure.traceback}\n")
+                entries.append(f"{record.cell_name}, {subject}: {failure.reason}\n{failure.traceback}\n")
     try:
         store.coordination.log(entries)
     except StoreError as error:

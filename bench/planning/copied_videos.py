@@ -12,6 +12,7 @@ from pathlib import Path
 from bench._system.containers import group_by
 from bench.planning.grid import external_key
 from bench.store.cell import Cell
+from bench.store.cell_names import format_cell_name, get_method
 from bench.store.external_videos import video_exists
 from bench.store.moves import translate
 from bench.store.records import Record
@@ -66,8 +67,8 @@ def find_unfinished_models(
     run = store.info_or_none()
     if run is None:
         return {}
-    finished = {f"{record.method}/{record.key}" for record in store.records_without_series()}
-    planned = group_by(run.cells, lambda cell: cell.partition("/")[0])
+    finished = {record.cell_name for record in store.records_without_series()}
+    planned = group_by(run.cells, get_method)
     new_models = {name: Path(folder) for name, folder in folders.items() if folder not in run.folders.values()}
     found = {}
     for method, stored_folder in run.folders.items():
@@ -88,6 +89,6 @@ def _match_planned(cells: Sequence[Cell], method: str, planned: Collection[str])
     """Return the videos of one new model, if they would be exactly the `planned` cells under the name `method`."""
     videos = [(cell.external, cell) for cell in cells if cell.external]
     keys = {external_key(video, method, cell.prompt.identity, cell.seed) for video, cell in videos}
-    if {f"{method}/{key}" for key in keys} != set(planned):
+    if {format_cell_name(method, key) for key in keys} != set(planned):
         return set()
     return {Path(video.path) for video, _ in videos}

@@ -26,6 +26,7 @@ from bench.planning.reuse.earlier_options import keep_stated_rates
 from bench.planning.reuse.replacements import note_replacements
 from bench.planning.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
+from bench.store.cell_names import get_method
 from bench.store.moves import translate
 from bench.store.run_info import generated_methods
 from bench.store.store import Store
@@ -71,8 +72,8 @@ def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
         videos = count_noun(len(changed), "video has changed and is", "videos have changed and are")
         notes.append(f"{videos} scored again: {abbreviate(changed, 3)}")
     # Two models whose folders have the same name get the same method name, so the later one replaces the earlier.
-    run, kept = store.info_or_none(), {f"{cell.method}/{cell.key}" for cell in grid.cells}
-    dropped = Counter(cell.partition("/")[0] for cell in (run.cells if run is not None else ()) if cell not in kept)
+    run, kept = store.info_or_none(), {cell.cell_name for cell in grid.cells}
+    dropped = Counter(get_method(cell) for cell in (run.cells if run is not None else ()) if cell not in kept)
     for method in grid.methods:
         if dropped[method] > replaced[method]:
             notes.append(

@@ -461,7 +461,7 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         settings=settings,
         provenance=collect_provenance(),
         plugins=grid.plugins,
-        cells=tuple(f"{cell.method}/{cell.key}" for cell in grid.cells),
+        cells=tuple(cell.cell_name for cell in grid.cells),
         method_infos={
             name: external_method_info(name, grid.titles[name]) if name in external else methods[name].info
             for name in grid.methods

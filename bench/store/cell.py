@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from bench.config.prompt import Prompt
+from bench.store.cell_names import format_cell_name
 from metrics.decoding import FrameFormat
 
 Positional = Literal["prompt", "seed"]
@@ -74,3 +75,8 @@ class Cell:
     def extra(self) -> dict[str, str]:
         """The value of `Record.extra`."""
         return dict(self.prompt_extra if self.external is None else self.external.extra)
+
+    @property
+    def cell_name(self) -> str:
+        """The video's entry in `RunInfo.cells`."""
+        return format_cell_name(self.method, self.key)

@@ -28,6 +28,7 @@ from msgspec import Meta
 from bench._system.portability import localize_stored_path
 from bench.config.prompt import Prompt
 from bench.store.cell import Positional
+from bench.store.cell_names import format_cell_name
 from bench.store.files import check_format, nan_to_none, parse_as, parse_json, read_bytes, schema_error, write_text
 from generators.native_format import NativeFormat
 from generators.seeds import LARGEST_SEED
@@ -286,6 +287,11 @@ class Record:
     start_format: NativeFormat | None = None
     stretched: bool | None = None
 
+    @property
+    def cell_name(self) -> str:
+        """The video's entry in `RunInfo.cells`."""
+        return format_cell_name(self.method, self.key)
+
     def find_failure(self) -> Failure | None:
         """Return how the latest attempt at the video failed, or None if it succeeded."""
         failure = self.failure
@@ -362,7 +368,7 @@ def read_record(path: Path, *, series: bool = True) -> Record:
     text = read_bytes(path)
     record = _decode_fast(text, series) or _decode_with_checks(path, text, series)
     if (record.method, record.key) != (path.parent.name, path.stem):
-        raise schema_error(path, f"it is the record of {record.method}/{record.key}")
+        raise schema_error(path, f"it is the record of {record.cell_name}")
     if problem := _find_inconsistency(record):
         raise schema_error(path, problem)
     source = localize_stored_path(record.source)

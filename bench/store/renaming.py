@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from bench._compat.former_models import recover_former_models
+from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.records import Record
 from bench.store.run_info import FormerModel, RunInfo, external_method_info
 from bench.store.store import Store
@@ -49,13 +50,13 @@ def _apply_rename(info: RunInfo, rename: Rename) -> RunInfo:
     for name, former in info.former_models.items():
         if name != rename.old:
             former_models[name] = replace(former, successor=update(former.successor))
-    cells = [cell.split("/") for cell in info.cells]
+    cells = [(get_method(cell), get_key(cell)) for cell in info.cells]
     moved_keys = tuple(key for method, key in cells if method == rename.old and rename.has_moved)
     former_models[rename.old] = FormerModel(old_title, rename.new, moved_keys)
     return replace(
         info,
         methods=tuple(dict.fromkeys(map(update, info.methods))),
-        cells=tuple(f"{update(method)}/{key}" for method, key in cells),
+        cells=tuple(format_cell_name(update(method), key) for method, key in cells),
         method_infos=method_infos,
         reference=update(info.reference),
         folders={update(method): folder for method, folder in info.folders.items()},

@@ -16,6 +16,7 @@ from bench.config.profile import Settings
 from bench.config.prompt import Prompt
 from bench.config.settings import AFFECTS_FRAMES_KEY
 from bench.errors import ConfigError
+from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.files import check_format, nan_to_none, parse_as, read_json, schema_error, write_json
 from bench.store.records import Name, Seed
 from generators.api import MethodInfo
@@ -230,11 +231,11 @@ def without_limits(section: Settings) -> Settings:
 
 def list_video_sets(info: RunInfo) -> list[VideoSet]:
     """Return `info.history`, extended by the listed videos of the models that an earlier release planned."""
-    known = {f"{video_set.method}/{key}" for video_set in info.history for key in video_set.keys}
+    known = {format_cell_name(video_set.method, key) for video_set in info.history for key in video_set.keys}
     unknown = [cell for cell in info.cells if cell not in known]
     video_sets = list(info.history)
     for method in generated_methods(info) if unknown else ():
-        if keys := tuple(cell.partition("/")[2] for cell in unknown if _method_name(cell) == method):
+        if keys := tuple(get_key(cell) for cell in unknown if get_method(cell) == method):
             video_sets.append(VideoSet(method, "", select_video_settings(info.settings, method), keys))
     return video_sets
 
@@ -284,7 +285,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
     methods = kept + new.methods if only_external else new.methods + kept
     if set(new.methods) <= set(old.methods):
         methods = old.methods
-    cells = [*new.cells, *(cell for cell in old.cells if _method_name(cell) in kept)]
+    cells = [*new.cells, *(cell for cell in old.cells if get_method(cell) in kept)]
     named_metrics = {*old.named_metrics, *new.named_metrics}
     knows_profile = old.unused_sections is not None or new.profile_named or not only_external
     return replace(
@@ -292,7 +293,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
         created=old.created,
         latest=new.latest,
         methods=methods,
-        cells=tuple(sorted(cells, key=lambda cell: methods.index(_method_name(cell)))),
+        cells=tuple(sorted(cells, key=lambda cell: methods.index(get_method(cell)))),
         method_infos=method_infos,
         settings={**base.settings, "methods": {**_section(old, "methods"), **_section(new, "methods")}},
         plugins=tuple(dict.fromkeys((*old.plugins, *new.plugins))),
@@ -358,10 +359,6 @@ def _add_external_videos(old: RunInfo, new: RunInfo) -> RunInfo:
         seeds=tuple(sorted({*old.seeds, *new.seeds})),
         settings={**new.settings, "metrics": settings},
     )
-
-
-def _method_name(cell: str) -> str:
-    return cell.partition("/")[0]
 
 
 def _section(info: RunInfo, name: str) -> Settings:

@@ -24,6 +24,7 @@ from bench._system.portability import parse_stored_path
 from bench._system.urls import find_url
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
+from bench.store.cell_names import format_cell_name
 from bench.store.coordination import Coordination
 from bench.store.external_videos import HashedFiles, may_be_uncompressed, size_on_disk, verify_external_video
 from bench.store.ffv1 import read_verified_video
@@ -291,7 +292,7 @@ class Store:
             f"cells/{method}/{path.name}"
             for method in info.methods
             for path in list_visible(self.path / "cells" / method, "*.json")
-            if f"{method}/{path.stem}" not in listed
+            if format_cell_name(method, path.stem) not in listed
         ]
         records = []
         for file in sorted(files, key=lambda file: (self._files.modification_time(file), file)):
@@ -594,4 +595,4 @@ def _last_used(run: Path) -> tuple[datetime, float]:
 
 def _file_name(cell: Cell | Record, extension: str) -> str:
     """Return the path of a cell's file relative to the results folder."""
-    return f"cells/{cell.method}/{cell.key}{extension}"
+    return f"cells/{cell.cell_name}{extension}"

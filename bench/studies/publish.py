@@ -59,7 +59,7 @@ def publish(run: str, prompts: int, target: Path, showcase: str = "") -> None:
     files = {"run.json": encode_json(replace(redactor.redact_run_info(sources.info), provenance=versions))}
     for record in sources.records:
         published = redactor.redact_record(strip_record(record))
-        files[f"cells/{record.method}/{record.key}.json"] = encode_json(published, compact=True)
+        files[f"cells/{record.cell_name}.json"] = encode_json(published, compact=True)
     with TemporaryDirectory() as scratch:
         folder = ReportFolder(Path(scratch))
         previews = write_previews(sources, select_preview_videos(sources, prompts, showcase), folder)

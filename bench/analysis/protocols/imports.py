@@ -304,7 +304,7 @@ def _match_namesakes(paths: Sequence[str], records: Sequence[Record], file: str)
 
 
 def _get_path(record: Record) -> str:
-    return record.source or f"{record.method}/{record.key}.mkv"
+    return record.source or f"{record.cell_name}.mkv"
 
 
 def _find_closest(path: str, candidates: Sequence[str]) -> list[int]:

@@ -13,6 +13,7 @@ from dataclasses import replace
 from bench._system.containers import group_by
 from bench.analysis.records.results_folder import RunRecords
 from bench.planning.grid import content_key
+from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.records import Record
 
 _NUMBERED_KEY = re.compile(r"(.+)-([2-9]|[1-9]\d)")
@@ -59,7 +60,7 @@ def match_version_keys(runs: Sequence[RunRecords]) -> list[RunRecords]:
 
 def choose_final_keys(merged: RunRecords) -> dict[str, str]:
     """Map the key that each video got during the merge to its final key."""
-    planned_keys = [cell.partition("/")[2] for cell in merged.info.cells]
+    planned_keys = [get_key(cell) for cell in merged.info.cells]
     num_versions = Counter(split_numbered_key(key)[0] for key in planned_keys)
     external_keys = _list_external_version_keys(merged)
     final_keys = {}
@@ -81,8 +82,8 @@ def rename_keys(run: RunRecords, new_keys: Mapping[str, str]) -> RunRecords:
         return run
     cells = []
     for cell in run.info.cells:
-        method, _, key = cell.partition("/")
-        cells.append(f"{method}/{new_keys.get(key, key)}")
+        method, key = get_method(cell), get_key(cell)
+        cells.append(format_cell_name(method, new_keys.get(key, key)))
     return replace(
         run,
         info=replace(run.info, cells=tuple(cells)),

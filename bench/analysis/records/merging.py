@@ -23,6 +23,7 @@ from bench.analysis.records.model_versions import (
 )
 from bench.analysis.records.results_folder import RunRecords
 from bench.config.prompt import Prompt
+from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo, column_order
 from metrics.runtime.availability import OMITTED
@@ -222,7 +223,7 @@ def _match_models(first: RunRecords, other: RunRecords) -> dict[str, str]:
 def _planned_videos(info: RunInfo) -> Iterator[tuple[str, str]]:
     """Yield the method and key of every video in the grid, whether or not it was generated."""
     for cell in info.cells:
-        method, _, key = cell.partition("/")
+        method, key = get_method(cell), get_key(cell)
         yield method, key
 
 
@@ -232,7 +233,7 @@ def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) ->
     new_cells = []
     for method, key in _planned_videos(other):
         if method in names and key not in first_keys:
-            new_cells.append(f"{names[method]}/{key}")
+            new_cells.append(format_cell_name(names[method], key))
     renamed_infos = {}
     for method, method_info in other.method_infos.items():
         if method in names:

@@ -18,6 +18,7 @@ from bench.analysis.records.setting_titles import RowDefinition, define_rows
 from bench.execution.reference_scoring import drop_outdated_scores
 from bench.identity.comparison import without_local_paths
 from bench.inputs.known_lists import identify_known_list
+from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.findings.hidden_videos import HiddenVideo, find_foreign_records, find_hidden_videos
 from bench.store.records import Record
 from bench.store.renaming import restore_former_models
@@ -124,9 +125,9 @@ def _clean_records(records: Sequence[Record], store: Store, info: RunInfo) -> tu
 def _describe_run(stored: RunInfo, selection: _Selection, shown: Sequence[Record]) -> RunInfo:
     """Return the description of a run with the models, prompts and metrics of the shown records."""
     listed = _add_unlisted_records(_upgrade_run_info(stored), selection.unlisted)
-    own_cells = tuple(cell for cell in listed.cells if cell.partition("/")[2] not in selection.foreign)
+    own_cells = tuple(cell for cell in listed.cells if get_key(cell) not in selection.foreign)
     complete = _add_hidden_videos(replace(listed, cells=own_cells), selection.included)
-    methods_with_cells = {cell.partition("/")[0] for cell in complete.cells}
+    methods_with_cells = {get_method(cell) for cell in complete.cells}
     unknown_prompts = tuple(record.prompt for record in shown if not record.prompt.text)
     info = replace(
         _without_empty_columns(complete, shown),
@@ -185,7 +186,7 @@ def _add_hidden_videos(info: RunInfo, videos: Sequence[HiddenVideo]) -> RunInfo:
         methods=tuple(methods),
         method_infos=method_infos,
         settings={**info.settings, "methods": method_settings},
-        cells=(*info.cells, *(f"{video.row}/{video.record.key}" for video in videos)),
+        cells=(*info.cells, *(format_cell_name(video.row, video.record.key) for video in videos)),
         prompts=tuple(prompts.values()),
         prompt_set=f"{info.prompt_set} and earlier prompts" if has_new_prompts else info.prompt_set,
         seeds=tuple(sorted({*info.seeds, *(video.record.seed for video in videos)})),
@@ -244,7 +245,7 @@ def _add_unlisted_records(info: RunInfo, records: Sequence[Record]) -> RunInfo:
     return replace(
         info,
         methods=info.methods + tuple(titles),
-        cells=info.cells + tuple(f"{record.method}/{record.key}" for record in records),
+        cells=info.cells + tuple(record.cell_name for record in records),
         method_infos={**info.method_infos, **{name: external_method_info(name, titles[name]) for name in external}},
     )
 

@@ -17,6 +17,7 @@ from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
+from bench.store.cell_names import get_method
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, list_aliases, settings_of_runs
 from metrics.api import MetricInfo
@@ -91,7 +92,7 @@ def select_models(
     info = replace(
         info,
         methods=tuple(titles),
-        cells=tuple(cell for cell in info.cells if cell.partition("/")[0] in titles),
+        cells=tuple(cell for cell in info.cells if get_method(cell) in titles),
         prompts=tuple(prompt for prompt in info.prompts if _prompt_identity(prompt) not in hidden_prompts),
     )
     if published_titles:

@@ -8,6 +8,7 @@ from bench._system.portability import join_arguments, quote_argument
 from bench.config.catalog import Catalog
 from bench.errors import StoreError
 from bench.planning.grid import Grid, resolve_start_settings, video_keys
+from bench.store.cell_names import format_cell_name
 from bench.store.store import Store
 
 
@@ -15,9 +16,9 @@ def note_reusable_run(grid: Grid, store: Store, table_advice: str = "") -> tuple
     """Return a note on the neighboring folder with the most videos of a new grid, or else the `table_advice`."""
     if store.exists():
         return ()
-    planned = {f"{cell.method}/{cell.key}.mkv" for cell in grid.cells}
+    planned = {cell.cell_name for cell in grid.cells}
     videos = store.path.parent.glob("*/cells/*/*.mkv")
-    runs = Counter(video.parents[2] for video in videos if f"{video.parent.name}/{video.name}" in planned)
+    runs = Counter(video.parents[2] for video in videos if format_cell_name(video.parent.name, video.stem) in planned)
     if not runs:
         return (table_advice,) if table_advice else ()
     run, count = runs.most_common(1)[0]

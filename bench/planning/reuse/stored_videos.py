@@ -27,6 +27,7 @@ from bench.planning.changed_files import ignore_new_folders
 from bench.planning.grid import Grid, content_key, identify_generator, pin_settings, resolve_start_settings, with_keys
 from bench.planning.reuse.moved_project import has_moved_with_project, with_moved_videos
 from bench.store.cell import Cell
+from bench.store.cell_names import format_cell_name
 from bench.store.run_info import RunInfo, list_video_sets, select_video_settings, without_limits
 from bench.store.store import Store, open_store
 from generators.supervision.redaction import redact_settings, restore_hidden
@@ -129,7 +130,7 @@ def _take_better_cells(grid: Grid, variant: Grid, method: str, store: Store, inf
         except CorruptFileError:  # The planner reports the file.
             state = "corrupt"
         # Another command may be generating a listed video right now, and only its key leads to its lock.
-        return PROGRESS.index(state), f"{method}/{cell.key}" in listed
+        return PROGRESS.index(state), format_cell_name(method, cell.key) in listed
 
     others = {(cell.prompt, cell.seed): cell for cell in variant.cells}
     cells = tuple(

@@ -64,7 +64,7 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str | None, targe
     files["run.json"] = encode_json(redactor.redact_run_info(sources.info))
     for record in sources.records:
         shared = redactor.redact_record(round_series(record, COMPACT_DIGITS) if is_compact else record)
-        files[f"cells/{record.method}/{record.key}.json"] = encode_json(shared, compact=is_compact)
+        files[f"cells/{record.cell_name}.json"] = encode_json(shared, compact=is_compact)
     for path, export in read_saved_exports(sources).items():
         export.pop(ORIGINS, None)  # The hashes would confirm a guess of a local path.
         files[f"judgements/{path.name}"] = json.dumps(export, indent=1).encode()

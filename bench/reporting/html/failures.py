@@ -89,4 +89,4 @@ def _name_file(record: Record, link: str) -> str:
     if link:
         path = PurePosixPath(unquote(urlsplit(link).path))
         return str(PurePosixPath(path.parent.name, path.name))
-    return PurePath(record.source).name or f"{record.method}/{record.key}.mkv"
+    return PurePath(record.source).name or f"{record.cell_name}.mkv"

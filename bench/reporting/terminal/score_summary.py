@@ -15,6 +15,7 @@ from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.table_1 import format_table_1
 from bench.store.cell import Cell
+from bench.store.cell_names import get_key
 from bench.store.files import write_text
 from bench.store.records import Record
 from bench.store.store import Store
@@ -84,11 +85,11 @@ def _select_videos(store: Store, planned: Sequence[Cell | Record]) -> Sources:
     records = tuple(record for record in sources.records if record.key in keys)
     methods = {record.method for record in records}
     pending_keys = keys - {record.key for record in records}
-    pending = [cell for cell in sources.info.cells if cell.partition("/")[2] in pending_keys]
+    pending = [cell for cell in sources.info.cells if get_key(cell) in pending_keys]
     info = replace(
         sources.info,
         methods=tuple(method for method in sources.info.methods if method in methods),
-        cells=(*(f"{record.method}/{record.key}" for record in records), *pending),
+        cells=(*(record.cell_name for record in records), *pending),
         prompts=tuple(dict.fromkeys(record.prompt for record in records)),
     )
     return replace(sources, info=info, records=records).with_common_variant()

@@ -41,7 +41,7 @@ def name_mixed_videos(records: Sequence[Record]) -> list[str]:
     """Return a line with the number of these videos, and a line that names each."""
     lines = [f"{count_noun(len(records), 'video')} did not continue the stored first chunk:"]
     for record in records:
-        file = f"cells/{record.method}/{record.key}.mkv"
+        file = f"cells/{record.cell_name}.mkv"
         lines.append(escape_text(f"  {record.method} · {record.prompt.id} · seed {record.seed} ({file})"))
     return lines
 

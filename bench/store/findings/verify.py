@@ -17,6 +17,7 @@ from pathlib import Path
 
 from bench._system.console import escape_text
 from bench.errors import CorruptFileError, StoreError
+from bench.store.cell_names import get_method
 from bench.store.files import find_file, list_visible, path_exists
 from bench.store.findings.mixed_videos import find_mixed_videos
 from bench.store.records import Record
@@ -85,14 +86,14 @@ def verify(store: Store) -> Verification:
         unfinished = set(info.cells)
         methods.update(*info.former_names.values())
     listed = frozenset(unfinished)
-    methods |= {cell.partition("/")[0] for cell in unfinished}
+    methods |= {get_method(cell) for cell in unfinished}
     folders = _list_entries(store.path / "cells", "*", result)
     record_paths = (path for folder in folders for path in _list_entries(folder, "*.json", result))
     for path in record_paths:
         with result.collect_errors():
             record = store.read_record(path)
             result.records += 1
-            cell = f"{record.method}/{record.key}"
+            cell = record.cell_name
             unfinished.discard(cell)
             if record.source and record.method in methods and cell not in listed:
                 continue  # Another video has replaced this one in the run, possibly at the same path.
