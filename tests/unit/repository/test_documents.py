@@ -80,7 +80,8 @@ def test_readme_opens_with_two_commands() -> None:
     *first_lines, last_line = run.splitlines()
     assert all(line.endswith(" &&") for line in first_lines)  # It is one command.
     assert max(map(len, run.splitlines())) <= 80
-    assert (first_lines[-1], last_line) == ("  python -m bench run --methods all &&", "  python -m bench report")
+    assert first_lines[-1] == "  python -m bench run --methods all --prompts 1 --out results/toy &&"
+    assert last_line == "  python -m bench report"
     assert tests.endswith("tox\n")
     assert f"run: {tests}" in (REPOSITORY / ".github/workflows/tests.yml").read_text("utf-8")
 

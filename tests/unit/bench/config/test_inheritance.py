@@ -54,7 +54,9 @@ def test_an_unchanged_subclass_has_its_parents_settings(parent, profile):
 @pytest.mark.parametrize("parent", PAPER_MODELS)
 def test_an_unchanged_subclass_generates_its_parents_video(parent):
     write_subclass(parent)
-    bench.run(f"{parent},mine", prompts="1", frames=20, metrics="scuts", plugins="mine.py", out="out", workers=1)
+    bench.run(
+        f"{parent},mine", prompts="1", frames=20, metrics="scuts", plugins="mine.py", out="out", executor="processes"
+    )
     store = Store("out")
     first, second = (b"".join(map(bytes, store.frames(record))) for record in store.records_without_series())
     assert first == second
