@@ -11,6 +11,8 @@ from functools import cached_property, partial
 from itertools import chain
 from typing import TYPE_CHECKING, ClassVar, Literal
 
+import numpy as np
+
 from generators.api import Frames, InitialChunk, Request, method
 from generators.frames import fit, to_frames, to_tensor
 from generators.load_times import loading_weights
@@ -131,8 +133,10 @@ class StreamingT2V(PipelineSettings):
         seed = chunk_seed(request.seed, request.prompt, 1)
         stage = self._stage
         state = stage.begin(base_frames, seed)
-        anchor = to_tensor(self.choose_anchor_frame(start.base)[None].copy())
-        windows = _stream_windows(stage, request, replace(state, anchor=anchor), len(start.frames))
+        anchor = self.choose_anchor_frame(start.base)
+        if not np.array_equal(anchor, start.base[0]):  # By default, the stage chooses it.
+            state = replace(state, anchor=to_tensor(np.stack([anchor])))
+        windows = _stream_windows(stage, request, state, len(start.frames))
         chunks: Iterator[Frames] = (to_frames(window.frames) for window in windows)
         refined_size = self._refined_size(request)
         if refined_size is not None:
