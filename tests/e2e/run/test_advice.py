@@ -70,7 +70,7 @@ def test_an_impossible_size_needs_no_retry(capsys):
 def test_toy_networks_warn_once_about_unknown_words(options, readers, capsys):
     Path("prompts.txt").write_text("A red circle spinning on sand.\na red kite\n风筝\n", encoding="utf-8")
     assert call("run", *options, "--prompts", "prompts.txt", "--dry-run") == 0
-    (warning,) = list_warnings(capsys)
+    (warning,) = (warning for warning in list_warnings(capsys) if "--score-prompt" not in warning)
     assert f"2 prompts have words outside the vocabulary of {readers} 'kite', '风筝'" in warning
 
 
