@@ -34,6 +34,11 @@ COLUMNS = TableSchema("judgements", ("a", "b", "answer", "id"), ("answer",))
 
 CHOICE_COLUMNS = frozenset({"a", "b", "answer"})
 
+PERSON_COLUMN = re.compile("judge|rater|annotator|reviewer|worker|participant|person|user|^name$", re.IGNORECASE)
+
+CHANGING_COLUMN = re.compile("export|status|updated|modified|approv|reject", re.IGNORECASE)
+"""The columns that a tool may change between two exports of the same answer."""
+
 TAKEN_BACK = "taken_back"
 """The export field with the space-separated ids of retracted answers. Absent in earlier releases."""
 
@@ -123,7 +128,7 @@ class Export:
 
     def disagrees_on(self, answer_id: str, other: Export) -> bool:
         """Return whether each file has a row with this id that the other lacks. A task may gain further answers."""
-        columns = CHOICE_COLUMNS if self.is_from_page or other.is_from_page else self.columns & other.columns
+        columns = CHOICE_COLUMNS if self.is_from_page or other.is_from_page else self._find_compared_columns(other)
         own = {answer.select(columns) for answer in self.by_id[answer_id]}
         others = {answer.select(columns) for answer in other.by_id[answer_id]}
         return not (own <= others or others <= own)
@@ -134,7 +139,7 @@ class Export:
         has_global_ids = self.is_from_page or other.is_from_page
         if not has_global_ids and any(self.disagrees_on(answer_id, other) for answer_id in shared_ids):
             return set()
-        columns = self.columns & other.columns if self.ambiguous_ids else set()
+        columns = self._find_compared_columns(other) if self.ambiguous_ids else set()
         repeats: set[Answer] = set()
         for answer_id in shared_ids:
             known = _count_rows(other.by_id[answer_id], columns)
@@ -147,13 +152,19 @@ class Export:
             return True
         if self.is_from_page or other.is_from_page:  # All judges download their answers under the same name.
             return False
-        columns = self.columns & other.columns
+        columns = self._find_compared_columns(other)
+        own, others = _count_rows(self.answers, columns), _count_rows(other.answers, columns)
         if self.by_id and other.by_id:
-            own, others = _count_rows(self.answers, columns), _count_rows(other.answers, columns)
-            return own <= others or others <= own
-        columns -= {"answer"}  # Without ids, the pair and the further columns identify an edited row.
-        has_shared_row = bool(_count_rows(self.answers, columns) & _count_rows(other.answers, columns))
-        return has_shared_row or not self.answers or not other.answers
+            return own == others
+        if own <= others or others <= own:
+            return True
+        # Without ids, only a name tells a corrected answer from another person's answer on the same pair.
+        has_names = any(map(PERSON_COLUMN.search, columns))
+        columns -= {"answer"}
+        return has_names and bool(_count_rows(self.answers, columns) & _count_rows(other.answers, columns))
+
+    def _find_compared_columns(self, other: Export) -> set[str]:
+        return {name for name in self.columns & other.columns if not CHANGING_COLUMN.search(name)}
 
 
 def list_counted_answers(exports: Sequence[Export]) -> list[Answer]:

@@ -559,7 +559,13 @@ def test_every_distinct_row_counts_if_an_id_has_different_answers(
 @pytest.mark.usefixtures("without_report")
 @pytest.mark.parametrize(
     ("before", "after"),
-    [("1,a ,a 2,b ,b", "1,a ,a"), (",b", ",a ,a"), ("1,a 2,a", "x1,a x2,a"), ("1,a 1,b", "1,a,ann 2,a,bob")],
+    [
+        ("1,a ,a 2,b ,b", "1,a ,a"),
+        (",b,ann", ",a,ann ,a,ann"),
+        (",a ,b ,a", ",a ,a"),
+        ("1,a 2,a", "x1,a x2,a"),
+        ("1,a 1,b", "1,a,ann 2,a,bob"),
+    ],
 )
 def test_an_edited_table_replaces_its_earlier_version(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str], before: str, after: str
@@ -573,7 +579,14 @@ def test_an_edited_table_replaces_its_earlier_version(
 @pytest.mark.usefixtures("without_report")
 @pytest.mark.parametrize(
     ("name", "rows", "counted"),
-    [("bob", "1,a 2,a", "aaab"), ("bob", "1,a,bob", "aab"), ("bob", "1,a", "ab"), ("ann", "3,a 4,a", "aaab")],
+    [
+        ("bob", "1,a 2,a", "aaab"),
+        ("bob", "1,a,bob", "aab"),
+        ("bob", "1,a", "ab"),
+        ("ann", "3,a 4,a", "aaab"),
+        ("ann", "3,a", "aab"),
+        ("ann", ",a ,a", "aaab"),
+    ],
 )
 def test_another_table_loses_nothing_until_the_advice_is_followed(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str, rows: str, counted: str
@@ -621,6 +634,15 @@ def test_a_table_that_an_earlier_release_stored_is_not_counted_again_in_silence(
     write_export(store.path / "judgements" / "old.json", {"id": "1", "a": "one-fox", "b": "two-fox", "answer": "a"})
     assert import_table(store, tmp_path / "j.csv", "x1,a") == "aa"
     assert "old.json" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("name", ["j.csv", "rejected.csv"])
+def test_removing_one_row_keeps_the_others_whatever_its_status(store: Store, tmp_path: Path, name: str) -> None:
+    header = "id,a,b,answer,status\n"
+    (tmp_path / "j.csv").write_text(f"{header}1,one-fox,two-fox,a,new\n2,one-fox,two-fox,b,new\n")
+    save_judgements(tmp_path / "j.csv", gather([store]), store.path)
+    (tmp_path / name).write_text(f"{header}1,one-fox,two-fox,a,rejected\n")
+    assert (remove_judgements(tmp_path / name, store.path), join_answers(store)) == (1, "b")
 
 
 @pytest.mark.parametrize("seed", range(4))
