@@ -9,20 +9,24 @@ import json
 from collections.abc import Iterable, Mapping
 
 from bench.inputs.tables.reader import Row
+from generators.supervision.redaction import redact_settings
+
+MAX_LIST_LENGTH = 100
+"""A longer list is data, such as an embedding, and is too large to copy into every record."""
 
 
 def read_extra_columns(row: Row) -> dict[str, str]:
-    """Return the values of a row that the benchmark does not use, except binary data such as a dataset's images."""
+    """Return the values of a row that the benchmark does not use, without secrets and data such as images."""
     columns = {}
     for name, value in row.unread.items():
-        if name not in row.columns or _is_binary(value):  # Markup that was removed from a line is not a column.
+        if name not in row.columns or _is_data(value):  # Markup that was removed from a line is not a column.
             continue
         has_value_per_segment = isinstance(value, list) and not isinstance(row.columns[name], list)
         values = value if has_value_per_segment else [value]
         columns[format_extra_value(name)] = _join_distinct(
             format_extra_value(item) for item in values if item is not None
         )
-    return columns
+    return dict(redact_settings(columns))
 
 
 def merge_extra_columns(rows: Iterable[Mapping[str, str]]) -> dict[str, str]:
@@ -44,6 +48,9 @@ def _join_distinct(values: Iterable[str]) -> str:
     return "; ".join(dict.fromkeys(values))
 
 
-def _is_binary(value: object) -> bool:
-    parts = value.values() if isinstance(value, dict) else [value]
-    return any(isinstance(part, bytes) for part in parts)
+def _is_data(value: object) -> bool:
+    if isinstance(value, dict):
+        return any(map(_is_data, value.values()))
+    if isinstance(value, list):
+        return len(value) > MAX_LIST_LENGTH or any(map(_is_data, value))
+    return isinstance(value, bytes)

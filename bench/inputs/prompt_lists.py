@@ -465,6 +465,12 @@ def _log_caption_findings(captions: Mapping[str, Caption]) -> None:
             f"warning: {abbreviate(names, 1)}: {line!r} is not used, because it follows a negative prompt or settings. "
             "If it is part of the prompt, move it above them"
         )
+    if names := [name for name, caption in captions.items() if caption.resumed]:
+        line = captions[names[0]].resumed[0][:MAX_QUOTED_LENGTH]
+        log_message(
+            f"warning: {abbreviate(names, 1)}: {line!r} follows a negative prompt or settings, but is read as part of "
+            "the prompt. Move it above them, or delete it"
+        )
 
 
 def _read_caption_file(file: Path, *, needs_prompt: bool) -> tuple[Schedule, list[str], Caption | None]:

@@ -50,28 +50,30 @@ class Caption(NamedTuple):
         removed: a phrase for each kind of text that was removed.
         settings: the lines that are part of `prompt`, but look like settings.
         unclear: the lines that were removed with a negative prompt or settings, but may belong to the prompt.
+        resumed: the lines that continue `prompt` after a negative prompt or settings, but may belong to these.
     """
 
     prompt: str
     removed: Sequence[str] = ()
     settings: Sequence[str] = ()
     unclear: Sequence[str] = ()
+    resumed: Sequence[str] = ()
 
 
 def parse_caption(text: str) -> Caption:
     """Separate the prompt from the other text of a caption file."""
     body, sections = strip_sections(text)
-    kept, removed, unclear = _select_prompt_lines(number_lines(body))
+    kept, caption = _select_prompt_lines(number_lines(body))
     prompt, markup = _strip_markup(kept)
     lines = number_lines(text).values()
     settings = []
     if any(_is_labeled(line) or NEGATIVE_PROMPT.fullmatch(line) for line in lines):
         settings = [line for line in lines if _is_setting(line) and line in prompt]
-    return Caption(prompt, [*sections, *removed, *markup], settings, unclear)
+    return caption._replace(prompt=prompt, removed=[*sections, *caption.removed, *markup], settings=settings)
 
 
-def _select_prompt_lines(all_lines: Lines) -> tuple[list[str], list[str], list[str]]:
-    """Return the lines of the prompt, the kinds of the removed lines, and the lines for `Caption.unclear`."""
+def _select_prompt_lines(all_lines: Lines) -> tuple[list[str], Caption]:
+    """Return the lines of the prompt, and a caption that describes the removed and the doubtful lines."""
     lines = {number: line for number, line in all_lines.items() if line}
     kinds = find_non_prompt_lines(lines)
     has_other_text = len(kinds) < len(lines)
@@ -81,8 +83,9 @@ def _select_prompt_lines(all_lines: Lines) -> tuple[list[str], list[str], list[s
     kept: list[str] = []
     removed = []
     unclear = []
+    resumed = []
     # Without a label, the text below a leading negative prompt is the prompt.
-    knows_prompt_start = bool(first_label) and not _may_be_visible_text(lines[first_label])
+    knows_prompt_start = bool(first_label) and not lines[first_label].lower().startswith(("text", "caption"))
     is_interrupted = False
     previous = ""
     for number, line in lines.items():
@@ -103,6 +106,8 @@ def _select_prompt_lines(all_lines: Lines) -> tuple[list[str], list[str], list[s
         elif _COMMENT.fullmatch(line) and has_other_text and not TIME_HEADING.match(line):
             removed.append("comments")
         elif not is_interrupted or resumes_prompt:
+            if is_interrupted and not is_next_segment and not all(map(_is_setting, kept)):
+                resumed.append(line)
             knows_prompt_start = knows_prompt_start or not _is_setting(line)
             is_interrupted = False
             kept.append(line)
@@ -111,7 +116,7 @@ def _select_prompt_lines(all_lines: Lines) -> tuple[list[str], list[str], list[s
         elif _is_labeled(line) or not is_surely_negative:
             unclear.append(line)
         previous = line
-    return kept, removed, unclear
+    return kept, Caption("", removed, unclear=unclear, resumed=resumed)
 
 
 def _strip_markup(lines: Sequence[str]) -> tuple[str, list[str]]:

@@ -575,7 +575,8 @@ def test_caption_folder_with_a_lone_negative_prompt_warns(workdir: Path, capsys:
     [
         ("Negative prompt:\nblurry\nPrompt:\na fox", "a fox", ""),
         ("Negative prompt: blurry,\na fox", "a fox", ""),
-        ("A fox.\nNegative prompt: blurry,\n\nIt jumps.", "A fox. It jumps.", ""),
+        ("A fox.\nNegative prompt: blurry,\n\nIt jumps.", "A fox. It jumps.", "a.txt: 'It jumps.' follows"),
+        ("Negative: blur\nA shop.\nCaption: hi", "A shop. Caption: hi", ""),
         ("a fox\nNegative prompt: blurry\n\n1980s look\nSteps: 20, Seed: 4", "a fox", ""),
         ("Prompt: a fox\nNegative prompt: blurry,\nstatic\n\nSeed: 4\nSampler: Euler a", "a fox", ""),
         ("Prompt: a coat\nLens: 35mm\nModel: a tall man", "a coat Lens: 35mm Model: a tall man", ""),

@@ -203,3 +203,12 @@ def test_a_title_above_numbered_prompts_changes_no_prompt(tmp_path, title):
 def test_a_folder_of_frames_that_ends_in_a_period_has_the_same_caption_on_every_python(tmp_path, caption):
     (tmp_path / caption).touch()
     assert find_caption_file(tmp_path / "A fox runs.") == tmp_path / caption
+
+
+def test_further_columns_omit_secrets_and_embeddings(tmp_path):
+    file = tmp_path / "prompts.jsonl"
+    file.write_text(f'{{"prompt": "a fox", "kind": "pet", "api_key": "q81Zk20xLm5v", "embedding": {[[0.5] * 512]}}}\n')
+    (columns,) = load_prompts(str(file)).extra.values()
+    assert columns["kind"] == "pet"
+    assert "embedding" not in columns
+    assert "q81Zk20xLm5v" not in str(columns)
