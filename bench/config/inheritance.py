@@ -12,7 +12,6 @@ Example:
 from __future__ import annotations
 
 import dataclasses
-import inspect
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -61,7 +60,7 @@ def apply_declared_defaults(cls: type[Any], parent: type[Any], section: Settings
     fields, defaults, parent_defaults = _get_fields(cls), get_defaults(cls), get_defaults(parent)
     declared = {}
     for name, parent_field in _get_fields(parent).items():
-        if fields[name] is parent_field:
+        if fields.get(name) is parent_field:
             continue
         is_setting = name in defaults and fields[name].init and not name.startswith("_")
         if is_setting and isinstance(defaults[name], dict) and isinstance(parent_defaults.get(name), dict):
@@ -85,7 +84,7 @@ def find_shadowed_attributes(cls: type[Any]) -> Iterator[tuple[type[Any], datacl
             value = vars(owner)[field.name]
             if isinstance(value, dataclasses.Field):
                 value = value.default_factory() if callable(value.default_factory) else value.default
-            if not inspect.isdatadescriptor(value):  # A property or a slot receives the setting.
+            if not hasattr(value, "__get__"):  # A property, a slot or a function is not a value.
                 yield owner, field, value
             break
 

@@ -57,6 +57,8 @@ def _has_value(actual: Any, expected: Any) -> bool:
     """Return whether a setting has a value. A table may have further keys, and a list equals a tuple."""
     if isinstance(actual, dict) and isinstance(expected, dict):
         return all(key in actual and _has_value(actual[key], value) for key, value in expected.items())
+    if isinstance(actual, list | tuple) and isinstance(expected, list | tuple):
+        return len(actual) == len(expected) and all(map(_has_value, actual, expected))
     return np.array_equal(actual, expected)
 
 
@@ -66,8 +68,9 @@ def _warn_of_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Set
     has_base = find_base_class(plugin.cls) is not plugin.cls
     for owner, field, value in find_shadowed_attributes(plugin.cls):
         name = field.name
-        repeats_default = np.array_equal(get_defaults(plugin.cls)[name], value)
-        if name not in settings or (repeats_default and not has_base):
+        if name not in settings:
+            continue
+        if not has_base and _has_value(get_defaults(plugin.cls)[name], value):  # An annotation would change nothing.
             continue
         instance = construct(plugin.cls, settings, where)  # Its constructor may apply the value after all.
         if _has_value(getattr(instance, name, value), value):

@@ -275,9 +275,14 @@ class _MethodTrial:
         try:
             return method.run(generate)
         except AttemptFailed as failed:
-            if failed.failure.cause == "unsupported" and sample.prompt != SAMPLE_PROMPT:  # A method may skip prompts.
-                return self._attempt(method, sample._replace(prompt=SAMPLE_PROMPT), global_seed)
-            raise MethodFailure(failed.failure.reason) from failed
+            failure = failed.failure
+            if sample.prompt == SAMPLE_PROMPT:
+                raise MethodFailure(failure.reason) from failed
+        # A method need not know every prompt, for example if its embeddings are precomputed.
+        substitute = self._attempt(method, sample._replace(prompt=SAMPLE_PROMPT), global_seed)
+        if failure.cause != "unsupported":
+            log_message(f"warning: {self._plugin.info.name}: the prompt {sample.prompt!r} failed: {failure.reason}")
+        return substitute
 
 
 def sample_first_chunk(video: VideoSettings) -> InitialChunk:

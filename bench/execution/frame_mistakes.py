@@ -52,8 +52,11 @@ def describe_frame_mistake(frames: Frames, shared: Frames) -> str:
     for description, distort in VALUE_MISTAKES.items():
         levels = distort(np.arange(256, dtype=np.int32)).astype(np.uint8)
         distorted = levels[shared]
-        if _find_smallest_distance(first, distorted) < UNRELATED_DISTANCE:
-            errors[description] = _find_smallest_error(first, distorted)
+        error = _find_smallest_error(first, distorted)
+        contrast = np.abs(distorted[-1] - distorted[-1].mean(axis=(0, 1))).mean()
+        # A small first chunk is nearly flat, so any dark scene would pass for its inverse without the first condition.
+        if error < contrast and _find_smallest_distance(first, distorted) < UNRELATED_DISTANCE:
+            errors[description] = error
     if errors and min(errors.values()) < MAX_ERROR_RATIO * _find_smallest_error(first, shared):
         return f"{min(errors, key=errors.__getitem__)}. {RANGE_ADVICE}"
 

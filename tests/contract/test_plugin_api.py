@@ -269,10 +269,13 @@ def test_check_accepts_a_method_that_changes_its_own_process(tmp_path: Path) -> 
     assert Path.cwd() == folder
 
 
-def test_blank_frames_get_a_warning_and_a_method_may_skip_the_other_prompt(tmp_path, capsys):
-    body = """from generators.api import UnsupportedRequestError
+@pytest.mark.parametrize("error", ["UnsupportedRequestError", "KeyError"])
+def test_blank_frames_get_a_warning_and_a_method_may_skip_the_other_prompt(tmp_path, capsys, error):
+    body = f"""from generators.api import UnsupportedRequestError
         if "circle" not in request.prompt:
-            raise UnsupportedRequestError("only circles")
+            raise {error}("only circles")
         yield start.frames[:missing] // 255"""
     assert failed_checks(tmp_path, METHOD_TEMPLATE.format(name="c", body=body)) == {}
-    assert "warning: c: its frames are blank" in capsys.readouterr().err
+    messages = capsys.readouterr().err
+    assert "warning: c: its frames are blank" in messages
+    assert ("only circles" in messages) == (error == "KeyError")

@@ -164,3 +164,21 @@ def test_the_plan_and_fetch_know_the_parents_weights(run_command, monkeypatch):
         assert len(lines) == 2
         needs.append([*fetched, *lines])
     assert needs[0] == needs[1]
+
+
+def test_a_mixin_may_hide_the_parents_fields():
+    classes = """
+import numpy as np
+
+@dataclass
+class Logs:
+    _cache: dict = field(default_factory=lambda: {"a": np.zeros(2)}, init=False)
+    sizes: tuple = (1, (2, 3))
+
+@method(name="child", title="Child", **DETAILS)
+class Child(Logs, Parent):
+    _cache = {"a": np.ones(2)}
+    sizes = (1, (2, 3))
+"""
+    write_subclass("pan", more=classes)
+    assert resolve("child") == ({"sizes": (1, (2, 3))}, [])
