@@ -1,11 +1,15 @@
 """Let several threads call the Python API, although a call changes the state of the whole process."""
 
+from __future__ import annotations
+
+import os
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import wraps
 
-_READING_LOCK = threading.RLock()
+_READING_LOCKS: dict[int, threading.RLock] = {}
+"""A lock per process ID. A forked child must not wait for a thread of its parent."""
 
 
 @contextmanager
@@ -15,7 +19,7 @@ def take_turns() -> Iterator[None]:
     msgspec crashes the process if two threads decode a dataclass for the first time. Importing a plugin also changes
     `sys.path` and the environment for a while.
     """
-    with _READING_LOCK:
+    with _READING_LOCKS.setdefault(os.getpid(), threading.RLock()):
         yield
 
 
