@@ -83,6 +83,7 @@ def run_on_large_node(workdir):
     subprocess.run(["cc", "-shared", "-fPIC", "-o", "cores.so", source, "-ldl"], check=True)
     tiny_grid.write_inputs(workdir, PLUGIN, prompts="a fox\na cat\n")
     environment = {name: value for name, value in tiny_grid.environment().items() if "THREADS" not in name}
+    environment.pop("TOKENIZERS_PARALLELISM", None)  # Importing open_clip sets it to false.
 
     def run(arguments, **variables):
         command = ["bash", "-c", 'ulimit -Sn 24 && exec "$@"', "bash", sys.executable, "-m", "bench", *arguments]

@@ -118,6 +118,7 @@ def test_add_a_method(run_command) -> None:
     assert "5 of 5 checks passed" in follow(page, skip="bench (report|compare)")
     run, compare = re.findall(r"^python .*results/anchor.*", (REPOSITORY / page).read_text("utf-8"), re.MULTILINE)
     quick = "--plugin baselines/late_anchor.py --prompts 1 --frames 18 --metrics scuts --executor serial"
+    quick += " --set methods.streaming_t2v.num_inference_steps=2 --set first_chunk.num_inference_steps=1"
     control = "--set methods.early.class=late_anchor --set methods.early.anchor_index=0"
     run_command(
         *split_command(

@@ -155,7 +155,10 @@ def check_leaders(report, run, has_old_rules):
 
     claim, _, _ = verdict.partition(";")
     named = [word for word in re.findall(r"\w+", claim.partition(", but")[0]) if word in run]
-    if "significantly" in claim:
+    if "but not significantly" in claim:
+        assert not leaders
+        assert means[named[0]] >= max(means[model] for model in named)
+    elif "significantly" in claim:
         winner, *losers = named
         assert leaders == {winner}
         for loser in run.keys() - {winner} if "longest" in claim else losers:
