@@ -302,7 +302,8 @@ def _tabulate_failures(report: Report, remarks: Sequence[str], *, brief: bool) -
 def _format_brief_finding(row: ScorecardRow) -> str:
     """Return a model's first finding with a sign if it has more, or the label of a reference."""
     if not row.model.is_model:
-        return REFERENCE_TITLES[row.model.block]
+        has_failed = row.stability is not None and bool(row.stability.onsets)  # The ground truth then says why.
+        return row.brief_finding if has_failed else REFERENCE_TITLES[row.model.block]
     has_more = any(finding != NOT_RANKED for finding in row.findings[1:])
     return row.brief_finding + (OMISSION_SIGN if has_more else "")
 
