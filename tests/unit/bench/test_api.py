@@ -122,10 +122,10 @@ def test_a_load_may_outlast_the_call_of_another_thread(monkeypatch: pytest.Monke
 
 def test_threads_take_turns_to_load(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
     def try_from_another_thread(*_: object, **__: object) -> bool:
-        return pool.submit(shared_contexts._READING_LOCK.acquire, blocking=False).result()
+        return pool.submit(shared_contexts._READING_LOCKS[os.getpid()].acquire, blocking=False).result()
 
     with ThreadPoolExecutor() as pool:
         assert all(map(load(store.path).equals, pool.map(load, [store.path] * 4)))
-        monkeypatch.setattr(shared_contexts, "_READING_LOCK", threading.RLock())
+        monkeypatch.setattr(shared_contexts, "_READING_LOCKS", {os.getpid(): threading.RLock()})
         monkeypatch.setattr("bench.analysis.scores.load_scores", try_from_another_thread)
         assert load(store.path) is False
