@@ -9,6 +9,7 @@ import pytest
 
 from bench.reporting.terminal.screen import detect_screen
 from bench.reporting.terminal.summary import format_summary
+from bench.reporting.terminal.table_1 import format_table_1
 from bench.reporting.write import build_text_files
 from tests.support.reports import make_report
 from tests.support.stable_runs import stability_scores
@@ -78,4 +79,7 @@ def test_a_log_has_one_short_finding_and_the_same_other_cells():
     assert full_rows[2].pop(5) == "oversaturation 2/2, stagnant 2/2"
     assert brief_rows == full_rows
     assert ["first fail by" in text for text in (brief, full)] == [False, True]
+    for details in (False, True):
+        interim = format_table_1(report.table_1, report.scorecard, detect_screen(details=details))
+        assert ("first fail by" in interim) == details
     assert "a visible fault, not errors" in brief

@@ -59,7 +59,7 @@ def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
         joins_notes: bool = False,
     ) -> str:
         rows = _format_rows(shown, screen, num_hidden=len(table.rows) - len(shown.rows))
-        legend = _write_legend(table, shown, brief=brief)
+        legend = _write_legend(table, shown, brief=brief, with_glossary=not screen.has_brief_findings)
         notes = [baseline_note, legend, scorecard.brief_review, *scorecard.warnings, *optional_notes]
         note_separator = " " if joins_notes else "\n"
         footer = screen.wrap(note_separator.join(filter(None, notes)))
@@ -125,15 +125,16 @@ def _beats_best(table: Table1, model: TableRow, column: MetricInfo) -> bool:
     return mean is not None and best_mean is not None and is_better_mean(column, mean, best_mean)
 
 
-def _write_legend(table: Table1, shown: Table1, *, brief: bool) -> str:
+def _write_legend(table: Table1, shown: Table1, *, brief: bool, with_glossary: bool) -> str:
     """Return a paragraph on the marks, signs and findings of the shown rows. Hidden rows still count for the marks."""
     best, second = f"{MARKS['best']} {{}}", f"{MARKS['second']} {{}}"
     sentences = [
         table.formula_legend,
         explain_marks(table.models, table.columns, best=best, second=second, brief=brief),
         *explain_signs(shown.models, table.columns, is_table_1=True, median_sign=MEDIAN_SIGN, brief=brief),
-        *shown.finding_legend,
     ]
+    if with_glossary:
+        sentences += shown.finding_legend
     return " ".join(filter(None, sentences))
 
 
