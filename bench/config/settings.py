@@ -35,7 +35,7 @@ from bench.config.pretrained_weights import find_weight_files, resolve_weights_p
 from bench.config.profile import RunSettings, Settings, convert_setting
 from bench.config.provenance import installed_version
 from bench.config.relative_paths import describe_relative_paths, with_absolute_paths
-from bench.config.typed_values import get_defaults, read_section
+from bench.config.typed_values import get_defaults, read_section, restore_paths
 from bench.config.value_types import read_annotation
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.paths import is_file, list_files_below
@@ -265,6 +265,7 @@ def instantiate(cls: type[Any], settings: Settings) -> Any:
     A metric with a placeholder only serves to plan and to read stored series. `require_secrets` keeps it from scoring.
     """
     hidden = {name: value for name, value in settings.items() if has_hidden(value)}
+    settings = restore_paths(cls, settings)
     if not hidden or not isinstance(getattr(cls, "info", None), MetricInfo):
         return cls(**settings)
     metric = object.__new__(cls)

@@ -20,6 +20,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from pathlib import Path
 from types import NoneType
 from typing import Any
 
@@ -104,7 +105,27 @@ def read_override(override: Override, annotation: Any) -> object:
 
 
 def get_defaults(cls: type[Any]) -> dict[str, Any]:
-    """Return the default of each field of a dataclass, or `dataclasses.MISSING` if it has none."""
+    """Return the default of each field of a dataclass, or `dataclasses.MISSING` if it has none.
+
+    A `Path` is returned as text, which is how profiles, cache keys and results hold it. See `restore_paths`.
+    """
+    declared = _get_declared_defaults(cls)
+    return {name: str(default) if isinstance(default, Path) else default for name, default in declared.items()}
+
+
+def restore_paths(cls: type[Any], settings: Settings) -> Settings:
+    """Return the settings for a constructor, with a `Path` for each setting whose default is one."""
+    restored = dict(settings)
+    for name, default in _get_declared_defaults(cls).items():
+        value = settings.get(name)
+        if name == "weights_dir" and value != str(default):  # Plugins rely on getting `--weights-dir` as text.
+            continue
+        if isinstance(default, Path) and isinstance(value, str):
+            restored[name] = Path(value)
+    return restored
+
+
+def _get_declared_defaults(cls: type[Any]) -> dict[str, Any]:
     fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ()
     return {
         field.name: field.default_factory() if callable(field.default_factory) else field.default for field in fields

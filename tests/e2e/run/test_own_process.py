@@ -155,6 +155,19 @@ def test_a_setting_may_have_a_type_that_the_plugin_defines():
     assert get_means(scores) == {"mine": 101, "other": 70}
 
 
+@pytest.mark.slow
+def test_a_setting_whose_default_is_a_path_can_be_set_and_is_watched(capsys):
+    body = "level = int(self.checkpoint.read_text())"
+    source = define_method("mine", body, "from pathlib import Path\n", "checkpoint: Path = Path('first.pt')")
+    write({"mine.py": source, "first.pt": "100", "second.pt": "70"})
+    assert get_means(run("mine", "mine.py")) == {"mine": 100}
+    write({"first.pt": "90"})
+    run("mine", "mine.py")
+    assert "warning: first.pt changed" in capsys.readouterr().err
+    for path in ("second.pt", Path("second.pt")):
+        assert get_means(run("mine", "mine.py", set={"methods.mine.checkpoint": path})) == {"mine": 70}
+
+
 def test_a_killed_method_fails_its_own_video_with_the_serial_executor(capsys):
     body = "level = 100 if request.seed else os.kill(os.getpid(), 9)"
     write({"scoring/level.py": define_metric() + define_method("mine", body, "import os\n")})

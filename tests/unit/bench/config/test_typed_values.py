@@ -11,7 +11,7 @@ import pytest
 
 from bench.config.catalog import find_plugins, find_section, strip_description
 from bench.config.profile import load_profile, packaged_profiles
-from bench.config.settings import resolve_settings
+from bench.config.settings import construct, resolve_settings
 from bench.config.typed_values import read_section
 from bench.errors import ConfigError
 from bench.planning.options import RunOptions
@@ -294,3 +294,19 @@ def test_the_settings_of_the_run_have_their_types():
 @pytest.mark.parametrize("value", [False, "False", None])
 def test_the_python_api_turns_an_argument_off(value, plugin_file):
     assert get_means(run("ours", plugin_file, set={"methods.ours.arguments.tiled": value})) == {"ours": 100}
+
+
+def test_a_path_is_stored_as_text_and_constructed_as_a_path():
+    @dataclasses.dataclass
+    class Model:
+        checkpoint: Path = Path("model.pt")
+        config: Path = dataclasses.field(default_factory=lambda: Path("model.yaml"))
+        lora: Path | None = None
+        weights_dir: Path = Path("weights")
+
+    defaults = resolve_settings(Model, {}, {}, "methods.model")
+    assert defaults == {"checkpoint": "model.pt", "config": "model.yaml", "lora": None, "weights_dir": "weights"}
+    assert construct(Model, defaults, "model") == Model()
+
+    settings = resolve_settings(Model, {"checkpoint": "new.pt", "lora": "lora.pt"}, {"weights_dir": "shared"}, "model")
+    assert construct(Model, settings, "model") == Model(Path("new.pt"), lora="lora.pt", weights_dir="shared")
