@@ -90,10 +90,9 @@ def _try(path: Path, together: Barrier, results: multiprocessing.Queue[bool]) ->
 def test_only_one_concurrent_process_gets_the_lock(path: Path, stale: bool) -> None:
     if stale:
         path.write_text("")
-    context = multiprocessing.get_context("fork")
-    results: multiprocessing.Queue[bool] = context.Queue()
-    together = context.Barrier(6)
-    processes = [context.Process(target=_try, args=(path, together, results)) for _ in range(6)]
+    results: multiprocessing.Queue[bool] = SPAWN.Queue()
+    together = SPAWN.Barrier(6)
+    processes = [SPAWN.Process(target=_try, args=(path, together, results)) for _ in range(6)]
     for process in processes:
         process.start()
     for process in processes:

@@ -47,21 +47,23 @@ def fail_if_called(file: Path, folder: Path) -> None:
     raise AssertionError("converted twice")
 
 
-def convert_and_read(file: Path, weights_dir: str) -> None:
+def convert_and_read(file, weights_dir, together):
+    together.wait(180)  # The imports take much longer than the conversion.
     assert (convert_once(file, weights_dir, convert_slowly) / "unet" / "config.json").read_bytes() == b"released"
 
 
 @pytest.mark.slow
 def test_only_one_of_several_processes_converts(official_checkpoint: Path, tmp_path: Path) -> None:
-    context = multiprocessing.get_context("fork")
+    context = multiprocessing.get_context("spawn")  # A fork can crash in Ray, if an earlier test has used it.
+    together = context.Barrier(4)
     processes = [
-        context.Process(target=convert_and_read, args=(official_checkpoint, str(tmp_path / "weights")))
+        context.Process(target=convert_and_read, args=(official_checkpoint, str(tmp_path / "weights"), together))
         for _ in range(4)
     ]
     for process in processes:
         process.start()
     for process in processes:
-        process.join(60)
+        process.join(240)
     assert [process.exitcode for process in processes] == [0] * 4
     assert len(list(tmp_path.glob("began-*"))) == 1
 
