@@ -35,7 +35,7 @@ from bench.config.pretrained_weights import find_weight_files, resolve_weights_p
 from bench.config.profile import RunSettings, Settings, convert_setting
 from bench.config.provenance import installed_version
 from bench.config.relative_paths import describe_relative_paths, with_absolute_paths
-from bench.config.typed_values import get_defaults, read_section, restore_paths
+from bench.config.typed_values import format_paths, get_defaults, read_section, restore_paths
 from bench.config.value_types import read_annotation
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.paths import is_file, list_files_below
@@ -121,7 +121,7 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
         if _has_custom_type(field):
             settings[name] = msgspec.to_builtins(settings[name])
     if hasattr(cls, "add_stored_settings"):  # Such settings are read from files, and enter the key like any other.
-        return dict(cls.add_stored_settings(settings))
+        return format_paths(cls.add_stored_settings(restore_paths(cls, settings)))
     return settings
 
 

@@ -109,20 +109,26 @@ def get_defaults(cls: type[Any]) -> dict[str, Any]:
 
     A `Path` is returned as text, which is how profiles, cache keys and results hold it. See `restore_paths`.
     """
-    declared = _get_declared_defaults(cls)
-    return {name: str(default) if isinstance(default, Path) else default for name, default in declared.items()}
+    return format_paths(_get_declared_defaults(cls))
+
+
+def format_paths(settings: Settings) -> dict[str, Any]:
+    """Return the settings with text in place of each `Path`."""
+    return {name: str(value) if _is_path_setting(name, value) else value for name, value in settings.items()}
 
 
 def restore_paths(cls: type[Any], settings: Settings) -> Settings:
-    """Return the settings for a constructor, with a `Path` for each setting whose default is one."""
+    """Return the settings as a class receives them, with a `Path` for each setting whose default is one."""
     restored = dict(settings)
     for name, default in _get_declared_defaults(cls).items():
-        value = settings.get(name)
-        if name == "weights_dir" and value != str(default):  # Plugins rely on getting `--weights-dir` as text.
-            continue
-        if isinstance(default, Path) and isinstance(value, str):
-            restored[name] = Path(value)
+        if _is_path_setting(name, default) and isinstance(settings.get(name), str):
+            restored[name] = Path(settings[name])
     return restored
+
+
+def _is_path_setting(name: str, value: object) -> bool:
+    """Return whether a setting is converted to text and back. Plugins rely on getting `--weights-dir` as text."""
+    return isinstance(value, Path) and name != "weights_dir"
 
 
 def _get_declared_defaults(cls: type[Any]) -> dict[str, Any]:

@@ -302,11 +302,23 @@ def test_a_path_is_stored_as_text_and_constructed_as_a_path():
         checkpoint: Path = Path("model.pt")
         config: Path = dataclasses.field(default_factory=lambda: Path("model.yaml"))
         lora: Path | None = None
-        weights_dir: Path = Path("weights")
+
+        @classmethod
+        def add_stored_settings(cls, settings):
+            assert isinstance(settings["checkpoint"], Path)
+            return settings
 
     defaults = resolve_settings(Model, {}, {}, "methods.model")
-    assert defaults == {"checkpoint": "model.pt", "config": "model.yaml", "lora": None, "weights_dir": "weights"}
+    assert defaults == {"checkpoint": "model.pt", "config": "model.yaml", "lora": None}
     assert construct(Model, defaults, "model") == Model()
 
-    settings = resolve_settings(Model, {"checkpoint": "new.pt", "lora": "lora.pt"}, {"weights_dir": "shared"}, "model")
-    assert construct(Model, settings, "model") == Model(Path("new.pt"), lora="lora.pt", weights_dir="shared")
+    settings = resolve_settings(Model, {"checkpoint": "new.pt", "lora": "lora.pt"}, {}, "model")
+    assert construct(Model, settings, "model") == Model(Path("new.pt"), lora="lora.pt")
+
+
+def test_a_weights_dir_that_equals_a_path_default_arrives_as_absolute_text():
+    source = define_method("mine", "level = 1", "from pathlib import Path\n", "weights_dir: Path = Path('weights')")
+    Path("mine.py").write_text(source)
+    cls = find_plugins(["mine.py"]).methods["mine"].cls
+    settings = resolve_settings(cls, {}, {"weights_dir": "weights"}, "mine")
+    assert construct(cls, settings, "mine").weights_dir == str(Path("weights").absolute())
