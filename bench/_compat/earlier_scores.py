@@ -17,8 +17,9 @@ from typing import Any
 from bench._system.console import to_one_line
 from bench.config.prompt import Prompt
 from bench.store.external_videos import size_on_disk
-from bench.store.files import list_visible, make_folders, read_bytes, read_json, write_bytes
+from bench.store.files import list_visible, make_folders, read_bytes, write_bytes
 from bench.store.folder import Folder, create_local_folder
+from bench.store.json_files import read_json
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore, write_record
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info, write_info
 from generators.paths import exists, list_files_below

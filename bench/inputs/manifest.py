@@ -62,7 +62,7 @@ class VideoEntry:
 
     Attributes:
         path: a video file or a folder of frames. A name that is not valid UTF-8 contains surrogates, so print it with
-            `bench._system.console.escape_text` and store it with `bench.store.files.write_json`.
+            `bench._system.console.escape_text` and store it with `bench.store.json_files.write_json`.
         prompt: the prompt that the video was generated from.
         method: the model that generated the video.
         seed: the seed, as written in the manifest or the file name.

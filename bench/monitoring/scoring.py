@@ -27,7 +27,8 @@ from bench.monitoring.writer import find_video_folder
 from bench.planning.options import ScoreOptions
 from bench.planning.prepare import check_scoring_device, prepare_scoring
 from bench.store.ffv1 import VideoWriter
-from bench.store.files import file_digest, hold_lock, make_folders
+from bench.store.file_locks import hold_lock
+from bench.store.files import file_digest, make_folders
 from bench.store.records import Record
 from metrics.arrays import frame_chunks
 from metrics.errors import MetricError, VideoError

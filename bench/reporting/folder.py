@@ -10,7 +10,7 @@ from pathlib import Path
 
 from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
-from bench.store.files import read_json, write_json
+from bench.store.json_files import read_json, write_json
 from bench.store.mounts import atomic_seekable_write
 from bench.store.store import Store
 from generators.paths import is_file, is_symlink

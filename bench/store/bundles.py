@@ -13,8 +13,9 @@ from tempfile import TemporaryDirectory
 
 from bench._system.urls import require_local_input, require_local_output
 from bench.errors import ConfigError, StoreError
-from bench.store.files import check_format, file_digest, is_visible
+from bench.store.files import file_digest, is_visible
 from bench.store.folder import create_local_folder
+from bench.store.json_files import check_format
 from bench.store.store import Store, find_latest_run, open_store
 from generators.paths import is_file, list_files_below
 

@@ -22,17 +22,10 @@ from msgspec import Meta
 
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
-from bench.store.files import (
-    hold_lock,
-    parse_as,
-    path_exists,
-    read_bytes,
-    read_json,
-    remove_leftovers,
-    write_json,
-    write_text,
-)
+from bench.store.file_locks import hold_lock
+from bench.store.files import path_exists, read_bytes, remove_leftovers, write_text
 from bench.store.folder import Folder
+from bench.store.json_files import parse_as, read_json, write_json
 from bench.store.mounts import describe_limited_mount
 
 REDO_PREFIX = "redo-"

@@ -10,8 +10,9 @@ from pathlib import Path
 from bench._system.console import escape_text
 from bench._system.file_state import FileState, is_settled
 from bench.errors import CorruptFileError, StoreError, raise_if_transient
-from bench.store.files import file_digest, find_file, retry_transient
+from bench.store.files import file_digest, find_file
 from bench.store.records import Record
+from bench.store.retries import retry_transient
 from generators.paths import is_dir, is_file
 from metrics.decoding import DEFAULT_FPS, frame_files
 from metrics.decoding.rates import DELAY_STEPS, with_rounding

@@ -1,36 +1,22 @@
-"""File operations for the store: atomic writes, locks between processes, and JSON with null for undefined numbers.
-
-Most errors of network storage and busy machines are brief, so failed requests are retried.
-
-Example:
-    >>> write_json(Path("a.json"), {"mean": float("nan")})
-    >>> read_json(Path("a.json"))
-    {'mean': None}
-"""
+"""File operations for the store: atomic writes, complete reads, and the removal of abandoned temporary files."""
 
 from __future__ import annotations
 
-import dataclasses
 import errno
 import hashlib
-import json
-import math
 import os
 import platform
 import re
 import secrets
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from functools import cache, wraps
+from functools import cache
 from io import BufferedReader
 from pathlib import Path
-from typing import Any, ParamSpec, TypeVar
 
-import msgspec
-from filelock import BaseFileLock, Timeout
+from filelock import Timeout
 
-from bench._system.console import log_message
 from bench._system.portability import (
     delete_locked_file,
     describe_write_error,
@@ -39,22 +25,11 @@ from bench._system.portability import (
     retry_while_open,
     sync_to_disk,
 )
-from bench.config.provenance import current_release
-from bench.errors import TRANSIENT_ERRNOS, ConfigError, CorruptFileError, StoreError, TransientStorageError
-from generators.file_systems import FILE_SYNC_FAULTS, STORAGE_FAULTS, acquire_lock, make_lock, skip_if_unsupported
+from bench.errors import ConfigError, CorruptFileError, StoreError, TransientStorageError
+from bench.store.file_locks import PATH_ERRNOS, PERMISSION_HINT, hold_lock, remove_unlocked
+from bench.store.retries import retry_transient, storage_error
+from generators.file_systems import FILE_SYNC_FAULTS, STORAGE_FAULTS, make_lock, skip_if_unsupported
 from generators.paths import exists, is_dir, is_file
-
-P = ParamSpec("P")
-T = TypeVar("T")
-
-RETRY_DELAYS = (0.1, 0.5, 2.0, 5.0, 20.0, 60.0)
-"""The delays in seconds between the attempts at one request. They outlast an outage of a minute."""
-
-MIN_ANNOUNCED_DELAY = 5.0
-"""The shortest retry delay in seconds that is reported to the user."""
-
-PATH_ERRNOS = frozenset({errno.EACCES, errno.EROFS, errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.ENAMETOOLONG})
-"""The error codes of a path that cannot be written on any kind of file system."""
 
 WRITER_LOCK = ".lock"
 """Suffix of the lock file that the writer of a temporary file holds."""
@@ -68,7 +43,6 @@ ABANDONED_AFTER_SECONDS = 86400.0
 CREATE_RUN_HINT = "create it with `python -m bench run`, or from your own videos with `python -m bench score`"
 """The advice in errors about a missing run."""
 
-PERMISSION_HINT = "make it writable (to share a folder, its owner can run `chmod -R g+w` and use `umask 002`)"
 
 MOUNT_HINT = (
     "On a mounted drive or bucket, turn on the mount's write cache (rclone: --vfs-cache-mode writes), "
@@ -77,85 +51,6 @@ MOUNT_HINT = (
 
 SYSTEM_FILE_NAMES = frozenset({"__macosx", "icon\r", "thumbs.db", "ehthumbs.db", "desktop.ini", "@eadir", "lost+found"})
 """Lowercase names of files without a leading dot that macOS, Windows, network drives and file systems create."""
-
-
-# -- transient storage errors ------------------------------------------------------------------------------------------
-
-
-def retry_transient(request: Callable[P, T]) -> Callable[P, T]:
-    """Decorate a function so that it is retried after each of `RETRY_DELAYS` while it raises TransientStorageError.
-
-    The last failure is raised as a plain StoreError, so that callers do not retry it again.
-    """
-
-    @wraps(request)
-    def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
-        delays = iter(RETRY_DELAYS)
-        while True:
-            try:
-                return request(*args, **kwargs)
-            except TransientStorageError as error:
-                if (delay := next(delays, None)) is None:
-                    raise StoreError(str(error)) from error
-                if delay >= MIN_ANNOUNCED_DELAY:
-                    log_message(f"note: retrying in {delay:g} s: {error}")
-                time.sleep(delay)
-
-    return wrapper
-
-
-def storage_error(message: str, cause: OSError) -> StoreError:
-    """Convert an OSError to TransientStorageError if a retry may succeed, otherwise to StoreError."""
-    return TransientStorageError(message) if cause.errno in TRANSIENT_ERRNOS else StoreError(message)
-
-
-# -- locks -------------------------------------------------------------------------------------------------------------
-
-
-@contextmanager
-def hold_lock(path: Path, *, wait: bool = False) -> Iterator[bool]:
-    """Hold a file lock during the block. Yield False if another process holds it and `wait` is not set.
-
-    The lock is released if its process is killed. On a file system without locks, every process acquires it. A lock
-    can therefore only save work; see `bench.store.coordination`.
-    """
-    lock = make_lock(path)
-    acquired = _acquire(lock, path, wait)
-    try:
-        yield acquired
-    finally:
-        if acquired:
-            with suppress(OSError):  # Unlink before releasing: a lock on a deleted file cannot be acquired.
-                delete_locked_file(path)
-            with suppress(OSError):  # A plugin may have closed the file, which releases the lock.
-                lock.release()
-
-
-@retry_transient
-def _acquire(lock: BaseFileLock, path: Path, wait: bool) -> bool:
-    try:
-        acquire_lock(lock, wait=wait)
-    except Timeout:
-        return False
-    except OSError as cause:
-        # An error with a file name comes from opening the file, not from locking it.
-        is_unwritable = cause.filename is not None and cause.errno in PATH_ERRNOS | TRANSIENT_ERRNOS
-        if is_unwritable or cause.errno in STORAGE_FAULTS:
-            message = f"{path.parent}: cannot be written ({describe_write_error(cause)}); "
-            message += PERMISSION_HINT if isinstance(cause, PermissionError) else "make it writable"
-            raise storage_error(message, cause) from cause
-    return True
-
-
-def remove_unlocked(path: Path) -> bool:
-    """Remove a file unless a process holds a lock on it. Return False if it is locked or its state is unknown."""
-    with suppress(OSError), make_lock(path).acquire(blocking=False):
-        delete_locked_file(path)
-        return True
-    return False
-
-
-# -- files -------------------------------------------------------------------------------------------------------------
 
 
 @contextmanager
@@ -233,24 +128,14 @@ def _try_hard_link(source: Path, target: Path) -> bool:
     return True
 
 
-def encode_json(content: Mapping[str, Any]) -> bytes:
-    """Return the bytes of a JSON file. NaN and infinities become null."""
-    return _encode_text(json.dumps(nan_to_none(content), indent=1, ensure_ascii=False, allow_nan=False) + "\n")
-
-
-def _encode_text(text: str) -> bytes:
-    # File names that are not UTF-8 contain surrogates. Their backslash escapes are also valid JSON escapes.
+def encode_text(text: str) -> bytes:
+    """Encode text as UTF-8. Surrogates, from file names that are not UTF-8, become valid JSON escapes."""
     return text.encode(errors="backslashreplace")
-
-
-def write_json(path: Path, content: Mapping[str, Any]) -> None:
-    """Write a JSON file atomically. NaN and infinities become null."""
-    write_bytes(path, encode_json(content))
 
 
 def write_text(path: Path, text: str) -> None:
     """Write a text file atomically."""
-    write_bytes(path, _encode_text(text))
+    write_bytes(path, encode_text(text))
 
 
 @retry_transient
@@ -286,55 +171,6 @@ def check_output(path: Path, option: str, ending: str, made: Path) -> None:
         raise ConfigError(
             f"{option} {path}: cannot write this file ({cause.strerror}); choose a writable folder"
         ) from cause
-
-
-def read_json(path: Path) -> dict[str, Any]:
-    """Read a JSON file that contains an object."""
-    return parse_json(path, read_bytes(path))
-
-
-def parse_json(path: Path, text: bytes) -> dict[str, Any]:
-    """Parse the content of a JSON file. Raise CorruptFileError unless it is a valid JSON object."""
-    try:
-        content = json.loads(text.decode(), parse_constant=_parse_finite_float, parse_float=_parse_finite_float)
-    except (ValueError, RecursionError) as cause:
-        raise CorruptFileError(f"{path}: corrupt ({cause}); the same `run` command regenerates it") from cause
-    if not isinstance(content, dict):
-        raise CorruptFileError(f"{path}: corrupt (not a JSON object); the same `run` command regenerates it")
-    return content
-
-
-def parse_as(raw: Mapping[str, Any], kind: type[T], path: Path) -> T:
-    """Convert parsed JSON to an instance of `kind`. Raise CorruptFileError if a field has the wrong type."""
-    try:
-        return msgspec.convert(raw, kind)
-    except msgspec.ValidationError as cause:
-        raise schema_error(path, str(cause).replace("`$.", "`").replace(" - at ", " at ")) from cause
-
-
-def schema_error(path: Path, problem: str) -> CorruptFileError:
-    """Return the error for a file with invalid content. `problem` describes what is wrong."""
-    return CorruptFileError(f"{path}: invalid content ({problem}); `run` regenerates it")
-
-
-def check_format(where: str | Path, content: Mapping[str, Any], known: int | str, key: str = "format") -> None:
-    """Raise StoreError if the content's format is newer than `known`. Content without a format has format 1."""
-    stored_format = content.get(key, 1)
-    if _format_number(stored_format) > _format_number(known):
-        stored_release = content.get("release")
-        writer = (
-            f"release {stored_release}" if isinstance(stored_release, str) and stored_release else "a newer release"
-        )
-        raise StoreError(
-            f"{where}: {key} {stored_format}, written by {writer}. This release, {current_release()}, reads up to "
-            f"{key} {known}. Update longvideo-bench."
-        )
-
-
-def _format_number(form: object) -> int:
-    """Return the version number in a format such as 2 or "judgements 2", or 0 if it has none."""
-    number = form.rpartition(" ")[2] if isinstance(form, str) else str(form)
-    return int(number) if number.isdecimal() else 0
 
 
 @retry_transient
@@ -403,19 +239,6 @@ def list_visible(folder: Path, pattern: str = "*") -> list[Path]:
         return []
     except OSError as cause:
         raise read_error(folder, cause) from cause
-
-
-def nan_to_none(value: Any) -> Any:
-    """Return a copy of JSON content in which NaN and infinities are replaced by None, and dataclasses by dicts."""
-    if isinstance(value, float):
-        return value if math.isfinite(value) else None
-    if isinstance(value, Mapping):
-        return {str(key): nan_to_none(item) for key, item in value.items()}
-    if isinstance(value, list | tuple):
-        return [nan_to_none(item) for item in value]
-    if dataclasses.is_dataclass(value):  # `dataclasses.asdict` would call `deepcopy` on every number of every series.
-        return {field.name: nan_to_none(getattr(value, field.name)) for field in dataclasses.fields(value)}
-    return value
 
 
 @retry_transient
@@ -511,10 +334,3 @@ def _machine_id() -> str:
     boot = Path("/proc/sys/kernel/random/boot_id")
     name = boot.read_text() if boot.exists() else platform.node()
     return hashlib.sha256(name.encode()).hexdigest()[:12]
-
-
-def _parse_finite_float(text: str) -> float:
-    """Parse a float. Raise ValueError for NaN and infinities, which `write_json` never writes."""
-    if not math.isfinite(value := float(text)):
-        raise ValueError(f"{text} is not a finite number")
-    return value

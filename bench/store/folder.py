@@ -28,20 +28,18 @@ from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
 from bench.errors import ConfigError, StoreError, TransientStorageError, describe_exception, wrap_errors
+from bench.store.file_locks import hold_lock, remove_unlocked
 from bench.store.files import (
     create_exclusively,
     find_file,
-    hold_lock,
     is_visible,
     make_writer_tag,
     may_have_other_writer,
     read_bytes,
-    remove_unlocked,
-    retry_transient,
-    storage_error,
     supports_hard_links,
     write_bytes,
 )
+from bench.store.retries import retry_transient, storage_error
 from bench.store.storage_errors import is_denied, is_failed_condition, is_permanent, is_unknown_condition
 from generators.paths import list_folder
 

@@ -19,9 +19,10 @@ from bench._system.garbage_collection import gc_disabled
 from bench.config.provenance import current_release
 from bench.errors import StoreError, raise_if_transient
 from bench.store.external_videos import HashedFiles, has_stored_size, hash_video, size_on_disk, stat_fingerprint
-from bench.store.files import atomic_write, find_file, read_bytes, retry_transient
+from bench.store.files import atomic_write, find_file, read_bytes
 from bench.store.folder import FileStamp, Folder
 from bench.store.records import Record, read_record
+from bench.store.retries import retry_transient
 from metrics.decoding import READER_VERSION
 from metrics.decoding.sources import stored_file
 from metrics.errors import VideoError

@@ -29,7 +29,8 @@ from bench._system.portability import localize_stored_path
 from bench.config.prompt import Prompt
 from bench.store.cell import Positional
 from bench.store.cell_names import format_cell_name
-from bench.store.files import check_format, nan_to_none, parse_as, parse_json, read_bytes, schema_error, write_text
+from bench.store.files import read_bytes, write_text
+from bench.store.json_files import check_format, nan_to_none, parse_as, parse_json, schema_error
 from generators.native_format import NativeFormat
 from generators.seeds import LARGEST_SEED
 from generators.supervision.video_context import ProgramCall

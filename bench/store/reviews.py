@@ -22,7 +22,9 @@ from msgspec import Meta
 
 from bench._system.console import escape_text, to_one_line
 from bench.errors import ConfigError, StoreError
-from bench.store.files import check_format, hold_lock, list_visible, make_folders, path_exists, read_bytes, write_text
+from bench.store.file_locks import hold_lock
+from bench.store.files import list_visible, make_folders, path_exists, read_bytes, write_text
+from bench.store.json_files import check_format
 from bench.store.records import Count, Record
 from metrics.failures.rules import FAILURE_KINDS
 

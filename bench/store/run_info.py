@@ -17,7 +17,7 @@ from bench.config.prompt import Prompt
 from bench.config.settings import AFFECTS_FRAMES_KEY
 from bench.errors import ConfigError
 from bench.store.cell_names import format_cell_name, get_key, get_method
-from bench.store.files import check_format, nan_to_none, parse_as, read_json, schema_error, write_json
+from bench.store.json_files import check_format, nan_to_none, parse_as, read_json, schema_error, write_json
 from bench.store.records import Name, Seed
 from generators.api import MethodInfo
 from generators.supervision.redaction import ENVIRONMENT, Secrets, find_env_values, find_secrets, redact_settings

@@ -28,7 +28,8 @@ from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
 from bench.store.bundles import open_records
 from bench.store.external_videos import video_digest
-from bench.store.files import make_folders, nan_to_none
+from bench.store.files import make_folders
+from bench.store.json_files import nan_to_none
 from bench.store.records import Record, append_checksum, serialize_record, write_record
 from bench.store.store import Store
 from bench.studies.report_speed import SOURCE_TREE, Usage, measure_command, measure_megabytes

@@ -18,7 +18,7 @@ from bench._system.shortening import count_shared_items
 from bench.analysis.protocols.result_files import ResultsFile, check_scale, get_video_scale, load_content, read_results
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE
 from bench.errors import ConfigError
-from bench.store.files import nan_to_none, read_json, write_json
+from bench.store.json_files import nan_to_none, read_json, write_json
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 from generators.paths import exists, list_folder

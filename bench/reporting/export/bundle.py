@@ -27,7 +27,7 @@ from bench.reporting.export.redact_paths import PathRedactor, create_redactor
 from bench.reporting.figures.contact_sheets import is_contact_sheet
 from bench.reporting.folder import ReportFolder
 from bench.store.bundles import BUNDLE_FORMAT
-from bench.store.files import nan_to_none
+from bench.store.json_files import nan_to_none
 from bench.store.mounts import atomic_seekable_write
 from bench.store.records import Record
 from bench.store.run_info import RunInfo

@@ -29,7 +29,7 @@ from bench.config.provenance import current_release
 from bench.reporting.tables.formatting import format_header
 from bench.reporting.terminal.plan_table import VIDEOS_AT_EACH_END, format_path, shorten_prompt
 from bench.reporting.terminal.screen import PIPE, Screen
-from bench.store.files import write_json
+from bench.store.json_files import write_json
 from bench.store.records import Record, StoredScore, describe_status
 from metrics.api import MetricInfo
 from metrics.content import KINDS

@@ -23,7 +23,7 @@ from bench.execution.worker import Worker
 from bench.failures.causes import is_out_of_memory
 from bench.planning.grid import Grid, plan
 from bench.planning.task import Task
-from bench.store.files import read_json
+from bench.store.json_files import read_json
 from bench.store.records import Record
 from bench.store.store import Store
 from generators.api import InitialChunk

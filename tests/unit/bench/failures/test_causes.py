@@ -35,7 +35,7 @@ from bench.failures.causes import ERRNOS, MESSAGES, explain_exit, find_cause
 from bench.failures.policy import POLICY, decide, needs_new_process, revise_cause
 from bench.planning.grid import plan
 from bench.planning.task import Task
-from bench.store.files import nan_to_none
+from bench.store.json_files import nan_to_none
 from bench.store.records import (
     Cause,
     Failure,

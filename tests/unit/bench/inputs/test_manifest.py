@@ -10,7 +10,7 @@ import pytest
 
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry, read_manifest
-from bench.store.files import read_json, write_json
+from bench.store.json_files import read_json, write_json
 from metrics.decoding.natural_order import natural_order
 from tests.conftest import shared_data
 

@@ -18,7 +18,8 @@ import pytest
 
 from bench.errors import StoreError
 from bench.store import files
-from bench.store.files import ABANDONED_AFTER_SECONDS, atomic_write, hold_lock, remove_leftovers
+from bench.store.file_locks import hold_lock
+from bench.store.files import ABANDONED_AFTER_SECONDS, atomic_write, remove_leftovers
 from bench.store.folder import Folder
 
 pytestmark = pytest.mark.usefixtures("no_retry_delays")

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from bench.errors import MetricFailure, StoreError, TransientStorageError, wrap_errors
-from bench.store.files import retry_transient, storage_error
+from bench.store.retries import retry_transient, storage_error
 
 
 def library(code: int) -> None:
