@@ -202,6 +202,10 @@ class _PromptIndex:
         """Return the longest run of tokens that starts a key, followed by its variants without trailing numbers.
 
         A trailing number may be a seed that matches the prompt by chance. Very short matches give an empty list.
+
+        Example: the name `kite number-1` may be prompt 1 without a seed, or a truncated prompt with the seed 1.
+            >>> _PromptIndex(["kite number 1"], "")._find_longest_prefixes(("kite", "number", "1"))
+            ['kitenumber1', 'kitenumber']
         """
         if len(tokens) == 1 and len(tokens[0].encode()) < MIN_WHOLE_PROMPT_BYTES:
             return []
@@ -229,7 +233,18 @@ class _PromptIndex:
         return candidates
 
     def _resolve_prefixes(self, prefixes: Sequence[str], longest: _PrefixSize) -> set[str]:
-        """Return the prompts that end, or may be truncated, exactly where one of a name's prefixes ends."""
+        """Return the prompts that end, or may be truncated, exactly where one of a name's prefixes ends.
+
+        Example: the second name shows that 24 characters fit, so the first name is not truncated.
+            >>> prompts = ["a cat sleeps", "a cat sleeps on a warm windowsill"]
+            >>> find_prompts_in_names(["a cat sleeps", "a cat sleeps on a warm w"], prompts)
+            [{'a cat sleeps'}, {'a cat sleeps on a warm windowsill'}]
+
+        Example: no prompt fits the first name exactly. It counts anyway, being over half as long as the longest match.
+            >>> prompts = ["a cat sleeps now", "the big brown dogs bark"]
+            >>> find_prompts_in_names(["a cat sleeps", "the big brown dogs"], prompts)[0]
+            {'a cat sleeps now'}
+        """
         prompts = {
             prompt
             for prefix in prefixes
@@ -243,7 +258,14 @@ class _PromptIndex:
         return prompts
 
     def _may_be_truncated(self, prompt: str, prefix: str, longest: _PrefixSize) -> bool:
-        """Return True if the prompt, up to the end of the word after the prefix, exceeds the longest match."""
+        """Return True if the prompt, up to the end of the word after the prefix, exceeds the longest match.
+
+        Example: the longest match has 18 characters. "a cat sleeps peacefully" would exceed it, but "a cat sleeps now"
+        would have fit.
+            >>> prompts = ["a cat sleeps peacefully", "a cat sleeps now", "the big brown dogs bark"]
+            >>> find_prompts_in_names(["a cat sleeps", "the big brown dogs"], prompts)[0]
+            {'a cat sleeps peacefully'}
+        """
         prefix_end = self._measure_prefix(prompt, len(prefix)).chars
         word_end = prefix_end + len(_WORD_END.split(prompt[prefix_end:], maxsplit=1)[0])
         extended_length = max(len(prefix) + 1, len(extract_alphanumerics(prompt[:word_end], self._dropped)))
