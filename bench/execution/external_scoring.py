@@ -13,6 +13,7 @@ from bench.errors import MethodFailure, TransientStorageError, format_traceback,
 from bench.execution.scorer import Scorer
 from bench.failures.causes import find_cause
 from bench.inputs.timing import Timing
+from bench.planning.common_format import exceeds_frame_limit
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.external_videos import (
     ASSUMED_RATE_FLAG,
@@ -137,6 +138,7 @@ def _read_and_score(
         )
     if count < 2:
         raise VideoError("one-frame", f"{path} is a single image; a video needs at least two frames")
+    has_unscored_frames = count == external.num_frames and exceeds_frame_limit(external)
     unchanged = external.marks and external.marks == stat_fingerprint(path)
     hashed = external if unchanged else hash_video(path, external.num_frames)  # Hash what was actually scored.
     if hashed.content != external.content:
@@ -175,4 +177,5 @@ def _read_and_score(
         reader_revision=record.reader_revision if record.status == "ok" else READER_REVISION,
         source_size=(properties.width, properties.height) if target is not None and target.width else None,
         by_position=external.by_position,
+        has_unscored_frames=has_unscored_frames,
     )

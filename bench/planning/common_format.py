@@ -16,9 +16,13 @@ from typing import NamedTuple
 
 from bench._system.console import join_words
 from bench._system.portability import quote_argument
+from bench.errors import raise_if_transient
+from bench.store.cell import ExternalVideo
 from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Record
+from metrics.decoding.headers import read_header
 from metrics.decoding.rates import FrameSelector, common_rate, frame_stride, same_rate
+from metrics.errors import VideoError
 
 ASPECT_TOLERANCE = 0.5
 """Pixels by which the crops of two videos may differ at the border and still count as aligned."""
@@ -68,6 +72,19 @@ class VideoSpec(NamedTuple):
         if not 0 < rate < self.rate:
             return self.frames
         return FrameSelector(self.rate, rate).count(self.frames)
+
+
+def exceeds_frame_limit(video: ExternalVideo) -> bool | None:
+    """Return whether a video has more frames than `--frames` reads, or None if its length cannot be read."""
+    if video.num_frames is None:
+        return False
+    try:
+        header = read_header(video.path)
+    except (VideoError, OSError) as error:  # The file may be corrupt after the frames that are scored.
+        raise_if_transient(error)
+        return None
+    whole = VideoSpec(header.width, header.height, video.fps or header.fps, header.num_frames)
+    return whole.frames_at(video.wanted.rate if video.wanted else 0.0) > video.num_frames
 
 
 def common_spec(external: Sequence[VideoSpec], generated: Sequence[VideoSpec] = ()) -> VideoSpec:

@@ -22,6 +22,7 @@ from bench.config.settings import get_color_conversion, matches_settings, reads_
 from bench.errors import CorruptFileError
 from bench.failures.policy import decide, is_loss, is_retried, merge_failures, needs_new_process
 from bench.identity.plugin import Identity
+from bench.planning.common_format import exceeds_frame_limit
 from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, external_key, failed_record
 from bench.planning.metric_weights import can_compute_optional_part
 from bench.planning.programs import program_skip_reasons
@@ -504,6 +505,9 @@ def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: Task
             updates["fps"] = cell.external.fps
         if record.status == "ok" and cell.external.by_position != (record.by_position or ()):
             updates["by_position"] = cell.external.by_position
+        reached_limit = record.num_frames == cell.external.num_frames
+        if reached_limit and record.has_unscored_frames is None and cell.external.sha256:  # Not stored up to 0.18.0.
+            updates["has_unscored_frames"] = exceeds_frame_limit(cell.external)
     unchanged = all(getattr(record, name) == value for name, value in updates.items())
     return record if unchanged else replace(record, **updates)
 

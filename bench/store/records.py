@@ -236,6 +236,8 @@ class Record:
         failed_rescoring: The latest attempt of each metric that failed, and whose earlier score was kept in `scores`.
         redo_id: Identifies the `--redo all` that produced the video, if any. See `bench.execution.redo`.
         calls: What an external program got for each of the video's calls.
+        has_unscored_frames: Whether the video continues after the frames that `--frames` kept. None if it is unknown,
+            as in records of earlier releases.
     """
 
     key: Key
@@ -287,6 +289,7 @@ class Record:
     calls: tuple[ProgramCall, ...] = ()
     start_format: NativeFormat | None = None
     stretched: bool | None = None
+    has_unscored_frames: bool | None = None
 
     @property
     def cell_name(self) -> str:

@@ -199,6 +199,7 @@ def _shorten_record(record: Record, frames: int, classes: Mapping[str, type[Any]
         num_frames=frames,
         seams=tuple(seam for seam in record.seams if seam < frames),
         flags=(*flags, truncation_flag(frames)),
+        has_unscored_frames=True,
         scores=scores,
     )
 

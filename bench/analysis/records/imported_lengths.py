@@ -1,19 +1,13 @@
 """Leave out the imported scores of models whose videos are shortened, because an import measured the whole files."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from bench._system.console import escape_text, join_words
-from bench._system.containers import group_by
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.imports import ImportedResults, is_imported
-from bench.analysis.records.results_folder import RunRecords
-from bench.planning.common_format import VideoSpec
 from bench.store.external_videos import truncation_flag
 from bench.store.records import Record
-from bench.store.store import Store
-from metrics.decoding.headers import read_header
-from metrics.errors import VideoError
 
 OTHER_LENGTH = "the imported score covers the whole video"
 
@@ -39,32 +33,22 @@ def omit_imports(imported: ImportedResults, shortened: Collection[str]) -> Impor
     )
 
 
-def omit_imports_of_longer_files(imported: ImportedResults, run: RunRecords) -> ImportedResults:
+def omit_imports_of_longer_files(imported: ImportedResults) -> ImportedResults:
     """Apply `omit_imports` to the models whose files `score --frames` did not read to the end."""
-    limited = [record for record in run.records if truncation_flag(record.num_frames) in record.flags]
-    shortened = []
-    unreadable = []
-    for method, records in group_by(limited, lambda record: record.method).items():
-        try:
-            if method in imported.means and any(_has_longer_file(*run.places[record.key]) for record in records):
-                shortened.append(method)
-        except VideoError:
-            unreadable.append(method)
-    if unreadable:
-        warning = (
-            f"The imported scores of {_name_models(run.records, unreadable)} may cover more frames than were scored "
-            "with --frames. The videos cannot be read to check their length."
+    shortened = {record.method for record in imported.records if record.has_unscored_frames}
+    kept = omit_imports(imported, shortened.intersection(imported.means))
+    return replace(kept, warnings=(*kept.warnings, *describe_unknown_lengths(kept)))
+
+
+def describe_unknown_lengths(imported: ImportedResults) -> Iterator[str]:
+    """Yield a warning if a model has imported scores, and its records do not state whether `--frames` shortened it."""
+    limited = (record for record in imported.records if truncation_flag(record.num_frames) in record.flags)
+    unknown = {record.method for record in limited if record.has_unscored_frames is None}
+    if methods := unknown.intersection(imported.means):
+        yield (
+            f"The imported scores of {_name_models(imported.records, methods)} may cover more frames than were scored "
+            "with --frames. Repeat the score command to check the lengths of the videos. It keeps the stored scores."
         )
-        imported = replace(imported, warnings=(*imported.warnings, warning))
-    return omit_imports(imported, shortened)
-
-
-def _has_longer_file(store: Store, record: Record) -> bool:
-    header = read_header(store.video_path(record))
-    if record.wanted is None:
-        return header.num_frames > record.num_frames
-    whole = VideoSpec(header.width, header.height, record.wanted.stated_fps or header.fps, header.num_frames)
-    return whole.frames_at(record.wanted.rate) > record.num_frames
 
 
 def _omit_scores(record: Record) -> Record:

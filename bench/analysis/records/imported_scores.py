@@ -47,7 +47,7 @@ def merge_imports(
     for model, path in map(parse_import_argument, files):
         merged = merge_results(merged, _find_current_name(model, info), load_results(path))
     has_matching_file = bool(merged.means)
-    merged = omit_imports_of_longer_files(merged, run)
+    merged = omit_imports_of_longer_files(merged)
     warnings = tuple(dict.fromkeys(map(without_backticks, (*omitted, *merged.warnings))))
     if not has_matching_file:
         return None, warnings

@@ -2,10 +2,12 @@
 
 import json
 from dataclasses import replace
+from pathlib import Path
 
 import numpy as np
 import pytest
 
+import bench
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.common_duration import keep_common_duration
@@ -16,7 +18,6 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
 from bench.reporting.export.vbench_files import build_vbench_files
-from bench.store.external_videos import truncation_flag
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
@@ -221,15 +222,56 @@ def test_a_shortened_model_loses_its_imported_scores(tmp_path, capsys, options):
     assert "score the videos again" not in " ".join(result.notes)
 
 
-@pytest.mark.parametrize(("length", "value", "warns"), [(64, None, True), (32, 100, False), (None, 100, True)])
-def test_an_import_needs_videos_that_were_scored_to_their_end(tmp_path, length, value, warns):
-    store = write_run(tmp_path / "run", {"ours": {}}, ["fox"])
-    store.save(replace(store.records()[0], source=str(tmp_path / "fox.npy"), flags=(truncation_flag(32),)))
-    if length:
-        np.save(tmp_path / "fox.npy", np.zeros((length, 8, 8, 3), np.uint8))
-    result = report(store, write_long(tmp_path / "a.json", {"fox": [1]}))
-    assert result.protocol.rows[0].values.get("dynamic_degree") == value
-    assert bool(warnings(result)) == warns
+def score_with_import(run_command, length, options="--frames 8"):
+    """Score a video at 8 fps with an import, and return the command."""
+    Path("ours").mkdir()
+    np.save("ours/fox.npy", np.zeros((length, 32, 32, 3), np.uint8))
+    write_long(Path("a.json"), {"fox": [0.5]}, "color")
+    command = f"score ours --fps 8 {options} --metrics scuts --import a.json --executor serial --out out"
+    run_command(command)
+    return command
+
+
+def load_imported_value():
+    (value,) = bench.load("out").query("metric == 'color'")["value"]
+    return None if np.isnan(value) else value
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize(
+    ("length", "options", "value"),
+    [
+        (8, "--frames 8", 0.5),
+        (9, "--frames 8", None),
+        (8, "--frames 4 --rate 4", 0.5),
+        (9, "--frames 4 --rate 4", None),
+    ],
+)
+def test_the_length_at_the_time_of_scoring_decides_on_an_import(run_command, capsys, length, options, value):
+    score_with_import(run_command, length, options)
+    assert load_imported_value() == value
+    for other_length in (24, 2):
+        np.save("ours/fox.npy", np.zeros((other_length, 32, 32, 3), np.uint8))
+        assert load_imported_value() == value
+    Path("ours").rename("moved")
+    assert load_imported_value() == value
+    assert "may cover more frames" not in capsys.readouterr().err
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize(("length", "value"), [(8, 0.5), (9, None)])
+def test_an_import_of_an_earlier_release_has_a_warning_until_score_is_repeated(run_command, capsys, length, value):
+    command = score_with_import(run_command, length)
+    (scored,) = Store("out").records()
+    Store("out").save(replace(scored, has_unscored_frames=None))
+    assert load_imported_value() == 0.5
+    assert "may cover more frames" in capsys.readouterr().err
+    assert "may cover more frames" in gather([Store("out")]).import_warnings[0]
+
+    run_command(command)
+    assert list(Store("out").records()) == [scored]
+    assert load_imported_value() == value
+    assert "may cover more frames" not in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
