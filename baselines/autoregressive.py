@@ -34,6 +34,7 @@ import numpy as np
 from baselines.model_output import OutputConverter, split_chunks
 from baselines.padding import PAD_MODES, letterbox, unletterbox, zero_padding
 from generators.api import Frames, InitialChunk, Request
+from generators.conditioning import ConditioningMixin, build_editor
 from generators.pipelines import check_option, check_sides
 from generators.seeds import chunk_seed
 
@@ -47,7 +48,7 @@ ChunkGenerator = Callable[[str, Frames, int, int], Any]
 
 
 @dataclass(kw_only=True)
-class ChunkModel(ABC):
+class ChunkModel(ConditioningMixin, ABC):
     """A model that generates F frames per call, the first C of which re-render the conditioning frames.
 
     To write a method, subclass this class, set the defaults, define `conditioning_frames` (C) as a setting or a
@@ -100,9 +101,12 @@ class ChunkModel(ABC):
             raise ValueError(f"num_frames = {self.num_frames} must exceed the {num_conditioning} conditioning frames")
         begin = lru_cache(maxsize=1)(self.begin)
         converter = OutputConverter(type(self).__name__, getattr(self, "value_range", None))
+        edit = build_editor(self, start, request.height, request.width)
 
         def generate_chunk(prompt: str, history: Frames, seed: int, num_missing: int) -> Frames:
             conditioning = history[-num_conditioning:]
+            if edit is not None:
+                conditioning = edit(conditioning)
             frames = converter.convert(begin(prompt)(conditioning, seed), conditioning[:1])
             expected = (self.num_frames, *size, 3)
             if frames.shape != expected:
@@ -121,7 +125,10 @@ class ChunkModel(ABC):
 
 
 def autoregress(model: ChunkModel, request: Request, start: InitialChunk) -> Iterator[Frames]:
-    """Run `ChunkModel.generate` on any object that has the attributes of `ChunkModel`; `size_multiple` is optional."""
+    """Run `ChunkModel.generate` on any object that has the attributes of `ChunkModel`.
+
+    `size_multiple` and `prepare_conditioning` are optional.
+    """
     return ChunkModel.generate(model, request, start)
 
 

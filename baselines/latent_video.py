@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from generators.api import Frames
 from generators.frames import to_frames
 from generators.load_times import loading_weights, timed_imports
+from generators.offloading import expose_weights
 from generators.pipelines import TEXT_FILLS, PipelineSettings, check_option, load_network, move_to_device
 from generators.weights import resolve_weights
 
@@ -61,6 +62,10 @@ class LatentVideoModel(PipelineSettings, ABC):
         parts = VideoParts(**self.load())
         move_to_device(parts, self)
         return parts
+
+    def get_denoiser(self) -> torch.nn.Module:
+        """Return the denoising U-Net, loading it if necessary."""
+        return expose_weights(self.parts.unet)
 
     def load_component(self, network_class: Any, folder: Path, variant: str = "") -> Any:
         """Load a model from a folder, in evaluation mode. `variant` selects a weights file variant, such as "fp16"."""

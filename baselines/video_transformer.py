@@ -13,6 +13,8 @@ from generators.pipelines import DTYPES, check_offload, check_option, check_side
 from generators.weights import resolve_weights
 
 if TYPE_CHECKING:
+    import torch
+
     from baselines.networks.text_embeddings import TextEmbedding
 
 
@@ -62,6 +64,11 @@ class VideoTransformer(ChunkModel):
         """The transformer and the autoencoder, loaded on first access."""
         with quiet_libraries():
             return self.load()
+
+    def get_denoiser(self) -> torch.nn.Module:
+        """Return the denoising transformer, loading it if necessary."""
+        transformer: torch.nn.Module = self.networks[0]
+        return transformer
 
     def embed(self, *texts: str) -> list[TextEmbedding]:
         """Return the embedding of each text. The encoder is loaded only if an embedding is not cached."""

@@ -49,6 +49,15 @@ class GpuSlot:
                 network.to("cpu")
 
 
+def expose_weights(network: nn.Module) -> nn.Module:
+    """Return a pipeline's network in a state in which changes to its weights take effect, however it is offloaded."""
+    if any(parameter.is_meta for parameter in network.parameters()):
+        from generators.components.editable_weights import make_weights_editable
+
+        make_weights_editable(network)
+    return network
+
+
 def offload_blocks(network: nn.Module, device: str) -> None:
     """Move a network to the GPU, except for the blocks in its `ModuleList`s, which are there only while they run."""
     from torch import nn

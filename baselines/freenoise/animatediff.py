@@ -21,6 +21,7 @@ from generators.api import Frames, InitialChunk, Request, method
 from generators.frames import to_frames
 from generators.load_times import loading_weights, timed_imports
 from generators.native_format import NativeFormat
+from generators.offloading import expose_weights
 from generators.pipelines import check_sides, cpu_generator, move_to_device, quiet_libraries
 from generators.seeds import chunk_seed
 
@@ -88,6 +89,10 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
                 output_type="pt",
             ).frames
         yield unletterbox(to_frames(videos[0])[: request.num_frames], request.height, request.width, crop=self.unpad)
+
+    def get_denoiser(self) -> torch.nn.Module:
+        """Return the denoising U-Net, loading it if necessary."""
+        return expose_weights(self._pipeline.unet)
 
     def _first_window_noise(
         self, start: InitialChunk, height: int, width: int, generator: torch.Generator

@@ -18,6 +18,7 @@ from baselines.autoregressive import ChunkExtender, ChunkModel
 from generators.api import Frames, method
 from generators.frames import to_frames
 from generators.load_times import loading_weights
+from generators.offloading import expose_weights
 from generators.pipelines import (
     TEXT_FILLS,
     ImageVaeSettings,
@@ -95,6 +96,10 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
             texts = [prompt, self.negative_prompt]
             text = encode_penultimate(pipeline.tokenizer, pipeline.text_encoder, texts, self.device, self.text_fill)
         return partial(self._sample, text)
+
+    def get_denoiser(self) -> torch.nn.Module:
+        """Return the denoising U-Net, loading it if necessary."""
+        return expose_weights(self._pipeline.unet)
 
     def _sample(self, text: torch.Tensor, conditioning: Frames, seed: int) -> Frames:
         from PIL import Image

@@ -20,6 +20,7 @@ import numpy as np
 from baselines.autoregressive import ChunkExtender
 from baselines.video_transformer import VideoTransformer
 from generators.api import Frames, InitialChunk, Request, method
+from generators.conditioning import LengthenedChunk
 from generators.load_times import timed_imports
 from generators.pipelines import cpu_generator, torch_dtype
 from generators.weights import resolve_weights
@@ -85,7 +86,7 @@ class OpenSora(VideoTransformer):
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         padded_request, padded_frames = self._pad_to_full_segment(request, start)
-        return super().generate(padded_request, InitialChunk(padded_frames, start.base))
+        return super().generate(padded_request, LengthenedChunk(padded_frames, start.base, original=start))
 
     def _pad_to_full_segment(self, request: Request, start: InitialChunk) -> tuple[Request, Frames]:
         """Repeat the first frame until there are enough conditioning frames, and lengthen the request to match."""

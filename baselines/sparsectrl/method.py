@@ -11,15 +11,19 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from functools import cached_property, partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from baselines.animatediff.pipeline import AnimateDiffSettings, fuse_lora, load_animatediff, read_lora
 from baselines.autoregressive import ChunkExtender, ChunkModel
 from generators.api import Frames, method
 from generators.frames import to_frames
 from generators.load_times import loading_weights
+from generators.offloading import expose_weights
 from generators.pipelines import cpu_generator, forked_rng, load_network, move_to_device, quiet_libraries
 from generators.weights import resolve_weights
+
+if TYPE_CHECKING:
+    import torch
 
 __all__ = ["SparseCtrl"]
 
@@ -65,6 +69,10 @@ class SparseCtrl(ChunkModel, AnimateDiffSettings):
                 prompt, torch.device(self.device), 1, self.guidance_scale > 1, self.negative_prompt
             )
         return partial(self._sample, positive, negative)
+
+    def get_denoiser(self) -> torch.nn.Module:
+        """Return the denoising U-Net, without the sparse encoder, loading it if necessary."""
+        return expose_weights(self._pipeline.unet)
 
     def _sample(self, positive: Any, negative: Any, conditioning: Frames, seed: int) -> Frames:
         from PIL import Image

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from baselines.autoregressive import continue_video
 from baselines.opensora.method import SEGMENT_FRAMES, OpenSora
 from generators.api import Frames, InitialChunk, Request, method
+from generators.conditioning import build_editor
 from generators.frames import to_tensor
 from generators.load_times import loading_weights
 from generators.pipelines import PipelineSettings, check_sides, cpu_generator, torch_dtype
@@ -63,10 +64,13 @@ class StreamingOpenSora(OpenSora):
         networks = self.networks
         anchor_embeddings = self._embed_anchor(start.frames[:1])
         encode_prompt = lru_cache(maxsize=1)(self._encode_prompt)
+        edit = build_editor(self, start, request.height, request.width)
 
         def generate_chunk(prompt: str, history: Frames, seed: int, num_missing: int) -> Frames:
             from baselines.streaming_opensora.network import continue_history
 
+            if edit is not None:
+                history = edit(history)
             return continue_history(
                 *networks, encode_prompt(prompt), anchor_embeddings, history, self, self.fps, cpu_generator(seed)
             )

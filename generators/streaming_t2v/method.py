@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, ClassVar, Literal
 import numpy as np
 
 from generators.api import Frames, InitialChunk, Request, method
+from generators.conditioning import ConditioningEditor, ConditioningMixin, build_editor
 from generators.frames import fit, to_frames, to_tensor
 from generators.load_times import loading_weights
 from generators.native_format import content_box
@@ -23,6 +24,7 @@ from generators.seeds import chunk_seed
 from generators.weights import resolve_weights
 
 if TYPE_CHECKING:
+    from generators.streaming_t2v.network import StreamingNetwork
     from generators.streaming_t2v.refiner import Refiner
     from generators.streaming_t2v.streaming import StreamingStage, StreamState, Window
 
@@ -50,7 +52,7 @@ ablation_method = partial(paper_method, licence="none", group="ablations")
 
 @paper_method(name="streaming_t2v", title="StreamingT2V", licence=WEIGHTS_LICENSE)
 @dataclass(kw_only=True)
-class StreamingT2V(PipelineSettings):
+class StreamingT2V(ConditioningMixin, PipelineSettings):
     """Windows of 16 frames conditioned by CAM and APM, refined if the requested resolution exceeds the base model's.
 
     Attributes:
@@ -129,22 +131,24 @@ class StreamingT2V(PipelineSettings):
         self._check(request, start)
         if request.num_frames == len(start.frames):
             return
-        base_frames = to_tensor(start.base)
         seed = chunk_seed(request.seed, request.prompt, 1)
-        stage = self._stage
-        state = stage.begin(base_frames, seed)
+
+        # 1. Initialization stage: the shared first chunk provides the first conditioning frames and the anchor frame.
+        state = self._stage.begin(to_tensor(start.base), seed)
         anchor = self.choose_anchor_frame(start.base)
         if not np.array_equal(anchor, start.base[0]):  # By default, the stage chooses it.
             state = replace(state, anchor=to_tensor(np.stack([anchor])))
-        windows = _stream_windows(stage, request, state, len(start.frames))
-        chunks: Iterator[Frames] = (to_frames(window.frames) for window in windows)
-        refined_size = self._refined_size(request)
-        if refined_size is not None:
-            generated = (frame * 2 - 1 for window in windows for frame in window.frames)
-            known = to_tensor(_fit_first_chunk(start, *refined_size))
-            prompts = [(segment.first, segment.text) for segment in request.prompt_segments(0)]
-            refined = self._refiner.refine(chain(base_frames, generated), prompts, *refined_size, seed, known)
-            chunks = _skip_frames(map(to_frames, refined), len(start.frames))
+
+        # 2. Streaming T2V stage: each window is conditioned on the last frames (CAM) and on the anchor frame (APM).
+        edit = build_editor(self, start, self.base_height, self.base_width)
+        windows = _stream_windows(self._stage, request, state, len(start.frames), edit)
+
+        # 3. Streaming refinement stage: enhance overlapping chunks, and join them with randomized blending.
+        size = self._refined_size(request)
+        if size is None:
+            chunks: Iterator[Frames] = (to_frames(window.frames) for window in windows)
+        else:
+            chunks = _refine_windows(self._refiner, windows, request, start, size, seed)
         for chunk in chunks:
             yield fit(chunk, request.height, request.width)
 
@@ -152,6 +156,14 @@ class StreamingT2V(PipelineSettings):
         """Return the frame [H, W, 3] whose appearance APM preserves, given the first chunk at the base resolution."""
         anchor: Frames = frames[0]
         return anchor
+
+    def get_denoiser(self) -> StreamingNetwork:
+        """Return the denoising network with CAM and APM, loading it if necessary.
+
+        Its `unet` runs in two halves, so register hooks on this network or on the U-Net's layers. The refiner is a
+        separate network.
+        """
+        return self._stage.network
 
     def _refined_size(self, request: Request) -> tuple[int, int] | None:
         """Return the refiner's output size (height, width), or None if the video is not refined."""
@@ -201,15 +213,15 @@ class StreamingT2V(PipelineSettings):
             [resolve_weights(self.image_weights, self.weights_dir)] if self.image_weights else []
         )
         return StreamingStage(
-            network,
-            load_scheduler(folders),
-            load_codec(folders, self, self.vae_batch),
-            load_text_encoder(folders, self),
-            load_image_encoder(image_folders, self) if self.long_term else None,
-            self.num_inference_steps,
-            self.eta,
-            self.guidance_scale,
-            self.negative_prompt,
+            network=network,
+            scheduler=load_scheduler(folders),
+            codec=load_codec(folders, self, self.vae_batch),
+            encode_text=load_text_encoder(folders, self),
+            encode_image=load_image_encoder(image_folders, self) if self.long_term else None,
+            num_inference_steps=self.num_inference_steps,
+            eta=self.eta,
+            guidance_scale=self.guidance_scale,
+            negative_prompt=self.negative_prompt,
             slot=GpuSlot.for_setting(self.offload, self.device),
         )
 
@@ -221,15 +233,18 @@ class StreamingT2V(PipelineSettings):
 
         folder = loading.refiner_folder(self.refiner_weights, self.weights_dir)
         stage = self._stage
+        unet, codec, encode_text = loading.load_refiner_parts(
+            folder, self, vae=lambda: stage.codec.vae, text=lambda: stage.encode_text, dtype=self.refiner_dtype
+        )
         return Refiner(
-            *loading.load_refiner_parts(
-                folder, self, lambda: stage.codec.vae, lambda: stage.encode_text, self.refiner_dtype
-            ),
-            self.blending,
-            self.refiner_chunk,
-            self.refiner_overlap,
-            self.canvas_height,
-            self.canvas_width,
+            unet=unet,
+            codec=codec,
+            encode_text=encode_text,
+            blending=self.blending,
+            chunk=self.refiner_chunk,
+            overlap=self.refiner_overlap,
+            canvas_height=self.canvas_height,
+            canvas_width=self.canvas_width,
             start=self.refiner_start,
             steps=self.refiner_steps,
             guidance_scale=self.refiner_guidance_scale,
@@ -238,15 +253,30 @@ class StreamingT2V(PipelineSettings):
         )
 
 
-def _stream_windows(stage: StreamingStage, request: Request, state: StreamState, first: int) -> Iterator[Window]:
+def _stream_windows(
+    stage: StreamingStage, request: Request, state: StreamState, first: int, edit: ConditioningEditor | None = None
+) -> Iterator[Window]:
     """Yield windows of new frames, starting at frame `first`. Each uses the prompt that applies to its first frame."""
     size = stage.network.config.new_frames
+    stream = stage.stream if edit is None else partial(stage.stream_edited, edit=edit)
     for segment in request.prompt_segments(first):
         num_frames = -(-(segment.stop - first) // size) * size  # rounded up to a multiple of the size
-        for window in stage.stream(segment.text, state, min(num_frames, request.num_frames - first)):
+        for window in stream(segment.text, state, min(num_frames, request.num_frames - first)):
             state = window.state
             first = first + len(window.frames)
             yield window
+
+
+def _refine_windows(
+    refiner: Refiner, windows: Iterator[Window], request: Request, start: InitialChunk, size: tuple[int, int], seed: int
+) -> Iterator[Frames]:
+    """Refine the whole video to `size` (height, width), and yield the frames after the first chunk."""
+    generated = (frame * 2 - 1 for window in windows for frame in window.frames)
+    video = chain(to_tensor(start.base), generated)
+    prompts = [(segment.first, segment.text) for segment in request.prompt_segments(0)]
+    known = to_tensor(_fit_first_chunk(start, *size))
+    refined = refiner.refine(video, prompts, *size, seed, known)
+    return _skip_frames(map(to_frames, refined), len(start.frames))
 
 
 def _fit_first_chunk(start: InitialChunk, height: int, width: int) -> Frames:

@@ -212,14 +212,14 @@ class Refiner:
         The arguments are as in `refine`, but `latents` (each [C, h, w]) and `known` are encoded upscaled frames.
         """
         solver = SDEdit(
-            self._network([(0, prompt)] if isinstance(prompt, str) else prompt),
-            IndependentNoise(seed) if self.blending == "independent" else SharedNoise(seed),
-            refiner_sigmas(),
-            self.start,
-            self.steps,
-            self.guidance_scale,
-            self.guidance_rescale,
-            None if known is None else known.transpose(0, 1),
+            velocity=self._network([(0, prompt)] if isinstance(prompt, str) else prompt),
+            noise=IndependentNoise(seed) if self.blending == "independent" else SharedNoise(seed),
+            schedule=refiner_sigmas(),
+            start=self.start,
+            steps=self.steps,
+            guidance_scale=self.guidance_scale,
+            guidance_rescale=self.guidance_rescale,
+            known=None if known is None else known.transpose(0, 1),
         )
         thresholds = random_thresholds(self.blending, self.overlap, seed)
         process = ChunkedDenoising(solver, self.blending, self.overlap, thresholds)

@@ -8,13 +8,15 @@ anchor are encoded once per video and the conditioning frames once per window. O
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import torch
 from diffusers import DDIMScheduler
 from torch import Tensor
 
 from generators.components.encoders import ImageEncoder, LatentCodec, TextEncoder
+from generators.conditioning import ConditioningEditor
+from generators.frames import to_frames, to_tensor
 from generators.offloading import GpuSlot
 from generators.streaming_t2v.network import Conditioning, StreamingNetwork
 from generators.transfer import copy_to
@@ -111,6 +113,23 @@ class StreamingStage:
             yield Window(window.frames[:new_frames], state)
             new_frames -= len(window.frames)
 
+    def stream_edited(
+        self, prompt: str, state: StreamState, new_frames: int, edit: ConditioningEditor
+    ) -> Iterator[Window]:
+        """Like `stream`, but condition each window on edited frames. The yielded states hold the original frames."""
+        config = self.network.config
+        for num_missing in range(new_frames, 0, -config.new_frames):
+            edited_state = replace(state, frames=_edit_as_uint8(state.frames, edit))
+            window = next(self.stream(prompt, edited_state, num_missing))
+            new = window.state.frames[-config.new_frames :]
+            state = replace(window.state, frames=self._append_frames(state, new))
+            yield Window(window.frames, state)
+
+    def _append_frames(self, state: StreamState, new: Tensor) -> Tensor:
+        """Return the conditioning frames of the next window, given the new frames of the current one."""
+        frames = torch.cat([copy_to(state.frames, new.device, new.dtype), new])
+        return frames[-self.network.config.conditioning_frames :]
+
     def _move_to_gpu(self) -> None:
         image_encoders = [] if self.encode_image is None else [self.encode_image.model]
         self.slot.hold(self.network, *image_encoders)
@@ -140,7 +159,7 @@ class StreamingStage:
         shape = (1, config.unet.out_channels, config.window, height, width)
         latents = self.denoise(conditioning, shape, lambda size: torch.randn(size, generator=generator))
         new = self.codec.decode(latents[0].transpose(0, 1)[-config.new_frames :]).float()
-        last = torch.cat([copy_to(state.frames, new.device, new.dtype), new])[-config.conditioning_frames :]
+        last = self._append_frames(state, new)
         next_state = StreamState(last, state.anchor, generator.get_state(), windows=state.windows + 1)
         return Window((new + 1) / 2, next_state)
 
@@ -170,3 +189,11 @@ class StreamingStage:
             step = self.scheduler.step(predicted, timestep, latents, eta=self.eta, variance_noise=noise)
             latents = step.prev_sample
         return latents
+
+
+def _edit_as_uint8(frames: Tensor, edit: ConditioningEditor) -> Tensor:
+    """Apply `edit` to frames [K, 3, H, W] in -1..1. The values that it leaves unchanged keep their full precision."""
+    rounded = to_frames((frames + 1) / 2)
+    before, after = (copy_to(to_tensor(pixels), frames.device) for pixels in (rounded, edit(rounded)))
+    # The result keeps the memory layout of `frames`, which can affect a network's rounding.
+    return frames.clone().copy_(torch.where(after == before, frames, after))

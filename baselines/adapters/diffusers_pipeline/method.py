@@ -17,9 +17,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
-from functools import cached_property, partial
+from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -51,9 +51,11 @@ from baselines.adapters.output_size import SizeRestorer
 from baselines.autoregressive import continue_video
 from baselines.padding import unletterbox
 from generators.api import Frames, InitialChunk, Request, method_class
+from generators.conditioning import ConditioningEditor, ConditioningMixin, build_editor
 from generators.frames import to_frames
 from generators.load_times import loading_weights
 from generators.native_format import NativeFormat, cropped_fraction
+from generators.offloading import expose_weights
 from generators.pipelines import (
     ImageVaeSettings,
     PipelineSettings,
@@ -73,6 +75,9 @@ from generators.pipelines import (
 from generators.seeds import chunk_seed
 from generators.weights import resolve_weights
 
+if TYPE_CHECKING:
+    import torch
+
 __all__ = ["DiffusersVideo"]
 
 SEED_LIMIT = 2**31
@@ -87,7 +92,7 @@ def continues_start(section: Mapping[str, Any]) -> bool:
 
 @method_class(name="diffusers_video", continues_start=continues_start, follows_prompts=True, draws_start=True)
 @dataclass(kw_only=True)
-class DiffusersVideo(ImageVaeSettings):
+class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
     """A diffusers pipeline that continues a video clip by clip, or generates one from a prompt.
 
     Modular pipelines work too, except with `lora` or `offload = "sequential"`. Only the components that `takes` and
@@ -223,7 +228,21 @@ class DiffusersVideo(ImageVaeSettings):
         """Yield the new frames, one item per pipeline call."""
         if self.facts.takes == "nothing":  # Clips are independent, so a prompt change would only add a cut.
             return self._continue_video(replace(request, changes=()), start.frames[:0])
-        return self._continue_video(request, start.frames)
+        edit = build_editor(self, start, request.height, request.width)
+        if edit is None:  # A subclass's `_continue_video` may lack the third parameter.
+            return self._continue_video(request, start.frames)
+        return self._continue_video(request, start.frames, edit)
+
+    def get_denoiser(self) -> torch.nn.Module:
+        """Return the pipeline's denoising U-Net or transformer, loading it if necessary.
+
+        Of the two experts of Wan 2.2, this is the one for high noise levels.
+        """
+        components = self._pipeline.components
+        for name in ("unet", "transformer", "transformer_2"):
+            if components.get(name) is not None:
+                return expose_weights(components[name])
+        raise ValueError(f"{self.pipeline} has no unet or transformer. Its components are {', '.join(components)}")
 
     def draw(self, request: Request) -> InitialChunk:
         """Generate a first chunk of `start_frames` frames. Only text-to-video pipelines support this."""
@@ -246,8 +265,16 @@ class DiffusersVideo(ImageVaeSettings):
         base = unletterbox(frames, round(request.height * scale), round(request.width * scale), crop=self.unpad)
         return InitialChunk(unletterbox(frames, request.height, request.width, crop=self.unpad), base)
 
-    def _continue_video(self, request: Request, initial_frames: Frames) -> Iterator[Frames]:
-        generate_chunk = partial(self._generate_chunk, request, SizeRestorer())
+    def _continue_video(
+        self, request: Request, initial_frames: Frames, edit: ConditioningEditor | None = None
+    ) -> Iterator[Frames]:
+        restorer = SizeRestorer()
+
+        def generate_chunk(prompt: str, history: Frames, seed: int, num_missing: int) -> Frames:
+            if edit is not None:
+                history = edit(select_context(history, self.facts.context_frames, self.facts.context_step, least=1))
+            return self._generate_chunk(request, restorer, prompt, history, seed, num_missing)
+
         size = self._native_size(request)
         keep = self.facts.context_frames if len(initial_frames) else 0
         return continue_video(generate_chunk, request, initial_frames, size, keep=keep, pad=self.pad, unpad=self.unpad)

@@ -136,3 +136,20 @@ def test_the_first_chunk_must_fill_a_window_and_fit_every_level_of_the_unet(shap
     assert stage.begin(make_start(5, 8, 24), seed=0).windows == 0
     with pytest.raises(ValueError, match=message):
         stage.begin(make_start(*shape), seed=0)
+
+
+def test_an_edit_changes_only_its_own_pixels_and_only_for_one_window():
+    def mark_corner(frames):
+        edited = frames.copy()
+        edited[:, 0, 0] = 255 - frames[:, 0, 0]
+        return edited
+
+    stage, start = make_stage(), make_start()
+    stage.codec.decode = lambda latents: Codec().decode(latents).tanh()
+    windows = list(stage.stream_edited("a ball", stage.begin(start, seed=3), 5, mark_corner))
+    assert [len(window.frames) for window in windows] == [2, 2, 1]
+    video = torch.cat([start, *(window.state.frames[-2:] for window in windows)])
+    for prepared, stop in zip(stage.network.prepared, (6, 8, 10), strict=True):
+        seen, original = prepared.frames[0].flatten(2), video[stop - 3 : stop].flatten(2)
+        assert torch.equal(seen[..., 1:], original[..., 1:])
+        torch.testing.assert_close(seen[..., 0], -original[..., 0], rtol=0, atol=1 / 255)
