@@ -36,7 +36,7 @@ from bench.planning.variants import select_variant, with_dinov2_metrics
 from bench.reporting.terminal.scores_table import suggest_substitutes
 from bench.reporting.terminal.screen import detect_screen
 from generators.weights import Weights, fetch_command, find_weights, weights_table
-from generators.weights.integrity import find_damaged_files
+from generators.weights.locations import find_damaged_weights
 from metrics.errors import FULL_INSTALL_HINT
 from metrics.runtime.availability import is_torch_installed
 
@@ -206,7 +206,7 @@ def _describe_state(entry: Weights, weights_dir: str) -> str:
     path = find_weights(entry, weights_dir)
     if path is None:
         return "missing"
-    return "damaged" if any(find_damaged_files(path, entry.files)) else "present"
+    return "damaged" if any(find_damaged_weights(path, entry)) else "present"
 
 
 def _describe_entry(entry: Weights) -> str:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from bench._system.console import count_noun, escape_text
@@ -20,7 +20,8 @@ from generators.weights import (
     find_weights,
     resolve_weights,
 )
-from generators.weights.integrity import MODEL_FILES, find_damaged_files
+from generators.weights.integrity import find_damaged_files
+from generators.weights.locations import find_damaged_weights
 
 
 def list_method_weights(name: str, settings: Settings) -> list[tuple[str, str]]:
@@ -51,17 +52,17 @@ def describe_damaged_weights(name: str, settings: Settings, weights_dir: str) ->
             continue  # `bench.planning.readiness` reports missing weights.
         entry = find_entry(location) if location.startswith("hub:") else None
         is_whole_repository = location.count("/") == 1
-        patterns = entry.files if entry and is_whole_repository else MODEL_FILES
-        for problem in _describe_damage(path, patterns, entry, weights_dir):
+        damaged = find_damaged_weights(path, entry) if entry and is_whole_repository else find_damaged_files(path)
+        for problem in _describe_damage(damaged, entry, weights_dir):
             yield f"{setting}: {problem}"
         for companion in companion_weights(location):
             if folder := find_weights(companion):
-                yield from _describe_damage(folder, companion.files, companion, weights_dir="")
+                yield from _describe_damage(find_damaged_weights(folder, companion), companion, weights_dir="")
 
 
-def _describe_damage(path: Path, patterns: Sequence[str], entry: Weights | None, weights_dir: str) -> Iterator[str]:
-    """Yield one message if a file or folder is damaged. It names the first file, and the remedy."""
-    damaged = list(find_damaged_files(path, patterns))
+def _describe_damage(files: Iterable[tuple[Path, str]], entry: Weights | None, weights_dir: str) -> Iterator[str]:
+    """Yield one message if there are damaged files. It names the first file, and the remedy."""
+    damaged = list(files)
     if not damaged:
         return
     (file, problem), *others = damaged

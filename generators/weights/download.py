@@ -26,13 +26,13 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from generators.paths import exists, is_file, is_symlink
-from generators.weights.integrity import find_damaged_files
 from generators.weights.large_files import count_downloaded_bytes, download_in_ranges
 from generators.weights.locations import (
     MissingWeightsError,
     check_repository_name,
     describe_checksum_mismatch,
     download_instructions,
+    find_damaged_weights,
     find_in_weights_dir,
     find_weights,
     hub_snapshot,
@@ -74,12 +74,10 @@ def fetch_weights(entry: Weights, weights_dir: str = "") -> Path:
         weights_dir = ""
     if "://" in str(weights_dir):
         raise MissingWeightsError(f"{weights_dir} is a URL, but weights must be local. Fetch them into a folder", entry)
-    existing = find_weights(entry, weights_dir) if entry.renamed_from else None
+    if entry.renamed_from:
+        return _fetch_renamed(entry, weights_dir)
     fetch = {"hub": _fetch_hub, "torchvision": _fetch_torchvision, "github": _fetch_github}[entry.source]
-    if existing is None:
-        return fetch(entry, weights_dir)
-    verify_checksums(existing, entry)
-    return existing
+    return fetch(entry, weights_dir)
 
 
 def repository_info(entry: Weights, weights_dir: str = "") -> ModelInfo:
@@ -104,11 +102,31 @@ def _download_folder(entry: Weights, weights_dir: str) -> Path:
     return Path(weights_dir) / entry.repository if weights_dir else Path(constants.HF_HUB_CACHE)
 
 
+def _find_local_copy(entry: Weights, weights_dir: str) -> Path | None:
+    return find_in_weights_dir(entry, weights_dir) if weights_dir else find_weights(entry)
+
+
+def _fetch_renamed(entry: Weights, weights_dir: str) -> Path:
+    """Return an intact copy under either name of a repository, or else complete the download that was begun.
+
+    The Hub redirects requests for the former name.
+    """
+    local = _find_local_copy(entry, weights_dir)
+    if local is not None and not any(find_damaged_weights(local, entry)):
+        verify_checksums(local, entry)
+        return local
+    for name in entry.names:
+        folder = Path(weights_dir) / name if weights_dir else hub_snapshot(name, entry.revision)
+        if folder == local or (local is None and exists(folder)):
+            return _fetch_hub(replace(entry, repository=name, renamed_from=""), weights_dir)
+    return _fetch_hub(entry, weights_dir)
+
+
 def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     """Download the entry's files from the Hub and return the repository's local folder."""
     from huggingface_hub import HfApi, constants
 
-    local = find_in_weights_dir(entry, weights_dir) if weights_dir else find_weights(entry)
+    local = _find_local_copy(entry, weights_dir)
     if local is not None and not exists(incomplete_marker(local)):
         if constants.HF_HUB_OFFLINE:  # Only pinned hashes and headers can be checked, and nothing can be repaired.
             verify_checksums(local, entry)
@@ -120,8 +138,7 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     destination = _download_folder(entry, weights_dir)
     sizes = {file.rfilename: file.size for file in info.siblings or ()}
     _check_files_exist(entry, list(sizes))
-    safe_names = (name for name in sizes if not name.startswith("/") and ".." not in name.split("/"))
-    selected = [name for name in safe_names if any(fnmatch(name, pattern) for pattern in entry.files)]
+    selected = entry.select_files(name for name in sizes if not name.startswith("/") and ".." not in name.split("/"))
     folder = destination if weights_dir else hub_snapshot(entry.repository, str(info.sha))
     marker = incomplete_marker(folder)
 
@@ -149,12 +166,12 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
         kept = [*user_files, *(name for name in large_files if name not in to_download)]
         local_dir = folder if weights_dir else None
         try:
-            _download_snapshot(entry, local_dir, kept)
+            _download_snapshot(entry, local_dir, selected, kept)
         except ValueError:  # The client raises this for a large file that it cannot get from the Xet storage.
             downloaded = _download_large_files(entry, info, folder, missing())
             if not downloaded:
                 raise
-            _download_snapshot(entry, local_dir, [*kept, *downloaded])
+            _download_snapshot(entry, local_dir, selected, [*kept, *downloaded])
         incomplete = missing()
         if incomplete:
             # The client silently returns the local files if it cannot list the repository. List it to raise the cause.
@@ -165,14 +182,14 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     return folder
 
 
-def _download_snapshot(entry: Weights, local_dir: Path | None, kept: Collection[str]) -> None:
-    """Download an entry's files, except for those in `kept`, to a folder or else to the Hub cache."""
+def _download_snapshot(entry: Weights, local_dir: Path | None, names: Collection[str], kept: Collection[str]) -> None:
+    """Download the named files, except for those in `kept`, to a folder or else to the Hub cache."""
     from huggingface_hub import snapshot_download
 
     snapshot_download(
         entry.repository,
         revision=entry.revision,
-        allow_patterns=list(entry.files),
+        allow_patterns=[glob.escape(name) for name in names],
         ignore_patterns=[glob.escape(name) for name in kept],
         local_dir=local_dir,
     )
@@ -195,7 +212,7 @@ def _download_large_files(entry: Weights, info: ModelInfo, folder: Path, names: 
 
 def _check_files_complete(folder: Path, entry: Weights) -> None:
     """Raise MissingWeightsError if one of an entry's files is empty or truncated."""
-    for file, problem in find_damaged_files(folder, entry.files):
+    for file, problem in find_damaged_weights(folder, entry):
         raise MissingWeightsError(f"{file} {problem}. Copy it again, or fetch it without HF_HUB_OFFLINE", entry)
 
 
@@ -341,7 +358,8 @@ def _socket_timeout() -> Iterator[None]:
 
 def _check_files_exist(entry: Weights, names: list[str]) -> None:
     """Raise MissingWeightsError if one of the entry's file patterns matches none of the repository's files."""
-    if unmatched := [pattern for pattern in entry.files if not any(fnmatch(name, pattern) for name in names)]:
+    selected = entry.select_files(names)
+    if unmatched := [pattern for pattern in entry.files if not any(fnmatch(name, pattern) for name in selected)]:
         raise MissingWeightsError(
             f"{entry.repository} (revision {entry.revision}) has no file for {', '.join(unmatched)}. It contains "
             f"{', '.join(sorted(names)) or 'nothing'}. The repository's layout has changed: set the location of these "

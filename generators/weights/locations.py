@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import hashlib
 import importlib.resources
 import os
@@ -9,11 +10,11 @@ import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from fnmatch import fnmatch
 from pathlib import Path, PurePosixPath
 
-from generators.weights.integrity import WEIGHT_EXTENSIONS
+from generators.weights.integrity import WEIGHT_EXTENSIONS, find_damaged_files
 from generators.weights.table import Weights, weights_table
 
 
@@ -116,11 +117,21 @@ def missing_patterns(folder: Path, patterns: tuple[str, ...]) -> tuple[str, ...]
 
     A single file satisfies a wildcard pattern. Such patterns therefore count as missing while a download is unfinished.
     """
-    files = [file.relative_to(folder).as_posix() for file in folder.rglob("*") if file.is_file()]
-    weights = [file for file in files if not file.startswith(".cache/")]
+    weights = _list_repository_files(folder)
     finished = not incomplete_marker(folder).exists()
     matched = {pattern for pattern in patterns if any(fnmatch(file, pattern) for file in weights)}
     return tuple(pattern for pattern in patterns if pattern not in matched or ("*" in pattern and not finished))
+
+
+def _list_repository_files(folder: Path) -> list[str]:
+    files = [file.relative_to(folder).as_posix() for file in folder.rglob("*") if file.is_file()]
+    return [file for file in files if not file.startswith(".cache/")]
+
+
+def find_damaged_weights(path: Path, entry: Weights) -> Iterator[tuple[Path, str]]:
+    """Yield each damaged file of an entry with its problem. Files that the model does not load are ignored."""
+    names = entry.select_files(_list_repository_files(path))
+    return find_damaged_files(path, [glob.escape(name) for name in names])
 
 
 def incomplete_marker(folder: Path) -> Path:
@@ -251,8 +262,9 @@ def _is_fetched(subpath: str, entry: Weights) -> bool:
     """Return whether an entry's files include a file, or files in a folder."""
     folder = subpath.rstrip("/")
     if PurePosixPath(folder).suffix in WEIGHT_EXTENSIONS:
-        return any(fnmatch(folder, pattern) for pattern in entry.files)
-    return any(pattern.startswith(f"{folder}/") or fnmatch(f"{folder}/config.json", pattern) for pattern in entry.files)
+        return bool(entry.select_files([folder]))
+    is_listed = any(pattern.startswith(f"{folder}/") for pattern in entry.files)
+    return is_listed or bool(entry.select_files([f"{folder}/config.json"]))
 
 
 def _hf_download_command(repository: str, subpath: str, revision: str, weights_dir: str) -> str:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from fnmatch import fnmatch
 from functools import cache
 from importlib.resources import files as package_files
 from typing import Literal
 
 import msgspec
+
+from generators.weights.integrity import PICKLE_EXTENSIONS
 
 PIPELINE_FILES = ("model_index.json", "tokenizer*/*", "*/*.json", "*/*.safetensors")
 """File patterns of a diffusers pipeline: configurations, weights and tokenizers, whose vocabulary may be plain text."""
@@ -23,6 +26,7 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         methods: the methods and metrics that need these weights.
         files: required file names or patterns, relative to the repository. A single file satisfies a pattern, so
             essential files are also listed by name.
+        components: the components of a diffusers pipeline. If there are any, `files` selects nothing in other folders.
         commercial: whether the license allows commercial use.
         gpu_gb: peak GPU memory in GB according to the model's authors, or an estimate for a metric. It is 0 if unknown,
             included in another entry, or measured in `generators.weights.gpu_memory`.
@@ -43,6 +47,7 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     system: str
     methods: tuple[str, ...]
     files: tuple[str, ...] = PIPELINE_FILES
+    components: tuple[str, ...] = ()
     licence: str
     commercial: Literal["yes", "no", "unclear"]
     size_gb: float
@@ -62,6 +67,28 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     def names(self) -> tuple[str, ...]:
         """The current repository name and, if there is one, the former name."""
         return tuple(filter(None, (self.repository, self.renamed_from)))
+
+    def select_files(self, names: Iterable[str]) -> list[str]:
+        """Return the files of the repository that the model loads, without spare networks and nested copies.
+
+        Example:
+            >>> entry = next(entry for entry in weights_table() if "helios_base" in entry.methods)
+            >>> entry.select_files(["vae/config.json", "vae/vae/config.json", "transformer_init/config.json"])
+            ['vae/config.json']
+        """
+        selected = [name for name in names if self._matches(name)]
+        # A text encoder may be stored for both transformers and diffusers. Pipelines load it with transformers.
+        folders = {name.partition("/")[0] for name in selected if fnmatch(name, "*/model*.safetensors")}
+        copies = tuple(f"{folder}/diffusion_pytorch_model" for folder in folders if folder.startswith("text_encoder"))
+        return [name for name in selected if not name.startswith(copies)]
+
+    def _matches(self, name: str) -> bool:
+        """Return whether a pattern selects a file. Only a third-party package may need the files of deeper folders."""
+        folder = name.rpartition("/")[0]
+        if self.components and folder and (folder not in self.components or name.endswith(PICKLE_EXTENSIONS)):
+            return False
+        patterns = [pattern for pattern in self.files if self.read_by or pattern.count("/") == name.count("/")]
+        return any(fnmatch(name, pattern) for pattern in patterns)
 
 
 def read_table(name: str) -> tuple[Weights, ...]:

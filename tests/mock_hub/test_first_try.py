@@ -23,7 +23,8 @@ from bench.config.profile import load_profile
 from bench.store.records import Record
 from bench.store.store import Store
 from generators.video_files import write_clip
-from generators.weights import weights_table
+from generators.weights import find_entry, weights_table
+from generators.weights.download import fetch_weights
 from metrics.decoding import read_frames
 from metrics.registry import GROUPS
 from tests.mock_hub.pipelines import checker_files, load_layouts, pipeline_files
@@ -167,3 +168,20 @@ def test_metric_scores_a_video_with_fetched_weights(
     (record,) = (r for r in Store(str(tmp_path / "run")).records() if Path(r.source) == tmp_path / "video.mp4")
     assert record.scores
     assert {metric: score.reason for metric, score in record.scores.items() if score.value is None} == {}
+
+
+def estimate_served_gb(repository: str, sent: list[str]) -> float:
+    """Return the size of the sent checkpoints with real networks, given each network's parameters and precision."""
+    layout = load_layouts()[repository]
+    parameters = find_entry(repository).parameters
+    folders = {name.rpartition("/")[0] or layout["root"] for name in sent if name.endswith(".safetensors")}
+    return sum(parameters.get(folder, 0) * (4 if folder in layout.get("float32", ()) else 2) for folder in folders)
+
+
+@pytest.mark.parametrize("repository", load_layouts())
+def test_fetch_downloads_the_size_that_the_plan_announces(repository: str, hub: Hub) -> None:
+    entry = find_entry(repository)
+    fetch_weights(entry)
+    assert set(hub.sent).isdisjoint(load_layouts()[repository].get("beside", ()))
+    # Small networks, such as vocoders, have no parameter count.
+    assert estimate_served_gb(repository, hub.sent) == pytest.approx(entry.size_gb, rel=0.15)

@@ -1,13 +1,17 @@
-"""Pinned repositories are downloaded and found at their commit, wherever their main branch points."""
+"""Which files of a repository are downloaded, at which commit, and under which name."""
 
 import hashlib
+import inspect
 import json
 import re
+import tomllib
+from importlib import resources
 
 import pytest
 from huggingface_hub import constants
 from msgspec.structs import replace
 
+from bench.config.damaged_weights import describe_damaged_weights
 from bench.config.pretrained_weights import fetch_model, find_weight_files
 from generators.weights import MissingWeightsError, find_entry, find_weights, resolve_weights, weights_table
 from generators.weights.download import fetch_weights
@@ -16,6 +20,22 @@ from metrics.features.openai_clip import CHECKPOINT_FILE, OPENAI_CLIP_CHECKPOINT
 from metrics.stability.variants import CHECKPOINT_SHA256, SIGLIP
 from metrics.vbench.quality import AESTHETIC_HEAD_FILE
 from tests.support.hub import Hub, accept_mock_files, use_hub
+
+CHECKPOINT = (2).to_bytes(8, "little") + b"{}"
+HELIOS = "hub:BestWishYsh/Helios-Distilled"
+LOADED = [
+    "model_index.json", "scheduler/scheduler_config.json", "tokenizer/spiece.model", "text_encoder/model.safetensors",
+    "transformer/diffusion_pytorch_model.safetensors", "vae/diffusion_pytorch_model.safetensors",
+]  # fmt: skip
+SPARE = [
+    "transformer_ode/config.json", "transformer_ode/diffusion_pytorch_model.safetensors", "tokenizer/tokenizer.pth",
+    "vae/transformer/diffusion_pytorch_model.safetensors", "text_encoder/diffusion_pytorch_model.safetensors",
+]  # fmt: skip
+SECOND_TRANSFORMER = "transformer_2/diffusion_pytorch_model.safetensors"
+
+
+def make_files(names):
+    return {name: CHECKPOINT if name.endswith(".safetensors") else b"{}" for name in names}
 
 
 @pytest.mark.parametrize(("repository", "commit"), PINNED_REVISIONS.items())
@@ -112,3 +132,62 @@ def test_files_with_their_pinned_hashes_need_no_request(tmp_path, monkeypatch, f
         with pytest.raises(MissingWeightsError, match="corrupt"):
             fetch_weights(entry, weights_dir)
         monkeypatch.undo()
+
+
+@pytest.mark.parametrize(
+    ("location", "loaded"), [(HELIOS, LOADED), ("hub:Wan-AI/Wan2.2-I2V-A14B-Diffusers", [*LOADED, SECOND_TRANSFORMER])]
+)
+def test_only_the_components_of_a_pipeline_are_downloaded(tmp_path, location, loaded):
+    entry = find_entry(location)
+    with use_hub(Hub({entry.repository: make_files([*LOADED, *SPARE, SECOND_TRANSFORMER])}), tmp_path) as hub:
+        assert fetch_weights(entry) == resolve_weights(location)
+        assert sorted(hub.sent) == sorted(loaded)
+        with pytest.raises(MissingWeightsError, match=r"hf download .*transformer_ode/\*"):
+            resolve_weights(f"{location}/transformer_ode")
+
+
+def test_a_damaged_spare_network_of_an_earlier_download_is_ignored(tmp_path, monkeypatch):
+    entry = find_entry(HELIOS)
+    with use_hub(Hub({entry.repository: make_files(LOADED)}), tmp_path / "home"):
+        folder = fetch_weights(entry, str(tmp_path))
+        (folder / "transformer_ode").mkdir()
+        (folder / "transformer_ode/diffusion_pytorch_model.safetensors").touch()
+        with monkeypatch.context() as patch:
+            patch.setattr(constants, "HF_HUB_OFFLINE", True)
+            assert fetch_weights(entry, str(tmp_path)) == folder
+        assert not list(describe_damaged_weights("helios", {"weights": HELIOS}, str(tmp_path)))
+        (folder / LOADED[-1]).write_bytes(b"")
+        assert list(describe_damaged_weights("helios", {"weights": HELIOS}, str(tmp_path)))
+
+
+@pytest.mark.parametrize("place", ["", "weights"])
+@pytest.mark.parametrize("owner", ["THUDM", "zai-org"])
+def test_a_copy_under_either_name_of_a_repository_is_kept_and_repaired(tmp_path, owner, place):
+    repository = f"{owner}/CogVideoX-5b-I2V"
+    entry = find_entry(repository)
+    weights_dir = str(tmp_path / place) if place else ""
+    with use_hub(Hub(dict.fromkeys(entry.names, make_files(LOADED))), tmp_path / "home") as hub:
+        folder = fetch_weights(replace(entry, repository=repository, renamed_from=""), weights_dir)
+        hub.sent.clear()
+        assert fetch_weights(entry, weights_dir) == resolve_weights("hub:THUDM/CogVideoX-5b-I2V", weights_dir) == folder
+        assert hub.sent == []
+        (folder / LOADED[-1]).resolve().unlink()
+        (folder / LOADED[-1]).write_bytes(b"")
+        assert fetch_weights(entry, weights_dir) == folder
+        (folder / "model_index.json").resolve().unlink()
+        assert fetch_weights(entry, weights_dir) == folder
+        assert hub.sent == [LOADED[-1], "model_index.json"]
+
+
+@pytest.mark.slow
+def test_the_components_of_every_preset_are_those_of_its_pipeline_class():
+    import diffusers
+
+    presets = tomllib.loads(resources.files("bench.config.presets").joinpath("pipelines.toml").read_text("utf-8"))
+    for name, preset in presets["methods"].items():
+        entry = find_entry(preset["weights"])
+        assert entry.select_files(["spare/config.json", "vae/vae/config.json"]) == [], name
+        if entry.components:
+            parameters = inspect.signature(getattr(diffusers, preset["pipeline"])).parameters.values()
+            components = {each.name for each in parameters if not re.search("bool|float", str(each.annotation))}
+            assert set(entry.components) == components, name

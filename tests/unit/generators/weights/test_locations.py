@@ -38,18 +38,22 @@ TABLE = weights_table()
 SVD = "stabilityai/stable-video-diffusion-img2vid-xt"
 
 
+EMPTY_CHECKPOINT = (2).to_bytes(8, "little") + b"{}"
+
+
 @pytest.fixture(autouse=True)
 def _no_hub(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """Give every test an empty Hub cache and an empty torch cache."""
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "hub"))
     monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path / "torch"))
+    monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
 
 
 def create_files(folder: Path, entry: Weights) -> Path:
     for pattern in entry.files:
         file = folder / pattern.replace("*", "some")
         file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_bytes(b"weights")
+        file.write_bytes(EMPTY_CHECKPOINT if file.suffix == ".safetensors" else b"{}")
     return folder
 
 
