@@ -5,14 +5,19 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 
 from bench._system.console import count_noun, join_words, pluralize
+from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.time_to_failure import read_shared_checks
 from bench.analysis.sentences.outcomes import format_length
 from bench.analysis.temporal.onset_breaks import describe_detector_notes
+from bench.config.degradation_default import read_fetched
 from bench.config.profile import load_profile, packaged_profiles
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
+from bench.store.run_info import RunInfo, settings_of_runs
+from generators.weights import fetch_command, find_in_weights_dir, find_weights, required_weights
+from generators.weights.locations import find_damaged_weights
 from metrics.failures.accuracy import find_accuracy, sum_accuracy
 from metrics.failures.rules import FAILURE_KINDS, find_degradation_metric
 from metrics.stability import DEGRADATION, ONSET_METRICS
@@ -82,14 +87,34 @@ def describe_accuracy_by_length(records: Sequence[Record], rows: Sequence[TableR
     return list(dict.fromkeys(sentences))
 
 
-def advise_on_detector(records: Sequence[Record]) -> str:
-    """Advise to download DINOv2 if videos were scored with the fallback. "" if they were not.
+def advise_on_detector(records: Sequence[Record], info: RunInfo) -> str:
+    """Advise to download or select DINOv2 if videos were scored with the fallback. "" if they were not.
 
     The sentence has no figure of its own, because `describe_accuracy_by_length` gives those for the same videos.
     """
     if not any(map(_uses_fallback, records)):
         return ""
-    return "DINOv2 is more accurate: run `python -m bench fetch degradation` (90 MB), and score into a new folder."
+    weights_dir = _find_dinov2_weights_dir(info)
+    command = without_backticks(fetch_command([DEGRADATION], weights_dir or ""))
+    if weights_dir is None:
+        return f"DINOv2 is more accurate: run `{command}` (90 MB), and score into a new folder."
+    return (  # `fetch` contacts no server for files that match their pinned hashes.
+        f"DINOv2 is more accurate, and its weights are already on this machine: select them with `{command}`, which "
+        "works offline, and score into a new folder."
+    )
+
+
+def _find_dinov2_weights_dir(info: RunInfo) -> str | None:
+    """Return the `--weights-dir` with an intact copy of DINOv2, "" for the Hub cache, or None if there is no copy."""
+    (entry,) = required_weights(DEGRADATION)
+    folders = [str(settings.get("run", {}).get("weights_dir", "")) for settings in settings_of_runs(info)]
+    if fetched := read_fetched():
+        folders.append(fetched[1])
+    for weights_dir in ("", *filter(None, folders)):
+        path = find_in_weights_dir(entry, weights_dir) if weights_dir else find_weights(entry)
+        if path is not None and not any(find_damaged_weights(path, entry)):
+            return weights_dir
+    return None
 
 
 def _uses_fallback(record: Record) -> bool:

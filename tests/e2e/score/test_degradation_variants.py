@@ -1,7 +1,13 @@
 """Which variant of `degradation` the commands use, and that tables never mix the variants."""
 
+import hashlib
+import re
+import shlex
+from pathlib import Path
+
 import numpy as np
 import pytest
+from msgspec.structs import replace
 
 from bench import Monitor, compare, run, score
 from bench.analysis.records.sources import gather
@@ -11,7 +17,7 @@ from bench.errors import ConfigError
 from bench.reporting.terminal.summary import format_run_summary
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
-from generators.weights import find_entry, find_weights
+from generators.weights import find_entry, find_weights, hub_snapshot, weights_table
 from metrics.stability.variants import DINOV2, PIXELS, SIGLIP, TEXTURE
 from tests.support.commands import call
 from tests.support.copying_program import write_clip, write_profile
@@ -19,6 +25,7 @@ from tests.support.hub import Hub, accept_mock_files, use_hub
 
 STABILITY = ["degradation", "stagnation", "stable_time"]
 SERIAL = {"executor": "serial", "cache": False}
+EMPTY_CHECKPOINT = (2).to_bytes(8, "little") + b"{}"
 WEIGHTS = [find_entry(DINOV2), find_entry(SIGLIP)]
 
 
@@ -128,6 +135,31 @@ def test_score_and_report_advise_the_download_only_while_the_fallback_is_in_use(
     assert count_advice("gate", "--profile", "gate") == 0
     assert call("fetch", "degradation") == 0
     assert count_advice("dinov2") == 0
+
+
+@pytest.mark.parametrize("place", ["", "copied weights"])
+def test_copied_weights_are_selected_offline_instead_of_downloaded(tmp_path, score_into, monkeypatch, place):
+    weights_dir = str(tmp_path / place) if place else ""
+    store = Store(score_into("fallback", set={"run.weights_dir": weights_dir}))
+    assert "90 MB" in format_run_summary(store)
+
+    files = {"config.json": b'{"model_type": "dinov2"}', "model.safetensors": EMPTY_CHECKPOINT}
+    entry = replace(WEIGHTS[0], sha256={name: hashlib.sha256(content).hexdigest() for name, content in files.items()})
+    table = tuple(entry if other == WEIGHTS[0] else other for other in weights_table())
+    monkeypatch.setattr("generators.weights.locations.weights_table", lambda: table)
+    folder = Path(weights_dir, entry.repository) if place else hub_snapshot(entry.repository, entry.revision)
+    folder.mkdir(parents=True)
+    (folder / "config.json").write_bytes(files["config.json"])
+    (folder / "model.safetensors").write_bytes(EMPTY_CHECKPOINT[:5])
+    assert "90 MB" in format_run_summary(store)
+
+    (folder / "model.safetensors").write_bytes(EMPTY_CHECKPOINT)
+    summary = " ".join(format_run_summary(store).split())
+    assert "90 MB" not in summary
+    command = re.search("already on this machine.*?`python -m bench (.*?)`", summary)[1]
+    monkeypatch.setattr("generators.weights.download.repository_info", lambda *_: pytest.fail("contacted the Hub"))
+    assert call(*shlex.split(command)) == 0
+    assert variants_in(score_into("selected")) == {DINOV2}
 
 
 def test_breaks_checks_the_subject_with_the_fetched_network(tmp_path, score_into, monkeypatch):
