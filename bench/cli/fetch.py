@@ -16,6 +16,8 @@ from bench.errors import BenchError, ConfigError
 if TYPE_CHECKING:
     from generators.weights import Weights
 
+MOVIEGEN_PROFILE = "moviegen-128"
+
 
 @click.command(
     cls=Command,
@@ -36,6 +38,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...], 
     """Download the pretrained weights of the methods or metrics NAME.
 
     `table1` stands for all that Table 1 needs: the first chunk's model, the paper's nine models, mawe and clip.
+    `moviegen-128` stands for the metrics of that profile.
     A method with `based_on` stands for its parent. No other command downloads weights.
     """
     from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model
@@ -43,7 +46,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...], 
     from generators.weights.download import fetch_weights
     from metrics.stability.variants import DINOV2
 
-    names = _replace_subclasses(_expand_table_1(names), plugins)
+    names = _replace_subclasses(_expand_moviegen(_expand_table_1(names)), plugins)
     _check_names(names)
     custom_models = _read_custom_models(names, overrides)
     variants = _select_degradation_variants(custom_models)
@@ -91,17 +94,34 @@ def _describe_failure(repository: str, error: Exception) -> str:
 def _expand_table_1(names: tuple[str, ...]) -> tuple[str, ...]:
     """Replace `table1` with its members, and announce their size, because `--metrics table1` means only the metrics."""
     from bench.config.catalog import PAPER_MODELS, TABLE_1_GROUP
-    from generators.weights import required_weights
 
     if TABLE_1_GROUP not in names:
         return names
     members = ("mawe", "clip", "first_chunk", *PAPER_MODELS)
-    sizes = {weights.repository: weights.size_gb for name in members for weights in required_weights(name)}
     log_message(
-        f"Table 1's models and metrics take about {sum(sizes.values()):.0f} GB. "
+        f"Table 1's models and metrics take about {_sum_sizes(members):.0f} GB. "
         "To score your own videos, `fetch mawe clip` is enough."
     )
     return (*members, *(name for name in names if name != TABLE_1_GROUP))
+
+
+def _expand_moviegen(names: tuple[str, ...]) -> tuple[str, ...]:
+    """Replace `moviegen-128` with the profile's metrics that need weights, and announce their size."""
+    from bench.config.profile import load_profile
+    from generators.weights import required_weights
+
+    if MOVIEGEN_PROFILE not in names:
+        return names
+    members = [metric for metric in load_profile(MOVIEGEN_PROFILE).run.metrics if required_weights(metric)]
+    log_message(f"The metrics of {MOVIEGEN_PROFILE} take about {_sum_sizes(members):.0f} GB.")
+    return (*members, *(name for name in names if name != MOVIEGEN_PROFILE))
+
+
+def _sum_sizes(names: Sequence[str]) -> float:
+    """Return the GB that methods and metrics need. Weights that they share count once."""
+    from generators.weights import required_weights
+
+    return sum({weights.repository: weights.size_gb for name in names for weights in required_weights(name)}.values())
 
 
 def _replace_subclasses(names: tuple[str, ...], plugins: Sequence[str]) -> tuple[str, ...]:
@@ -126,7 +146,8 @@ def _check_names(names: Sequence[str]) -> None:
 
     for name in names:
         if not required_weights(name):
-            available = sorted({TABLE_1_GROUP, *(method for weights in weights_table() for method in weights.methods)})
+            listed = {method for weights in weights_table() for method in weights.methods}
+            available = sorted({TABLE_1_GROUP, MOVIEGEN_PROFILE, *listed})
             raise ConfigError(
                 f"nothing to fetch for {name!r}. Weights are available for: {', '.join(available)}. "
                 "If a plugin file bases this method on one of them, pass --plugin FILE.py"
@@ -190,6 +211,7 @@ def _make_default_variant(variant: str, weights_dir: str) -> None:
 def _suggest_other_flow(missing: Sequence[Weights]) -> list[str]:
     """Suggest substitutes for RAFT weights that failed to download: a checkpoint that the user has, and then DIS."""
     from bench.config.catalog import find_plugins
+    from metrics.flow import DIS_WARNING
     from metrics.flow.estimators import ESTIMATORS
 
     metrics = find_plugins().metrics
@@ -199,8 +221,5 @@ def _suggest_other_flow(missing: Sequence[Weights]) -> list[str]:
     hints = ["`score --flow-weights FILE` accepts any RAFT checkpoint, such as the RAFT authors' raft-things.pth"]
     supported = [name for name in dict.fromkeys(affected) if "dis" in getattr(metrics[name].cls, "flows", ESTIMATORS)]
     if supported:
-        hints.append(
-            f"Without one, `score --flow dis` computes {join_words(supported)}. "
-            "DIS mistakes flicker for motion, so it can rank models differently"
-        )
+        hints.append(f"Without one, `score --flow dis` computes {join_words(supported)}. {DIS_WARNING}")
     return hints

@@ -5,6 +5,9 @@ from __future__ import annotations
 VBENCH_ESTIMATORS = ("raft_large", "mini")
 """Estimators that the dynamic degree and the static filter accept. "mini" is a toy substitute for RAFT."""
 
+DIS_WARNING = "DIS mistakes flicker for motion, so it can rank models differently"
+"""The caveat of every message that suggests or reports `--flow dis`."""
+
 NON_FINITE_FLOW_REASON = "the optical flow is not finite; check the flow network's weights and precision"
 """The reason given for a score that is undefined because the flow contains NaN or infinity."""
 

@@ -23,6 +23,7 @@ from msgspec.structs import replace
 
 from baselines.svd import Svd
 from bench.cli import cli, main
+from bench.config.profile import load_profile
 from bench.config.settings import with_local_weights
 from bench.errors import ConfigError
 from generators.api import InitialChunk, Request
@@ -31,6 +32,7 @@ from generators.weights.download import fetch_weights
 from generators.weights.large_files import download_in_ranges
 from generators.weights.locations import hub_snapshot
 from tests.mock_hub.table1 import table1_files
+from tests.support.commands import call
 from tests.support.hub import COMMIT, Hub, use_hub
 
 (SVD,) = required_weights("svd")
@@ -467,6 +469,15 @@ def test_failed_flow_download_suggests_another_checkpoint_before_dis(
     assert suggestion
     assert "--flow dis" not in before
     assert ("--flow dis" in after) is suggests_dis
+
+
+def test_fetch_moviegen_128_downloads_the_weights_of_its_metrics(monkeypatch, capsys):
+    fetched = []
+    monkeypatch.setattr("generators.weights.download.fetch_weights", lambda entry, _: fetched.append(entry))
+    assert call("fetch", "moviegen-128") == 0
+    needed = [entry for metric in load_profile("moviegen-128").run.metrics for entry in required_weights(metric)]
+    assert fetched == needed
+    assert f"about {sum(entry.size_gb for entry in fetched):.0f} GB" in capsys.readouterr().err
 
 
 def test_metrics_load_pretrained_weights_from_the_weights_dir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import NamedTuple
 
+from bench._compat.moviegen_format import with_moviegen_format
 from bench._compat.native_formats import with_stated_formats
 from bench._system.console import pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
@@ -202,7 +203,7 @@ def _without_empty_columns(info: RunInfo, records: Sequence[Record]) -> RunInfo:
 
 def _upgrade_run_info(info: RunInfo) -> RunInfo:
     """Apply `FORMERLY_RANKED_METRICS` and `STORED_LABELS` to the description of a run."""
-    info = replace(info, settings=upgrade_table_1(info.settings))
+    info = replace(info, settings=with_moviegen_format(upgrade_table_1(info.settings)))
     metrics = []
     for metric in info.metrics:
         metrics.append(replace(metric, better="neither") if metric.name in FORMERLY_RANKED_METRICS else metric)

@@ -35,6 +35,7 @@ from metrics.alignment.languages import reads_only_english
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
 from metrics.features.hub_models import HUB_PREFIX
+from metrics.flow import DIS_WARNING
 from metrics.motion.moving_stills import count_required_frames
 
 WON_BY_FROZEN_VIDEOS = frozenset(metrics_with_trait("won_by_frozen"))
@@ -240,7 +241,7 @@ def _describe_substitute_models(column: MetricInfo, settings: Sequence[Settings]
         used = join_words([_name_flow(flow) for flow in other_flows])
         warning = f"{display_title(column)} uses {used}; papers use {RAFT}."
         if "dis" in other_flows:
-            warning += " DIS mistakes flicker for motion, so it can rank models differently."
+            warning += f" {DIS_WARNING}."
         yield warning
 
     other_weights = _list_values(settings, "flow_weights", prefix="sha256:")

@@ -35,6 +35,7 @@ from metrics.api import MetricInfo
 from metrics.content import KINDS
 from metrics.failures.time_to_failure import read_checks
 from metrics.features.hub_models import HUB_PREFIX
+from metrics.flow import DIS_WARNING
 from metrics.registry import metric_entry_points
 from metrics.runtime.availability import is_torch_installed
 
@@ -220,8 +221,8 @@ def suggest_substitutes(skipped: Mapping[str, Mapping[str, Any]]) -> list[str]:
     if flow_metrics:
         options = "--flow-weights FILE with any RAFT checkpoint, or else " if is_torch_installed() else ""
         hints.append(
-            f"To score {join_words(sorted(flow_metrics))} without that download, use {options}--flow dis. DIS mistakes "
-            "flicker for motion, so it can rank models differently."
+            f"To score {join_words(sorted(flow_metrics))} without that download, use {options}--flow dis. "
+            f"{DIS_WARNING}."
         )
     lacks_openai_clip = "clip" in skipped and not str(skipped["clip"].get("model")).startswith(HUB_PREFIX)
     if lacks_openai_clip and is_torch_installed():

@@ -107,6 +107,22 @@ def test_every_deviation_is_listed(tmp_path: Path) -> None:
         assert part in text
 
 
+def test_moviegen_128_checks_the_frame_rate_and_the_resolution() -> None:
+    asked = packaged_protocols()["moviegen-128"].asked
+    assert not [*_video_deviations(asked, [(957, 16.0, (832, 480))])]
+    assert [*_video_deviations(asked, [(240, 4.0, (40, 24))])] == ["4 fps, not 16", "videos of 40 × 24, not 832 × 480"]
+
+
+def test_a_moviegen_run_without_these_requirements_is_checked_and_joins_a_new_run(tmp_path: Path) -> None:
+    current = load_profile("moviegen-128").table
+    asked = {key: value for key, value in current["asked"].items() if key not in ("fps", "size")}
+    old = write_scored_run(tmp_path / "old", settings={"table": {**current, "asked": asked}}, rows=("theirs",))
+    new = write_scored_run(tmp_path / "new", "moviegen-128")
+    for stores in ([old], [old, new]):
+        result = build_full_report(gather(stores), ReportOptions()).protocol
+        assert "videos of 16 × 16, not 832 × 480" in result.deviations
+
+
 def test_scores_with_the_protocol_settings_do_not_deviate(tmp_path: Path) -> None:
     catalog, profile = find_plugins(), load_profile("longlive-interactive")
     settings = metric_settings(catalog, profile)
