@@ -6,50 +6,27 @@ method in a profile that extends `modern` inherited from the preset of its name,
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
-from typing import NamedTuple
 
-from bench._system.console import join_words, log_message, muted_messages, split_commas
-from bench.config.catalog import Catalog
+from bench._system.console import join_words, log_message, muted_messages
 from bench.config.presets import load_presets
-from bench.config.profile import Profile
 from bench.config.sections import as_section
 from bench.errors import ConfigError
 from bench.planning.grid import Grid
-from bench.planning.options import RunOptions
-from bench.planning.reuse.stored_videos import adopt_stored_videos, find_default_folder
+from bench.planning.planned_run import PlannedRun
+from bench.planning.reuse.stored_videos import adopt_stored_videos
 from bench.store.run_info import list_video_sets
-from bench.store.store import Store, open_store
-
-
-class PlannedRun(NamedTuple):
-    """The videos of a `run` command, before its results folder is known.
-
-    Attributes:
-        catalog: The available plugins, including the methods that the profile defines.
-        profile: The profile, before a variant of `degradation` is chosen.
-        notes: What the user should know about the plan.
-    """
-
-    grid: Grid
-    catalog: Catalog
-    profile: Profile
-    notes: list[str]
-
+from bench.store.store import Store
 
 Planner = Callable[[Collection[str]], PlannedRun]
 """Plans the command again. The sections with the given names then inherit from their presets."""
 
 
-def open_results_folder(options: RunOptions, planned: PlannedRun, replan: Planner) -> tuple[PlannedRun, Store]:
-    """Return the plan that continues the command's results folder, and that folder."""
-    earlier_plans = list(_plan_with_inheritance(planned, replan))
-    if options.out:
-        store = open_store(options.out)
-    else:
-        store = _find_folder_of_plans([planned, *earlier_plans], split_commas(options.methods))
-
+def keep_inherited_settings(
+    planned: PlannedRun, earlier_plans: Sequence[PlannedRun], store: Store, replan: Planner
+) -> PlannedRun:
+    """Return the plan in which a section still inherits from its preset if the section's stored videos did."""
     kept = set()
     for name, settings in planned.grid.methods.items():
         earlier = next((plan for plan in earlier_plans if plan.grid.methods[name] != settings), None)
@@ -57,7 +34,7 @@ def open_results_folder(options: RunOptions, planned: PlannedRun, replan: Planne
             continue
         preset = planned.catalog.methods[name].root.info.name
         inherited = join_words([key for key, value in earlier.grid.methods[name].items() if value != settings.get(key)])
-        if options.redo != "all" and _is_stored(name, earlier, store):
+        if planned.grid.redo != "all" and _is_stored(name, earlier, store):
             kept.add(preset)
             log_message(
                 f"note: {name} keeps the settings of its stored videos, which inherited {inherited} from the preset "
@@ -71,10 +48,10 @@ def open_results_folder(options: RunOptions, planned: PlannedRun, replan: Planne
     if kept:
         with muted_messages():  # The first plan has logged them.
             planned = replan(kept)
-    return planned, store
+    return planned
 
 
-def _plan_with_inheritance(planned: PlannedRun, replan: Planner) -> Iterator[PlannedRun]:
+def plan_with_inheritance(planned: PlannedRun, replan: Planner) -> Iterator[PlannedRun]:
     """Yield the plans of earlier releases, if a selected method is defined by a section that inherited from a preset.
 
     A section inherited from a preset that 0.11.0 added only if another file stood between it and `modern`.
@@ -95,22 +72,9 @@ def _plan_with_inheritance(planned: PlannedRun, replan: Planner) -> Iterator[Pla
             yield earlier
 
 
-def _find_folder_of_plans(plans: Collection[PlannedRun], selection: Collection[str]) -> Store:
-    """Return the first default folder of these plans that exists, or else the current one of the first plan."""
-    stores = []
-    for planned in plans:
-        for grid in _list_earlier_groups(planned, selection):
-            store = find_default_folder(grid, planned.catalog)
-            if store.exists():
-                return store
-            stores.append(store)
-    return stores[0]
-
-
-def _list_earlier_groups(planned: PlannedRun, selection: Collection[str]) -> Iterator[Grid]:
-    """Yield the grid, and then the grid without the presets that each release added to its groups, the newest first."""
+def list_earlier_groups(planned: PlannedRun, selection: Collection[str]) -> Iterator[Grid]:
+    """Yield the grid without the presets that each release added to its groups, the newest first."""
     grid, catalog = planned.grid, planned.catalog
-    yield grid
     members = [name for name in grid.methods if catalog.methods[name].is_preset and name not in selection]
     added = {name: load_presets()[name].added for name in members}
     for release in sorted(set(added.values()) - {()}, reverse=True):

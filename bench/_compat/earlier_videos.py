@@ -9,7 +9,7 @@ back, and hashes them again. There are four independent conversions:
 - `corrected_settings.revert_corrections` restores the defaults that were wrong.
 - `first_release_settings`, below, restores the names and defaults of release 0.1.0.
 
-`default_folder` uses them to find the folder, and `with_earlier_videos` to find the videos in it.
+`find_earlier_folder` uses them to find the folder, and `with_earlier_videos` to find the videos in it.
 
 Example:
     >>> first_release_settings("i2vgen_xl", {"text_fill": "zero", "weights": "hub:ali-vilab/i2vgen-xl"})
@@ -29,7 +29,6 @@ from bench._compat.corrected_settings import (
     SAME_FRAMES,
     revert_corrections,
 )
-from bench._compat.own_first_frames import revert_shared_start
 from bench._compat.retrained_weights import before_retraining
 from bench._system.console import count_noun, escape_text, join_words
 from bench._system.portability import join_arguments
@@ -46,6 +45,7 @@ from bench.planning.grid import (
     run_name,
     video_keys,
 )
+from bench.planning.planned_run import default_folder, select_folder_settings
 from bench.store.cell import Cell
 from bench.store.records import UNNAMED_RELEASES
 from bench.store.store import Store
@@ -129,23 +129,17 @@ def _flatten(settings: Settings) -> Iterator[tuple[str, Any]]:
             yield name, value
 
 
-def default_folder(grid: Grid, catalog: Catalog) -> str:
-    """Return the default output directory, or the one that an earlier release chose if only that one exists."""
-    folders = [f"results/{name}" for name in dict.fromkeys(_list_run_names(grid, catalog))]
-    return next((folder for folder in folders if Store(folder).exists()), folders[0])
+def find_earlier_folder(grid: Grid, catalog: Catalog) -> str | None:
+    """Return the default folder that an earlier release chose, if it exists and the current default does not."""
+    if Store(default_folder(grid, catalog)).exists():
+        return None
+    folders = [f"results/{name}" for name in dict.fromkeys(_list_earlier_names(grid, catalog))]
+    return next((folder for folder in folders if Store(folder).exists()), None)
 
 
-def _list_run_names(grid: Grid, catalog: Catalog) -> Iterator[str]:
-    """Yield the current name of a run, and then its earlier names. Each step undoes the changes of one more release."""
-    # A user's methods in `baselines/` join the folder of the other methods, whose videos are therefore reused.
-    registered = [name for name in grid.methods if not catalog.methods[name].is_discovered]
-    methods = {
-        name: drop_added_defaults(catalog.methods[name].cls, revert_shared_start(grid, catalog, name))
-        for name in registered or grid.methods
-    }
-    start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
-    yield run_name(grid, methods, start)
-
+def _list_earlier_names(grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield the earlier names of a run. Each step undoes the changes of one more release."""
+    methods, start = select_folder_settings(grid, catalog)
     methods = {name: _without_lora_corrections(settings) for name, settings in methods.items()}
     start = _without_lora_corrections(start)
     yield run_name(grid, methods, start)

@@ -15,8 +15,8 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
-from bench._compat.earlier_presets import PlannedRun, open_results_folder
-from bench._system.console import log_message, muted_messages
+from bench._compat.earlier_presets import keep_inherited_settings, list_earlier_groups, plan_with_inheritance
+from bench._system.console import log_message, muted_messages, split_commas
 from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog, Plugin, find_plugins, find_section
 from bench.config.profile import Overrides, Profile, Settings, is_set_by_user, load_profile, merge_overrides
@@ -52,6 +52,7 @@ from bench.planning.grid import (
     with_plugin_metrics,
 )
 from bench.planning.options import RunOptions, ScoreOptions
+from bench.planning.planned_run import PlannedRun, default_folder
 from bench.planning.programs import describe_incomplete_programs
 from bench.planning.prompt_languages import predict_unreadable_prompts
 from bench.planning.readiness import describe_load_problems
@@ -60,7 +61,7 @@ from bench.planning.requests import describe_unknown_words, describe_unsupported
 from bench.planning.reuse.neighbors import advise_joining_table, note_reusable_run
 from bench.planning.reuse.repair import Repair
 from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored, refuse_report_files
-from bench.planning.reuse.stored_videos import adopt_stored_videos
+from bench.planning.reuse.stored_videos import adopt_stored_videos, find_stored_folder
 from bench.planning.reuse.unkeyed_settings import note_changed_settings, select_unkeyed_settings
 from bench.planning.scoring_settings import (
     has_default_metrics,
@@ -143,7 +144,10 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     planned = plan_run(())
 
     # 2. Open the results folder, whose default name depends on the grid, and keep the settings of its scores.
-    (grid, catalog, settings, notes), store = open_results_folder(options, planned, plan_run)
+    earlier_plans = list(plan_with_inheritance(planned, plan_run))
+    folder = options.out or _find_folder_to_resume([planned, *earlier_plans], split_commas(options.methods))
+    store = open_store(folder or default_folder(planned.grid, planned.catalog))
+    grid, catalog, settings, notes = keep_inherited_settings(planned, earlier_plans, store, plan_run)
     settings = select_variant(settings, catalog, store.info_or_none(), options.overrides, use_fetched=True)
     if not options.metrics and has_default_metrics(settings, options.profile, options.overrides):
         settings = with_dinov2_metrics(settings, catalog, store.info_or_none())
@@ -179,6 +183,15 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 def _find_default_folder(options: RunOptions) -> str:
     with muted_messages():
         return str(prepare_run(replace(options, redo="")).store)
+
+
+def _find_folder_to_resume(plans: Sequence[PlannedRun], selection: Collection[str]) -> str | None:
+    """Return the first existing folder of these plans. `selection` has the names and groups in `--methods`."""
+    for planned in plans:
+        for grid in (planned.grid, *list_earlier_groups(planned, selection)):
+            if folder := find_stored_folder(grid, planned.catalog):
+                return folder
+    return None
 
 
 def _plan_run(options: RunOptions, catalog: Catalog, inherited_presets: Collection[str]) -> PlannedRun:

@@ -7,10 +7,11 @@ from pathlib import Path
 import pytest
 
 from bench._compat.corrected_settings import CORRECTIONS, NORM_CORRECTIONS, SAME_FRAMES, revert_corrections
-from bench._compat.earlier_videos import default_folder, earlier_cell
+from bench._compat.earlier_videos import earlier_cell, find_earlier_folder
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
+from bench.planning.planned_run import default_folder
 from bench.planning.reuse.stored_videos import adopt_stored_videos
 from bench.store.store import Store
 from tests.support.releases import write_run
@@ -43,7 +44,7 @@ def earlier_run(tmp_path, monkeypatch):
 
 
 def test_default_directory_of_the_earlier_release_is_found(earlier_run):
-    assert default_folder(*earlier_run) == f"results/{RELEASED['name']}"
+    assert find_earlier_folder(*earlier_run) == f"results/{RELEASED['name']}"
 
 
 def test_videos_are_kept_or_the_corrected_settings_are_named(earlier_run):
@@ -83,7 +84,7 @@ def test_only_the_pretrained_animatediff_videos_of_release_0_7_are_generated_aga
     folder = Path("results/paper-e22b2ed7")
     write_run(folder, earlier, catalog, "0.7.0")
     grid = plan(catalog, load_profile("paper"), **selection)
-    assert default_folder(grid, catalog) == str(folder)
+    assert find_earlier_folder(grid, catalog) == str(folder)
     _, _, notes = adopt_stored_videos(grid, catalog, Store(folder))
     assert ["per_frame_norm from False to True" in note for note in notes] == [True, True]
 
@@ -108,7 +109,7 @@ def test_videos_of_release_0_10_survive_the_correction_of_the_presets(case, tmp_
     catalog = find_plugins().with_sections(profile.methods)
     cells = tuple(replace(cell, key=key) for cell, key in zip(grid.cells, keys, strict=True))
     write_run(Path(folder), replace(grid, cells=cells), catalog, "0.10.0")
-    assert default_folder(grid, catalog) == folder
+    assert find_earlier_folder(grid, catalog) == folder
     resumed, _, notes = adopt_stored_videos(grid, catalog, Store(folder))
     assert ([cell.key for cell in resumed.cells], notes) == (keys, ())
 

@@ -18,13 +18,14 @@ import msgspec
 
 from baselines.adapters.program.command import KEY_VALUES, Command
 from bench._compat.corrected_settings import explain_regenerated_videos
-from bench._compat.earlier_videos import default_folder, find_related_keys, with_earlier_videos
+from bench._compat.earlier_videos import find_earlier_folder, find_related_keys, with_earlier_videos
 from bench._compat.own_first_frames import keep_own_first_frames
 from bench.config.catalog import CLASS_KEY, Catalog
 from bench.config.profile import Settings
 from bench.errors import ConfigError, CorruptFileError, StoreError
 from bench.planning.changed_files import ignore_new_folders
 from bench.planning.grid import Grid, content_key, identify_generator, pin_settings, resolve_start_settings, with_keys
+from bench.planning.planned_run import default_folder
 from bench.planning.reuse.moved_project import has_moved_with_project, with_moved_videos
 from bench.store.cell import Cell
 from bench.store.cell_names import format_cell_name
@@ -144,18 +145,18 @@ def _take_better_cells(grid: Grid, variant: Grid, method: str, store: Store, inf
     return replace(grid, cells=cells, related_keys=related_keys, earlier_paths=earlier_paths)
 
 
-def find_default_folder(grid: Grid, catalog: Catalog) -> Store:
-    """Return the default results folder, or else the one in which the same videos were begun under another name.
+def find_stored_folder(grid: Grid, catalog: Catalog) -> str | None:
+    """Return the existing folder in which a grid's videos were begun without `--out`, under any default name.
 
     The name is a hash of all settings. It therefore changes if the project moves, or if the user follows the advice to
     raise a limit or to offload a model.
     """
-    default = open_store(default_folder(grid, catalog))
+    default = open_store(find_earlier_folder(grid, catalog) or default_folder(grid, catalog))
     if default.exists():
-        return default
+        return str(default)
     files = sorted(default.path.parent.glob(f"{grid.profile.name}-{'[0-9a-f]' * 8}/run.json"))
     stores = [store for store in (Store(str(file.parent)) for file in files) if _has_same_videos(grid, catalog, store)]
-    return max(stores, key=_count_finished_videos, default=default)
+    return str(max(stores, key=_count_finished_videos)) if stores else None
 
 
 def _has_same_videos(grid: Grid, catalog: Catalog, store: Store) -> bool:

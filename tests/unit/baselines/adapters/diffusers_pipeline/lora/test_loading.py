@@ -8,11 +8,12 @@ from PIL import Image
 from safetensors.torch import save_file
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
-from bench._compat.earlier_videos import default_folder
+from bench._compat.earlier_videos import find_earlier_folder
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.settings import drop_added_defaults, resolve_settings
 from bench.planning.grid import plan, run_info
+from bench.planning.planned_run import default_folder
 from bench.store.store import Store
 from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed
@@ -165,7 +166,7 @@ def test_videos_from_before_a_stored_alpha_was_applied_are_not_reused(tmp_path):
     (tmp_path / "adapter_config.json").write_text('{"r": 2, "lora_alpha": 1}')
     assert plan_video() != without_alpha
     assert plan_video("methods.mine.lora_config_scale=1") == without_alpha
-    assert default_folder(plan_grid(), catalog) == folder, "the videos of other models stay valid"
+    assert find_earlier_folder(plan_grid(), catalog) == folder, "the videos of other models stay valid"
 
 
 def test_videos_from_before_the_final_modulation_of_hunyuan_video_was_corrected_are_not_reused():
