@@ -54,19 +54,29 @@ def is_built_in_class(cls: type[Any]) -> bool:
 
 
 def apply_declared_defaults(cls: type[Any], parent: type[Any], section: Settings) -> Settings:
-    """Return a parent's section for a subclass, whose own defaults take precedence. Tables are merged by key."""
+    """Return a parent's section for a subclass, whose own defaults take precedence.
+
+    A field that the subclass declares again is one of three cases:
+
+    - A table is merged by key: the subclass's default over the section, and the section over the parent's default.
+    - `dtype` is written into the section, because a mere default would yield to `[run]`.
+    - Any other field is removed from the section, so that the subclass's default applies.
+    """
     renamed = getattr(cls, "renamed", {})
     inherited = {renamed.get(name, name): value for name, value in section.items()}
     fields, defaults, parent_defaults = _get_fields(cls), get_defaults(cls), get_defaults(parent)
     declared = {}
     for name, parent_field in _get_fields(parent).items():
-        if fields.get(name) is parent_field:
+        is_redeclared = fields.get(name) is not parent_field
+        if not is_redeclared:
             continue
         is_setting = name in defaults and fields[name].init and not name.startswith("_")
-        if is_setting and isinstance(defaults[name], dict) and isinstance(parent_defaults.get(name), dict):
+        is_table = is_setting and isinstance(defaults[name], dict) and isinstance(parent_defaults.get(name), dict)
+        is_dtype = is_setting and name == "dtype"
+        if is_table:
             inherited = merge_tables({name: parent_defaults[name]}, inherited)
             declared[name] = defaults[name]
-        elif is_setting and name == "dtype":  # As a mere default, it would yield to `[run]`.
+        elif is_dtype:
             declared[name] = defaults[name]
         else:
             inherited.pop(name, None)

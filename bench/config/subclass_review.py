@@ -41,11 +41,11 @@ def _note_missed_settings(plugin: Plugin[Any], profile: Profile, settings: Setti
     if is_built_in_class(cls) or not parents or "info" not in vars(cls):
         return
     parent = parents[0]
-    offered = select_inherited_section(parent, parent, profile.methods)
-    inherited = select_inherited_section(plugin.cls, parent, profile.methods)
-    expected = read_section(plugin.cls, inherit_section(inherited, find_section(plugin, profile))).values
-    names = [name for name in offered if name in inherited and name in settings]
-    if missed := [name for name in names if not _has_value(settings[name], expected[name])]:
+    parent_settings = select_inherited_section(parent, parent, profile.methods)
+    inheritable = select_inherited_section(plugin.cls, parent, profile.methods)
+    values_if_based_on = read_section(plugin.cls, inherit_section(inheritable, find_section(plugin, profile))).values
+    names = [name for name in parent_settings if name in inheritable and name in settings]
+    if missed := [name for name in names if not _has_value(settings[name], values_if_based_on[name])]:
         yield (
             f"note: {cls.info.name} is a subclass of {parent.info.name}, but does not get these settings of "
             f"[methods.{find_base_class(parent).info.name}]: {join_words(missed)}. "

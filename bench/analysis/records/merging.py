@@ -97,13 +97,7 @@ def _merge_two_runs(first: RunRecords, other: RunRecords, first_label: str, othe
                 places[record.key] = other.places[record.key]
             continue
         name = names[record.method]
-        title = record.title
-        if record.method in matches:
-            title = first_titles.get(name, title)
-        elif name != record.method:
-            title += f" ({other.info.name})"
-            if title in first_titles.values():
-                title = f"{record.title} of {other_label}"
+        title = _choose_title(record, name, matches, first_titles, other.info.name, other_label)
         records[record.key] = replace(record, method=name, title=title)
         places[record.key] = other.places[record.key]
 
@@ -113,6 +107,18 @@ def _merge_two_runs(first: RunRecords, other: RunRecords, first_label: str, othe
     definitions = {names[row]: other.definitions[row] for row in names if row in other.definitions}
     merged = RunRecords(info, tuple(records.values()), places, notes, definitions={**definitions, **first.definitions})
     return replace(merged, merge_warnings=(*first.merge_warnings, *warnings))
+
+
+def _choose_title(
+    record: Record, name: str, matches: Collection[str], first_titles: Mapping[str, str], run_name: str, run_label: str
+) -> str:
+    """Return the title of a record of the second run, whose model has this name in the merged run."""
+    if record.method in matches:  # Both runs have this model.
+        return first_titles.get(name, record.title)
+    if name == record.method:  # No other model has its name.
+        return record.title
+    title = f"{record.title} ({run_name})"
+    return f"{record.title} of {run_label}" if title in first_titles.values() else title
 
 
 def _has_video_file(run: RunRecords, key: str) -> bool:
