@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 from collections.abc import Collection, Sequence
 from functools import cache
@@ -12,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bench._system.console import log_message, print_output, split_commas
+from bench._system.portability import quote_argument
 from bench.cli.advice import after_redo, format_command, format_retry_command
 from bench.cli.help import Command
 from bench.cli.options import (
@@ -107,7 +107,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
         _log_advice(work, summary)
         bundle = work.grid.profile.whole_table
         if bundle and not run_options.prompts and Path(bundle).is_file():
-            command = f"python -m bench report {shlex.quote(bundle)} --out page"
+            command = f"python -m bench report {quote_argument(bundle)} --out page"
             log_message(f"For precomputed results on all prompts: {command}")
         if not quiet and (table := _format_table(work, screen, requested)):
             print_output(table if screen.details else f"\n{table}")

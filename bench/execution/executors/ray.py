@@ -42,6 +42,7 @@ from bench.config.environment import temporary_env
 from bench.config.profile import RunSettings
 from bench.errors import BenchError, ConfigError
 from bench.execution.executors.budget import ACTIVATION_BYTES, WITH_TORCH, count_fitting_workers
+from bench.planning.readiness import GIGABYTE
 
 POLL_SECONDS = 2.0
 """The interval at which the cluster is checked for capacity for more workers."""
@@ -57,8 +58,6 @@ AUTOSCALER_STATUS = b"__autoscaling_status"
 
 MULTI_NODE_VARIABLE = "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER"
 """Despite its name, this variable switches Ray between one machine ("0") and several on every platform."""
-
-GIGABYTE = 1e9
 
 
 class Cluster:
