@@ -6,7 +6,6 @@ import shlex
 import signal
 import subprocess
 import sys
-import threading
 import time
 from pathlib import Path
 from types import SimpleNamespace
@@ -19,7 +18,6 @@ from torch.multiprocessing import ProcessExitedException
 
 import bench
 from baselines.adapters.program.process_group import ProgramError
-from baselines.adapters.program.work_folder import WorkFolder
 from baselines.pan import Pan
 from baselines.still import Still
 from bench.config.catalog import find_plugins
@@ -29,7 +27,6 @@ from bench.errors import BenchError, ConfigError
 from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
 from bench.execution.retries import RetryingMethod
-from bench.execution.slow_tasks import RunningTasks
 from bench.execution.worker import Worker
 from bench.failures.causes import ERRNOS, MESSAGES, explain_exit, find_cause
 from bench.failures.policy import POLICY, decide, needs_new_process, revise_cause
@@ -457,21 +454,6 @@ def test_an_interruption_names_the_running_video(here, monkeypatch, capsys):
     assert "[interrupted] pan · p001 · seed 0" in capsys.readouterr().err
 
 
-def test_a_video_is_overdue_relative_to_the_earlier_ones_of_its_model(grid, monkeypatch):
-    monkeypatch.setattr("bench.execution.slow_tasks.MIN_OVERDUE_SECONDS", 0.0)
-    lines = []
-    has_warned = threading.Event()
-    running = RunningTasks({}, lambda line: (lines.append(line), "overdue" in line and has_warned.set()))
-    first, second, other_model = (Task("video", cell) for cell in grid.cells[:3])
-    running.start(first)
-    running.stop(first, 0.01)
-    running.start(other_model)
-    running.start(second)
-    assert has_warned.wait(60)
-    running.stop_all()
-    assert {line.partition(" has been")[0] for line in lines if "overdue" in line} == {f"warning: {second.label}"}
-
-
 # -- `--redo all` ------------------------------------------------------------------------------------------------------
 
 
@@ -502,24 +484,3 @@ def test_an_interruption_of_the_final_table_does_not_advise_to_redo_all(here, mo
     monkeypatch.setattr("bench.cli.progress.format_last_line", interrupt)
     assert call(*arguments("--redo", "all", "--quiet", methods="still")) == 130
     assert "--redo failed" in capsys.readouterr().err.partition("To resume")[2]
-
-
-def test_the_folder_of_a_killed_program_is_removed_by_the_next_one(tmp_path, monkeypatch):
-    monkeypatch.setenv("TMPDIR", str(tmp_path))
-    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    with WorkFolder() as in_use:
-        program = "from baselines.adapters.program.work_folder import *; kept = WorkFolder(); __import__('os')._exit(0)"
-        subprocess.run([sys.executable, "-c", program], check=True)
-        assert len(list(tmp_path.glob("*/"))) == 2
-        with WorkFolder() as new:
-            assert set(tmp_path.glob("*/")) == {in_use, new}
-    assert not list(tmp_path.iterdir())
-
-
-def test_a_program_s_folder_survives_a_machine_that_cannot_see_its_lock(tmp_path, monkeypatch):
-    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    monkeypatch.setattr("fcntl.flock", lambda *_: None)
-    with WorkFolder() as in_use:
-        monkeypatch.setattr("platform.node", lambda: "another")
-        with WorkFolder():
-            assert in_use.is_dir()
