@@ -74,6 +74,7 @@ from bench.analysis.sentences.footnotes import (
     write_footnotes,
 )
 from bench.analysis.sentences.formulas import explain_formulas
+from bench.analysis.sentences.identical_videos import describe_identical_models
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list
 from bench.analysis.sentences.scope import describe_shortening
@@ -113,7 +114,7 @@ class Report:
         title: The heading of the page. Empty for the name of the run.
         highlight: The method that the figures emphasize, or empty.
         duration_note: The caveat that the videos were cut to their common duration, or empty.
-        warnings: The caveats on the protocol and on outdated scores, which the scorecard repeats.
+        warnings: The caveats on identical videos, the protocol and outdated scores, which the scorecard repeats.
         uncut_results: The results before that cut, or None if there was no cut.
         review: The result of the blind review, or None if there are no answers.
         variants: The built-in variants of the paper's models. See `set_variants_apart`.
@@ -570,7 +571,7 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
     if protocol is not None:
         published = protocol_table(protocol, whole_results, report.rows, column_titles)
         warnings = (*published.caveats, *warnings)
-    warnings = (*sources.hidden_notes, *warnings)
+    warnings = (*describe_identical_models(sources), *sources.hidden_notes, *warnings)
     remarks = [
         *_as_notes([*common.sources.notes, *missing]),
         *_as_notes(describe_detector_agreement(results.records), CUT_DETECTORS),
