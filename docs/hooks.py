@@ -53,6 +53,9 @@ SEARCH_BOOSTS = {
 MARK = re.compile(r"<!-- generated: (?P<section>[\w ]+) -->")
 """Matches the place in a page where a generated section is inserted."""
 
+UNLINKED_METRIC = re.compile(r"^- `(\w+)`", re.M)
+"""Matches an entry of the list of metrics whose card only the site renders. A git host would show raw TOML."""
+
 CODE_OR_LINK = re.compile(r"^```.*?^```|\[(?P<text>[^\]]*)\]\((?P<path>[^)#:\s]+)(?P<anchor>#[^)\s]*)?\)", re.M | re.S)
 """Matches a relative link, or a whole code block so that the links inside it are skipped."""
 
@@ -131,6 +134,8 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
     """Adapt a page's links, set its search rank, and insert the generated sections at their marks."""
     if page.file.src_uri in SEARCH_BOOSTS:
         page.meta["search"] = {"boost": SEARCH_BOOSTS[page.file.src_uri]}
+    if page.file.src_uri == "reference/metrics.md":
+        markdown = UNLINKED_METRIC.sub(r"- [`\1`](../../metrics/cards/\1.toml)", markdown)
     markdown = CODE_OR_LINK.sub(lambda match: rewrite_link(match, page.file.src_uri), markdown)
     markdown = replace_section(markdown, "functions", PYTHON_REFERENCE)
     sections = {

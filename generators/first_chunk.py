@@ -47,6 +47,7 @@ class FirstChunk(ImageVaeSettings):
     Attributes:
         weights: location of a `TextToVideoSDPipeline` folder (see `generators.weights.resolve_weights`).
         scheduler: class name of a diffusers scheduler; empty to use the checkpoint's scheduler.
+        num_inference_steps: number of denoising steps.
         guidance_scale: classifier-free guidance scale; 1 or less disables guidance.
         negative_prompt: prompt of the unconditional branch.
         num_frames: number of frames in a chunk.
@@ -54,6 +55,7 @@ class FirstChunk(ImageVaeSettings):
         base_width: native width of the model in pixels; a multiple of 8.
         refiner: location of the refiner's weights; empty to use bicubic resizing instead.
         refiner_start: timestep, out of 1000, at which the refiner starts denoising.
+        refiner_steps: number of denoising steps of the refiner.
         refiner_guidance_scale: the refiner's guidance scale; 1 or less disables guidance and halves the cost.
         canvas_height: height in pixels of the refiner's canvas. The frame is centered on it and padded with black.
         canvas_width: width in pixels of the refiner's canvas.

@@ -91,6 +91,7 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
     Attributes:
         weights: Location of VideoCrafter2's `model.ckpt` (or its folder), or of a folder with `unet/`.
         height: Native height in pixels; 0 uses the requested height.
+        width: Native width in pixels; 0 uses the requested width.
         num_inference_steps: Number of DDIM steps. The uniform schedule needs a divisor of 1000.
         fps: Frame rate that the model is conditioned on.
         schedule: One of `SCHEDULES`. Must match the schedule that the model was trained with.

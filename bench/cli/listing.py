@@ -1,32 +1,42 @@
-"""Build the tables that `list` prints."""
+"""Build the tables and descriptions that `list` prints."""
 
-import inspect
+import dataclasses
 import json
 import re
 from collections.abc import Mapping
+from typing import Any
 
 from bench._system.console import join_words
+from bench._system.portability import quote_argument
+from bench.cli.card_text import format_card
+from bench.cli.docstrings import read_public_functions, read_setting_descriptions, read_summary
 from bench.config.catalog import Catalog, Plugin, find_section, strip_description
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Profile, RunSettings, Settings, load_profile, packaged_profiles
 from bench.config.protocol import VideoRequirements, get_protocol
 from bench.config.settings import resolve_settings, shared_settings
+from bench.config.typed_values import get_defaults
 from bench.errors import BenchError
 from bench.inputs.prompt_lists import list_packaged_sets, load_prompts
 from bench.planning.readiness import describe_weight_problems
 from bench.planning.requests import has_toy_weights
 from bench.reporting.terminal.screen import detect_screen
-from generators.api import MethodInfo
+from generators.api import MethodInfo, list_parent_methods
+from generators.supervision.redaction import redact_settings
 from generators.weights import Weights, required_weights
 from metrics.api import MetricInfo
 from metrics.cards import QUESTIONS, load_cards, metrics_for_question
-from metrics.failures.rules import FAILURE_KINDS
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.stability import DEGRADATION
 
 Rows = list[tuple[str, ...]]
 
 UNKNOWN = "unknown"
+
+HANGING_INDENT = "      "
+
+SHELL_SAFE_VALUE = re.compile(r'[\w.+-]+|"[^ "$`!\\]*"')
+"""A number, a word, or a string without spaces in which a shell expands nothing."""
 
 
 def list_methods(catalog: Catalog, profile: Profile) -> Rows:
@@ -104,27 +114,61 @@ def describe_selection(catalog: Catalog, name: str) -> str:
     selected = catalog.choose_metrics([name])
     if name != TIME_TO_FAILURE.name or name in catalog.metrics:
         return "\n\n".join(describe_metric(catalog.metrics[metric]) for metric in selected)
-    causes = ", ".join(kind.noun for kind in FAILURE_KINDS.values())
-    details = f"Causes: {causes}.", f"It is derived from {join_words(selected)}, and has no settings of its own."
-    lines = [f"{name}: {TIME_TO_FAILURE.definition}"]
-    for text in details:
-        lines.append(detect_screen().fill(text, "  ", "      "))
-    return "\n".join(lines)
+    screen = detect_screen()
+    settings = screen.fill(f"It is derived from {join_words(selected)}, and has no settings of its own.", "  ", "  ")
+    card = format_card(load_cards()[name], screen)
+    return "\n\n".join([f"{name}: {TIME_TO_FAILURE.definition}", *card, f"Settings:\n{settings}"])
 
 
 def describe_metric(plugin: Plugin[MetricInfo]) -> str:
-    """Return a metric's definition, and its settings with their defaults and their descriptions from the docstring."""
+    """Return a metric's definition, its card if it is built in, and its settings with their defaults."""
     name = plugin.info.name
-    meanings: dict[str, str] = {}
-    for cls in reversed(plugin.cls.__mro__):
-        documented = (inspect.cleandoc(cls.__doc__ or "")).partition("Attributes:\n")[2]
-        meanings |= dict(re.findall(r"^ {4}(\w+): (.+(?:\n {6,}.+)*)", documented, re.MULTILINE))
-    lines = [f"{name}: {plugin.info.definition or plugin.info.title}"]
-    for setting, default in resolve_settings(plugin.cls, {}, {}, f"metrics.{name}").items():
-        meaning = " ".join(meanings.get(setting, "").split())
-        text = f"--set metrics.{name}.{setting}={_format_toml(default)}  {meaning}"
-        lines.append(detect_screen().fill(text, "  ", "      "))
-    return "\n".join(lines)
+    card = format_card(load_cards()[name], detect_screen()) if plugin.is_built_in else []
+    settings = _format_settings(plugin, resolve_settings(plugin.cls, {}, {}, f"metrics.{name}"))
+    return "\n\n".join([f"{name}: {plugin.info.definition or plugin.info.title}", *card, f"Settings:\n{settings}"])
+
+
+def describe_method(plugin: Plugin[MethodInfo], profile: Profile) -> str:
+    """Return a method's summary, its settings with their values in a profile, and the functions to override.
+
+    The class is not instantiated, so a constructor that loads weights does not run.
+    """
+    info, cls, screen = plugin.info, plugin.cls, detect_screen()
+    facts = [read_summary(cls), f"Note: {info.note}." if info.note else ""]
+    facts += [f"Subclass of {name}. {read_summary(parent)}" for name, parent in list_parent_methods(cls).items()]
+    introduction = [f"{info.name}: {info.title}", *(screen.fill(fact, "  ", "  ") for fact in facts if fact)]
+
+    section = strip_description(find_section(plugin, profile))
+    values = resolve_settings(cls, section, shared_settings(profile.run), f"methods.{info.name}")
+    settings = [f"Settings in the profile {profile.name}:", _format_settings(plugin, values)]
+
+    root = plugin.root  # The module of a plugin file has no name that a user could import.
+    location = f"{cls.__name__} in {root.origin}" if root.code else f"{cls.__module__}.{cls.__name__}"
+    functions = [f"A subclass of {location} may override:"]
+    for signature, summary in read_public_functions(cls).items():
+        functions += [f"  {signature}", screen.fill(summary, HANGING_INDENT, HANGING_INDENT)]
+    return "\n\n".join("\n".join(filter(None, lines)) for lines in (introduction, settings, functions))
+
+
+def _format_settings(plugin: Plugin[Any], settings: Settings) -> str:
+    """Return each setting as the option that sets its value, followed by its description. Secrets are hidden."""
+    screen = detect_screen()
+    descriptions = read_setting_descriptions(plugin.cls)
+    values = redact_settings(get_defaults(plugin.cls) | dict(settings))
+    lines = []
+    for field in dataclasses.fields(plugin.cls):
+        if not field.init or field.name.startswith("_"):
+            continue
+        value = _format_toml(values[field.name])
+        if not SHELL_SAFE_VALUE.fullmatch(value):
+            value = quote_argument(value)
+        option = f"--set {plugin.kind}.{plugin.info.name}.{field.name}={value}"
+        description = descriptions.get(field.name, "")
+        if " " in value:  # A line break inside the value would change it.
+            lines += [f"  {option}", screen.fill(description, HANGING_INDENT, HANGING_INDENT)]
+        else:
+            lines.append(screen.fill(f"{option}  {description}", "  ", HANGING_INDENT))
+    return "\n".join(filter(None, lines)) or "  none"
 
 
 def _format_toml(value: object) -> str:
@@ -133,7 +177,7 @@ def _format_toml(value: object) -> str:
         return "{" + ", ".join(f"{_format_toml(key)} = {_format_toml(item)}" for key, item in value.items()) + "}"
     if isinstance(value, list | tuple):
         return "[" + ", ".join(map(_format_toml, value)) + "]"
-    return json.dumps(value, ensure_ascii=False, default=str)
+    return "None" if value is None else json.dumps(value, ensure_ascii=False, default=str)
 
 
 def list_prompt_sets() -> Rows:

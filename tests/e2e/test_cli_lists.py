@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from dataclasses import fields
 from pathlib import Path
 
@@ -10,8 +11,10 @@ import pytest
 
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.cli import main
-from bench.config.catalog import PAPER_MODELS, find_plugins
-from metrics.cards import QUESTIONS
+from bench.config.catalog import PAPER_MODELS, find_plugins, find_section, strip_description
+from bench.config.profile import load_profile
+from bench.config.settings import resolve_settings, shared_settings
+from metrics.cards import QUESTIONS, load_cards
 from tests.support.fake_gpus import report_gpus
 from tests.support.tiny_grid import BRIGHTNESS
 
@@ -56,13 +59,123 @@ def test_metrics_are_grouped_by_question_and_plugins_come_last(
 def test_metric_settings_are_listed_with_default_and_description(capsys: pytest.CaptureFixture[str]) -> None:
     text = " ".join(" ".join(lines(capsys, "list", "metrics", "clip")).split())
     assert '--set metrics.clip.model="ViT-B-32-quickgelu" An open_clip model' in text
-    assert text.count("--set metrics.clip.") == 6
+    assert text.partition("Settings:")[2].count("--set metrics.clip.") == 6
     catalog = find_plugins()
     for name in catalog.choose_metrics(["all"]):
         listed = [line for line in lines(capsys, "list", "metrics", name) if line.startswith("  --set ")]
         settings = [field.name for field in fields(catalog.metrics[name].cls) if field.init]
         assert [line.split("=")[0].rpartition(".")[2] for line in listed] == settings
         assert all(len(line.split()) > 2 for line in listed), name
+
+
+def test_every_metric_prints_its_card_as_plain_text(run_command):
+    output = run_command("list metrics all").out + run_command("list metrics time_to_failure").out
+    headings = ["What it measures:", "Formula:", "Range:", "Source:", "Advice and blind spots:", "Settings:"]
+    assert [line for line in output.splitlines() if line in headings] == headings * len(load_cards())
+    assert not re.search(r"[$\\]|```|\]\(|\*\*|\|---", output)
+    assert "10 log_(10)(255^2 / mean((x - y)^2)) over all frames" in output
+    definition = find_plugins().metrics["mawe"].info.definition
+    assert run_command("list metrics mawe").out.startswith(f"mawe: {definition}\n")
+
+
+def test_plugin_with_the_name_of_a_built_in_metric_gets_no_card(run_command, workdir):
+    Path("mine.py").write_text(BRIGHTNESS.replace('"brightness"', '"stagnation"'))
+    output = run_command("list metrics stagnation --plugin mine.py").out
+    assert "Settings:" in output
+    assert "Formula:" not in output
+
+
+IDEAS = '''
+from dataclasses import dataclass, field
+
+from generators.api import method
+from generators.streaming_t2v.method import StreamingT2V
+
+INFO = dict(paper="", licence="none", continues_start=True)
+
+
+@method(name="faded", title="Faded", based_on="streaming_t2v", **INFO)
+@dataclass(kw_only=True)
+class Faded(StreamingT2V):
+    """Fade the anchor.
+
+    Args:
+        fade (float): Weight of the
+            anchor frame.
+
+    Example:
+        eta: not a description
+    """
+
+    fade: float = 0.5
+    eta: float = 0.25
+
+    def choose_anchor_frame(self, frames):
+        return frames[-1]
+
+
+@method(name="remote", title="Remote", **INFO)
+@dataclass
+class Remote:
+    api_key: str = "open-sesame"
+    env: dict = field(default_factory=lambda: {"PLAIN": "private-value"})
+
+    def __post_init__(self):
+        raise RuntimeError("loads weights")
+
+    def generate(self, request, start):
+        yield start.frames
+'''
+
+
+def test_subclass_is_described_with_inherited_values_and_descriptions(run_command, workdir):
+    Path("ideas.py").write_text(IDEAS)
+    text = " ".join(run_command("list methods faded --plugin ideas.py").out.split())
+    assert text.startswith("faded: Faded Fade the anchor. Subclass of streaming_t2v. ")
+    assert "methods.faded.fade=0.5 Weight of the anchor frame. " in text
+    assert "methods.faded.eta=0.25 DDIM's eta" in text
+    assert 'methods.faded.weights="mini:streaming_t2v"' in text
+    assert re.search(r"Faded in ideas.py may override: .*choose_anchor_frame\(self, frames\) Return", text)
+    pretrained = run_command("list methods faded --plugin ideas.py --profile table1").out
+    assert 'methods.faded.weights="hub:PAIR/StreamingT2V"' in pretrained
+
+
+def test_describing_a_method_hides_secrets_and_runs_no_constructor(run_command, workdir):
+    Path("ideas.py").write_text(IDEAS)
+    output = run_command("list methods remote --plugin ideas.py").out
+    assert 'methods.remote.api_key="<hidden-' in output
+    assert "open-sesame" not in output
+    assert "private-value" not in output
+
+
+def test_preset_is_described_in_a_profile_that_can_run_it(run_command):
+    output = run_command("list methods wan22_i2v_a14b").out
+    assert "Settings in the profile paper:" in output
+    assert 'wan22_i2v_a14b.device="cuda"' in output
+
+
+def test_method_description_spells_out_choices_and_omits_deprecated_names(run_command):
+    text = " ".join(run_command("list methods seine").out.split())
+    assert 'one of "float32", "float16" or "bfloat16"' in text
+    assert " predict_guided(self, " in text
+    assert " guided(" not in text
+
+
+@pytest.mark.parametrize("profile", ["mini", pytest.param("paper", marks=pytest.mark.slow)])
+def test_every_listed_option_has_a_description_and_sets_the_listed_value(run_command, profile):
+    original = load_profile(profile)
+    catalog = find_plugins().with_sections(original.methods)
+    output = run_command(f"list methods {','.join(catalog.methods)} --profile {profile}").out
+    entries = re.findall(r"^  --set (\S+?=(?:'.*'|\".*?\"|\S+))(?=\s)(.*(?:\n {6}.*)*)", output, re.MULTILINE)
+    assert len(entries) == output.count("\n  --set ")
+    options = [shlex.split(option)[0] for option, _ in entries if "not stored" not in option]
+    changed = load_profile(profile, options)
+    for name, plugin in catalog.methods.items():
+        before, after = (
+            resolve_settings(plugin.cls, strip_description(find_section(plugin, each)), shared_settings(each.run), name)
+            for each in (original, changed)
+        )
+        assert after == before
 
 
 def test_protocol_is_listed_with_its_requirements(capsys: pytest.CaptureFixture[str]) -> None:

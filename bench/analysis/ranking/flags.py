@@ -149,7 +149,9 @@ FLAGS: Mapping[FlagKind, Flag] = {
         "text cut {count}", "for {videos}, {detail} read only part of the prompt: the rest exceeds its token limit."
     ),
     FlagKind.FIRST_PROMPT_ONLY: Flag(
-        "first text only", "cannot switch prompts: its videos use only the first prompt of each sequence."
+        "first text only",
+        "cannot switch prompts: its videos use only the first prompt of each sequence. A method that can switch "
+        "must declare `follows_prompts=True`.",
     ),
     FlagKind.REMARK: Flag("{note}", "{note}."),
 }

@@ -91,12 +91,12 @@ def test_metrics_page_lists_every_metric_under_its_question_with_its_use() -> No
     sections = dict(section.split("\n", 1) for section in text.split("\n## ")[1:])
     cards = load_cards()
     for question, heading in QUESTIONS.items():
-        entries = re.findall(r"^- \[`(\w+)`\](.*)", sections[heading], re.MULTILINE)
+        entries = re.findall(r"^- \[?`(\w+)`(.*)", sections[heading], re.MULTILINE)
         assert [name for name, _ in entries] == metrics_for_question(question)
         for name, description in entries:
             use = re.search(r"Start here|to reproduce [\w-]+", description)
             assert (use[0] if use else "").lower() == cards[name].use.lower()
-    assert sorted(re.findall(r"^- \[`(\w+)`\]", text, re.MULTILINE)) == sorted(cards)
+    assert sorted(re.findall(r"^- \[?`(\w+)`", text, re.MULTILINE)) == sorted(cards)
 
 
 def test_command_and_python_references_are_current() -> None:
