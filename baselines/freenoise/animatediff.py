@@ -48,6 +48,11 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
 
     Attributes:
         height: Native height in pixels; 0 uses the requested height.
+        width: Native width in pixels; 0 uses the requested width.
+        num_inference_steps: Number of denoising steps.
+        guidance_scale: Classifier-free guidance scale; 1 or less disables guidance.
+        negative_prompt: Prompt of the unconditional guidance branch.
+        decode_chunk_size: Number of frames decoded at once.
     """
 
     height: int = 512

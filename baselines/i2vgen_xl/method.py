@@ -60,8 +60,11 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
         image_tower: Location of a folder with `feature_extractor/` and `image_encoder/`; empty for those in `weights`.
         vae: Location of an autoencoder folder; empty for the one in `weights`.
         scheduler: Class name of a diffusers scheduler; empty for the one in `weights` (DDIM).
+        num_inference_steps: Number of denoising steps.
+        guidance_scale: Classifier-free guidance scale; 1 or less disables guidance.
         negative_prompt: Prompt of the unconditional guidance branch.
         target_fps: Frame rate that the model is conditioned on.
+        decode_chunk_size: Number of frames decoded at once.
         double_image_latents: Double the encoded image latents, as the pretrained weights expect.
     """
 

@@ -45,6 +45,9 @@ class SparseCtrl(ChunkModel, AnimateDiffSettings):
         adapter_lora: Location of the domain adapter's LoRA file; empty for none.
         adapter_lora_scale: Strength of that LoRA.
         conditioning_frames: Number of conditioning frames. The official recipe uses 4; 1 and 8 are also reasonable.
+        num_inference_steps: Number of denoising steps.
+        guidance_scale: Classifier-free guidance scale; 1 or less disables guidance.
+        negative_prompt: Prompt of the unconditional guidance branch.
         controlnet_conditioning_scale: Weight of the sparse encoder's outputs.
     """
 

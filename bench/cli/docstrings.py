@@ -19,9 +19,10 @@ CONSTANT = re.compile(r"`(?:([\w.]+)\.)?([A-Z][A-Z_]+)`")
 """The optional module and the name of a constant that a description refers to."""
 
 
-def read_summary(cls: type[Any]) -> str:
-    """Return the first paragraph of a class's own docstring, or "" if it has none."""
-    return _first_paragraph(_read_docstring(cls))
+def read_introduction(cls: type[Any]) -> str:
+    """Return a class's own docstring up to its first section, with one line per paragraph or list item."""
+    paragraphs = re.split(r"\n\n+|\n(?=- )", _cut_sections(_read_docstring(cls)).strip())
+    return "\n".join(" ".join(paragraph.split()) for paragraph in paragraphs)
 
 
 def read_setting_descriptions(cls: type[Any]) -> dict[str, str]:
@@ -51,7 +52,8 @@ def read_public_functions(cls: type[Any]) -> dict[str, str]:
         ]
         docstrings = [vars(owner)[name].__doc__ for owner in cls.__mro__ if name in vars(owner)]
         docstring = next(filter(None, docstrings), "")
-        summaries[f"{name}{inspect.Signature(parameters)}"] = _first_paragraph(inspect.cleandoc(docstring))
+        first_paragraph = _cut_sections(inspect.cleandoc(docstring)).partition("\n\n")[0]
+        summaries[f"{name}{inspect.Signature(parameters)}"] = " ".join(first_paragraph.split())
     return summaries
 
 
@@ -61,9 +63,8 @@ def _read_docstring(cls: type[Any]) -> str:
     return "" if docstring.startswith(f"{cls.__name__}(") else inspect.cleandoc(docstring)
 
 
-def _first_paragraph(docstring: str) -> str:
-    introduction = SECTION_HEADING.split(docstring)[0]
-    return " ".join(introduction.partition("\n\n")[0].split())
+def _cut_sections(docstring: str) -> str:
+    return SECTION_HEADING.split(docstring)[0]
 
 
 def _spell_out_choices(description: str, module: str) -> str:

@@ -9,7 +9,7 @@ from typing import Any
 from bench._system.console import join_words
 from bench._system.portability import quote_argument
 from bench.cli.card_text import format_card
-from bench.cli.docstrings import read_public_functions, read_setting_descriptions, read_summary
+from bench.cli.docstrings import read_introduction, read_public_functions, read_setting_descriptions
 from bench.config.catalog import Catalog, Plugin, find_section, strip_description
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Profile, RunSettings, Settings, load_profile, packaged_profiles
@@ -134,9 +134,12 @@ def describe_method(plugin: Plugin[MethodInfo], profile: Profile) -> str:
     The class is not instantiated, so a constructor that loads weights does not run.
     """
     info, cls, screen = plugin.info, plugin.cls, detect_screen()
-    facts = [read_summary(cls), f"Note: {info.note}." if info.note else ""]
-    facts += [f"Subclass of {name}. {read_summary(parent)}" for name, parent in list_parent_methods(cls).items()]
-    introduction = [f"{info.name}: {info.title}", *(screen.fill(fact, "  ", "  ") for fact in facts if fact)]
+    paragraphs = read_introduction(cls).splitlines()
+    for name, parent in list_parent_methods(cls).items():
+        paragraphs += f"Subclass of {name}. {read_introduction(parent)}".splitlines()
+    if info.note:
+        paragraphs.append(f"Note: {info.note}.")
+    introduction = [f"{info.name}: {info.title}", *(screen.fill(text, "  ", "    ") for text in paragraphs)]
 
     section = strip_description(find_section(plugin, profile))
     values = resolve_settings(cls, section, shared_settings(profile.run), f"methods.{info.name}")

@@ -55,6 +55,8 @@ ablation_method = partial(paper_method, licence="none", group="ablations")
 class StreamingT2V(ConditioningMixin, PipelineSettings):
     """Windows of 16 frames conditioned by CAM and APM, refined if the requested resolution exceeds the base model's.
 
+    The number of conditioning frames belongs to the weights. It is not a setting, and changing it requires training.
+
     Attributes:
         weights: location of the streaming network (see `generators.weights.resolve_weights`).
         base_weights: location of the base model, which provides the tokenizer, the noise schedule and any component

@@ -136,6 +136,9 @@ def test_subclass_is_described_with_inherited_values_and_descriptions(run_comman
     assert "methods.faded.eta=0.25 DDIM's eta" in text
     assert 'methods.faded.weights="mini:streaming_t2v"' in text
     assert re.search(r"Faded in ideas.py may override: .*choose_anchor_frame\(self, frames\) Return", text)
+    assert "conditioning frames belongs to the weights" in text
+    assert " get_denoiser(self) " in text
+    assert " prepare_conditioning(self, frames, start) " in text
     pretrained = run_command("list methods faded --plugin ideas.py --profile table1").out
     assert 'methods.faded.weights="hub:PAIR/StreamingT2V"' in pretrained
 
@@ -168,6 +171,7 @@ def test_every_listed_option_has_a_description_and_sets_the_listed_value(run_com
     output = run_command(f"list methods {','.join(catalog.methods)} --profile {profile}").out
     entries = re.findall(r"^  --set (\S+?=(?:'.*'|\".*?\"|\S+))(?=\s)(.*(?:\n {6}.*)*)", output, re.MULTILINE)
     assert len(entries) == output.count("\n  --set ")
+    assert [option for option, description in entries if not description.strip()] == []
     options = [shlex.split(option)[0] for option, _ in entries if "not stored" not in option]
     changed = load_profile(profile, options)
     for name, plugin in catalog.methods.items():

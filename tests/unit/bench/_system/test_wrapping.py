@@ -71,6 +71,8 @@ def test_a_table_wraps_its_cells_and_then_moves_columns_below_their_rows():
         *([name, "--help"] for name in cli.commands),
         *(["list", kind] for kind in ("methods", "metrics", "prompts", "profiles")),
         ["list", "metrics", "clip"],
+        ["list", "metrics", "time_to_failure"],
+        ["list", "methods", "svd"],
         ["score", "--frames", "a word that is no number, and that is long enough to need a second line"],
     ],
     ids=" ".join,
