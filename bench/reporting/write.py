@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 import pandas as pd
 
-from bench._system.console import abbreviate, log_message
+from bench._system.console import abbreviate, log_message, muted_messages
 from bench._system.portability import make_relative
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
@@ -99,7 +99,8 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     folder.write_text("index.html", render(build_video_links(sources, path)))
     folder.remove_stale_files(encode_options(options))
     if options.bundle is not None:
-        page = None if options.compact else render(video_links={})
+        with muted_messages():  # The first page has logged the same messages.
+            page = None if options.compact else render(video_links={})
         bundle.write_bundle(sources, folder, page, options.bundle)
     return path / "index.html"
 

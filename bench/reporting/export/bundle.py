@@ -12,21 +12,26 @@ import hashlib
 import io
 import json
 import zipfile
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from PIL import Image
 
-from bench.analysis.human_eval.export_versions import ORIGINS
-from bench.analysis.human_eval.judgements import read_saved_exports
+from bench._system.console import escape_text, join_words, log_message
+from bench.analysis.human_eval.export_versions import ORIGINS, list_file_names
+from bench.analysis.human_eval.exports import Export
+from bench.analysis.human_eval.judgements import list_own_columns, read_saved_exports
 from bench.analysis.records.reviews import read_stored_reviews
 from bench.analysis.records.sources import Sources
+from bench.inputs.manifest import MANIFEST_SCHEMA
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.reporting.export.redact_paths import PathRedactor, create_redactor
 from bench.reporting.figures.contact_sheets import is_contact_sheet
 from bench.reporting.folder import ReportFolder
+from bench.reporting.html.failures import PUBLIC_URL
 from bench.store.bundles import BUNDLE_FORMAT
+from bench.store.external_videos import NONFINITE_MARK
 from bench.store.json_files import nan_to_none
 from bench.store.mounts import atomic_seekable_write
 from bench.store.records import Record
@@ -44,6 +49,9 @@ FIXED_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 
 COMPACT_DIGITS = 6
 """The significant digits of a series in a compact bundle. Unrounded, the records of Table 1 alone take 26 MB."""
+
+KNOWN_COLUMNS = ("id", "tags", PUBLIC_URL, NONFINITE_MARK[0])
+"""The names in `Record.extra` that the benchmark itself uses, besides those of `MANIFEST_SCHEMA`."""
 
 
 def write_bundle(sources: Sources, report: ReportFolder, page: str | None, target: Path) -> None:
@@ -65,12 +73,47 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str | None, targe
     for record in sources.records:
         shared = redactor.redact_record(round_series(record, COMPACT_DIGITS) if is_compact else record)
         files[f"cells/{record.cell_name}.json"] = encode_json(shared, compact=is_compact)
-    for path, export in read_saved_exports(sources).items():
+    exports = read_saved_exports(sources)
+    for path, export in exports.items():
         export.pop(ORIGINS, None)  # The hashes would confirm a guess of a local path.
         files[f"judgements/{path.name}"] = json.dumps(export, indent=1).encode()
     for review in read_stored_reviews(sources):
         files[review.file_name] = review.to_json().encode()
     write_zip(files, sources.info.name, target)
+    _warn_of_own_columns(sources.records, [Export(path, content) for path, content in exports.items()])
+
+
+def _warn_of_own_columns(records: Sequence[Record], exports: Sequence[Export]) -> None:
+    """Name the columns of the user's tables that a bundle contains, because they may hold personal data."""
+    sentences = []
+    if copied := [name for record in records for name in record.extra if _is_own_column(name, record)]:
+        sentences.append(
+            f"From the prompt list or manifest: {_quote_names(copied)}. To omit a column, delete it there and repeat "
+            "each `run` or `score` command, which computes nothing again."
+        )
+    if tables := {export: columns for export in exports if (columns := list_own_columns(export))}:
+        sentences.append(
+            f"From the answers in {list_file_names(tables)}: "
+            f"{_quote_names(name for columns in tables.values() for name in columns)}. To omit a column, copy each "
+            "table without it, pass the original (or its stored file in judgements/) to `judge --remove`, and import "
+            "the copy. Replace people's names with aliases instead of deleting them."
+        )
+    if sentences:
+        log_message(
+            f"warning: the bundle contains your own columns, which may hold personal data. {' '.join(sentences)} "
+            "Then write the bundle again."
+        )
+
+
+def _is_own_column(name: str, record: Record) -> bool:
+    """Return whether a copied column tells more than the video's path, model, prompt and settings."""
+    if name in KNOWN_COLUMNS or record.extra[name] in ("", record.prompt.text):
+        return False
+    return MANIFEST_SCHEMA.match_loose(name) in ("", "prompt")
+
+
+def _quote_names(names: Iterable[str]) -> str:
+    return escape_text(join_words([f"`{name}`" for name in dict.fromkeys(names)]))
 
 
 def _collect_report(report: ReportFolder, page: str, redactor: PathRedactor) -> dict[str, bytes]:
