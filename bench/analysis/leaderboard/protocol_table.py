@@ -19,6 +19,7 @@ from bench.analysis.metric_names import MAWE
 from bench.analysis.protocols.deviations import find_deviations, has_dimension_tags
 from bench.analysis.protocols.imports import ImportedResults, is_measured
 from bench.analysis.protocols.result_files import MAX_RATING
+from bench.analysis.protocols.suites import OTHER_SUITES, VBENCH_I2V, get_suite
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.records.sources import Sources
@@ -32,7 +33,7 @@ from metrics.aggregation.helios import THRESHOLDS, rating
 from metrics.aggregation.totals import totals
 from metrics.api import MetricInfo
 from metrics.motion.mawe_formulas import Formula
-from metrics.vbench.totals import DIMENSIONS
+from metrics.vbench.totals import DIMENSIONS, QUALITY
 
 MOVING = "moving"
 """The reading of a column that shows the fraction of videos that VBench classifies as dynamic."""
@@ -109,9 +110,18 @@ def find_protocol(sources: Sources) -> Protocol | None:
     imported = sources.imported
     if all(is_same_table(run.get("table", {}), first.get("table", {})) for run in others):
         protocol = read_protocol(sources.info.profile, first.get("table", {}), first.get("published", ()))
-    if imported is not None and (protocol is None or _import_scale(protocol, imported) == 0):
+    if imported is None or not _implies_protocol(imported):
+        return protocol
+    if protocol is None or _import_scale(protocol, imported) == 0:
         return get_protocol(load_profile("helios" if imported.full == MAX_RATING else "vbench"))
     return protocol
+
+
+def _implies_protocol(imported: ImportedResults) -> bool:
+    """Return whether imports follow VBench or Helios. VBench-I2V may write its quality dimensions to separate files."""
+    suites = {get_suite(score) for record in imported.records for score in record.scores.values()}
+    dimensions = {dimension for means in imported.means.values() for dimension in means}
+    return imported.full > 0 and not (VBENCH_I2V in suites and dimensions <= set(QUALITY))
 
 
 def protocol_table(
@@ -198,7 +208,7 @@ def protocol_row(protocol: Protocol, results: Results, row: TableRow) -> Protoco
             columns[name] = _generation_speed(row, column.speed)
         else:
             videos = select_videos(results, row.method, name if protocol.own_prompts else "")
-            columns[name] = _column_mean(results, column, videos)
+            columns[name] = _column_mean(results, column, without_other_suites(results, videos, column.metric))
     imported = []
     for name, mean in _scale_imported_means(protocol, results.sources.imported, row.method).items():
         if name in columns and (columns[name] is None or _is_imported(results, row, protocol.columns[name])):
@@ -218,7 +228,7 @@ def protocol_row(protocol: Protocol, results: Results, row: TableRow) -> Protoco
 
 def _scale_imported_means(protocol: Protocol, imported: ImportedResults | None, method: str) -> dict[str, float]:
     """Return a model's imported means on the scale of a protocol. Empty if they do not fit that scale."""
-    if imported is None:
+    if imported is None or not imported.full:
         return {}
     scale = _import_scale(protocol, imported)
     if not scale:
@@ -237,6 +247,11 @@ def select_videos(results: Results, method: str, dimension: str) -> list[int]:
     if not dimension or not any(map(has_dimension_tags, prompts.values())):
         return [*prompts]
     return [index for index, prompt in prompts.items() if f"{DIMENSION_PREFIX}{dimension}" in prompt.tags]
+
+
+def without_other_suites(results: Results, videos: Sequence[int], metric: str) -> list[int]:
+    """Return the record indices without those whose score was imported from a suite that has no protocol here."""
+    return [index for index in videos if get_suite(results.records[index].scores.get(metric)) not in OTHER_SUITES]
 
 
 def _generation_speed(row: TableRow, speed: str) -> float | None:

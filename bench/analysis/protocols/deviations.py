@@ -13,6 +13,7 @@ from typing import Any
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.hardware import hardware_name, includes_loading
+from bench.analysis.protocols.suites import OTHER_SUITES, get_suite
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import Settings, load_profile, packaged_profiles
@@ -133,6 +134,7 @@ def _explain_empty_column(protocol: Protocol, name: str, records: Sequence[Recor
         return "no video for the dimension's prompts"
     measured = source_metric(column.metric)
     scores = [record.scores[measured] for record in records if measured in record.scores]
+    scores = [score for score in scores if get_suite(score) not in OTHER_SUITES]
     if any(score.status == "skipped" for score in scores):
         return "not measured, for lack of weights"
     if any(score.value is not None for score in scores):

@@ -12,10 +12,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 from statistics import fmean
 
-from bench._system.console import abbreviate, count_noun, normalize_nfc, to_one_line
+from bench._system.console import abbreviate, count_noun, join_words, normalize_nfc, to_one_line
 from bench._system.containers import group_by
 from bench._system.shortening import count_shared_items
 from bench.analysis.protocols.result_files import ResultsFile, check_scale, get_video_scale, load_content, read_results
+from bench.analysis.protocols.suites import OTHER_SUITES, get_suite
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE
 from bench.errors import ConfigError
 from bench.store.json_files import nan_to_none, read_json, write_json
@@ -41,9 +42,11 @@ class ImportedResults:
     Attributes:
         info: The description of the run, with a column for each new dimension.
         records: The records, including the imported scores.
-        means: Imported means by method and dimension, as fractions or ratings.
+        means: Imported means by method and dimension, as fractions or ratings. It has every method with an import,
+            but only the dimensions that a protocol's table may show.
         full: The upper end of the scale of these means, or 0 if there are none.
-        videos: The values behind the means, by method and dimension, and then by record key or unmatched path.
+        videos: The imported values by method, dimension and `ResultsFile.fits_protocols`, and then by record key or
+            unmatched path.
         warnings: Explanations of imported numbers that the tables do not show as their file states them.
     """
 
@@ -51,7 +54,7 @@ class ImportedResults:
     records: tuple[Record, ...]
     means: Mapping[str, Mapping[str, float]]
     full: float = 0.0
-    videos: Mapping[tuple[str, str], Mapping[str, float]] = field(default_factory=dict)
+    videos: Mapping[tuple[str, str, bool], Mapping[str, float]] = field(default_factory=dict)
     warnings: tuple[str, ...] = ()
 
 
@@ -139,16 +142,18 @@ def merge_results(run: ImportedResults, row: str, results: ResultsFile) -> Impor
         names = ", ".join(dict.fromkeys(record.method for record in run.records))
         raise ConfigError(f"--import {row}={results.file}: no finished video of this model. Available: {names}")
     matched = _match_videos(results, finished)
-    if run.means and run.full != results.full:
+    has_only_other_suites = bool(results.suites) and not any(map(results.fits_protocols, results.suites))
+    full = run.full if has_only_other_suites else results.full
+    if run.full not in (0, full):
         problem = "the protocol's table omits the earlier imports, because it cannot mix VBench's and Helios' scales"
-        run = _with_warning(replace(run, means={}, videos={}), results, problem)
+        run = _with_warning(replace(run, means={method: {} for method in run.means}, videos={}), results, problem)
     for model in _select_models(results, finished):
         method = _identify_method(finished, row or model, matched.values(), results)
         for dimension, mean in results.means[model].items():
             run = _add_mean(run, results, matched, method, dimension, mean)
     for dimension in results.videos:
         run = _add_scores(run, results, matched, dimension)
-    return replace(run, full=results.full)
+    return replace(run, full=full)
 
 
 def _with_warning(run: ImportedResults, results: ResultsFile, problem: str) -> ImportedResults:
@@ -172,7 +177,9 @@ def _add_mean(
     run: ImportedResults, results: ResultsFile, matched: Mapping[str, Record], method: str, dimension: str, mean: float
 ) -> ImportedResults:
     """Set a model's mean of one dimension. If earlier files have other videos, the mean covers those too."""
-    earlier = run.videos.get((method, dimension), {})
+    fits_protocols = results.fits_protocols(dimension)
+    key = (method, dimension, fits_protocols)
+    earlier = run.videos.get(key, {})
     added = {}
     for path, value in results.videos.get(dimension, {}).items():
         added[matched[path].key if path in matched else path] = value
@@ -182,8 +189,10 @@ def _add_mean(
     videos = {**earlier, **added}
     if added and len(videos) > len(added):
         mean = fmean(videos.values()) / get_video_scale(dimension)
-    means = {**run.means, method: {**run.means.get(method, {}), dimension: mean}}
-    return replace(run, means=means, videos={**run.videos, (method, dimension): videos})
+    means = dict(run.means.get(method, {}))
+    if fits_protocols:
+        means[dimension] = mean
+    return replace(run, means={**run.means, method: means}, videos={**run.videos, key: videos})
 
 
 def _add_scores(
@@ -198,8 +207,7 @@ def _add_scores(
     for path, value in results.videos[dimension].items():
         if path in matched and not is_measured(matched[path].scores.get(metric)):
             parts = {"dynamic": value} if metric == DYNAMIC_DEGREE else {}
-            settings = {"imported": "VBench-Long" if results.is_long else "VBench"}
-            scores[matched[path].key] = StoredScore(value, parts, settings=settings)
+            scores[matched[path].key] = StoredScore(value, parts, settings={"imported": results.suites[dimension]})
     if not scores:
         return run
 
@@ -207,7 +215,8 @@ def _add_scores(
     if metric not in measured:
         columns[metric] = _imported_column(metric)
     elif metric == DYNAMIC_DEGREE:
-        problem = f"only the protocol's table shows {dimension}, because the measured column is in pixels of flow"
+        tables = "only the protocol's table" if results.fits_protocols(dimension) else "no table"
+        problem = f"{tables} shows {dimension}, because the measured column is in pixels of flow"
         return _with_warning(run, results, problem)
     else:
         problem = f"the {metric} of {count_noun(len(scores), 'video')} is imported, and the others were measured here"
@@ -216,7 +225,8 @@ def _add_scores(
         replace(record, scores={**record.scores, metric: scores[record.key]}) if record.key in scores else record
         for record in run.records
     )
-    return replace(run, info=replace(run.info, metrics=tuple(columns.values())), records=records)
+    info = name_suites(replace(run.info, metrics=tuple(columns.values())), records)
+    return replace(run, info=info, records=records)
 
 
 def _choose_metric(dimension: str, is_long: bool, measured: Collection[str]) -> str:
@@ -231,11 +241,13 @@ def _explain_other_mean(results: ResultsFile, matched: Mapping[str, Record], dim
     scale = get_video_scale(dimension)
     mean = results.means[""][dimension] * scale
     stated = f"its mean {dimension} is {mean:.5g}"
+    fits_protocols = results.fits_protocols(dimension)
+    tables = "only the protocol's table" if fits_protocols else "no table"
     if not values:
-        return f"{stated}, but it has no per-video values, so only the protocol's table shows it"
+        return f"{stated}, but it has no per-video values, so {tables} shows it"
     if unmatched := [_reversed_path_parts(path)[0] for path in values if path not in matched]:
         return (
-            f"{stated}, but only the protocol's table includes the {len(unmatched)} of its {len(values)} videos "
+            f"{stated}, but {tables} includes the {len(unmatched)} of its {len(values)} videos "
             f"that match no scored video by name: {abbreviate(unmatched, 2)}"
         )
     if any(matched[path].broken for path in values):
@@ -250,10 +262,8 @@ def _explain_other_mean(results: ResultsFile, matched: Mapping[str, Record], dim
         return ""
     if shown != values:
         return f"{stated}, but the scores that were measured here are kept, which gives {shown_mean:.5g}"
-    return (
-        f"{stated}, but its videos average {shown_mean:.5g}. The main table counts every video once, "
-        "whereas VBench gives longer videos more weight"
-    )
+    contrast = ", whereas VBench gives longer videos more weight" if fits_protocols else ""
+    return f"{stated}, but its videos average {shown_mean:.5g}. The main table counts every video once{contrast}"
 
 
 def is_imported_column(metric: MetricInfo) -> bool:
@@ -261,9 +271,19 @@ def is_imported_column(metric: MetricInfo) -> bool:
     return metric.unit == "imported"
 
 
-def _imported_column(dimension: str) -> MetricInfo:
+def name_suites(info: RunInfo, records: Sequence[Record]) -> RunInfo:
+    """Return the description of a run in which the imported columns name their suites, unless all are VBench's."""
+    columns = {column.name: column for column in info.metrics}
+    for column in filter(is_imported_column, info.metrics):
+        suites = {get_suite(record.scores.get(column.name)) for record in records} - {""}
+        if not suites.isdisjoint(OTHER_SUITES):
+            columns[column.name] = _imported_column(column.name, join_words(sorted(suites)))
+    return replace(info, metrics=tuple(columns.values()))
+
+
+def _imported_column(dimension: str, source: str = "VBench's results") -> MetricInfo:
     title = dimension.replace("_", " ").capitalize()
-    description = f"{title}, imported from VBench's results; not measured here."
+    description = f"{title}, imported from {source}; not measured here."
     return MetricInfo(dimension, f"{title} (imported)", "imported", "higher", "1", description)
 
 

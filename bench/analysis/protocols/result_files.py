@@ -16,6 +16,14 @@ from pathlib import Path
 from typing import Any
 
 from bench._system.console import to_one_line
+from bench.analysis.protocols.suites import (
+    I2V_CAMERA_MOTION,
+    I2V_CONSISTENCIES,
+    OTHER_SUITES,
+    VBENCH_2_DIMENSIONS,
+    identify_suite,
+    normalize_dimension,
+)
 from bench.errors import ConfigError, StoreError
 from bench.store.files import read_bytes
 
@@ -34,6 +42,9 @@ MAX_RATING = 10.0
 MIN_VIDEO_VALUE = -1.0
 """The smallest possible value of a single video. Some dimensions are cosine similarities."""
 
+NOT_EVALUATED = -1.0
+"""The value of a video that VBench-2.0 cannot judge, and leaves out of its mean."""
+
 MAX_PERCENT = 100.0
 """The largest possible imaging quality of a single video."""
 
@@ -48,6 +59,7 @@ class ResultsFile:
         means: Means by model name and dimension. The name is "" if the file has none.
         videos: Per-video values by dimension and video path. The clips of a video are averaged.
         is_long: Whether the file has the format of VBench-Long.
+        suites: The suite that computed each dimension. Empty for Helios.
     """
 
     file: str
@@ -55,10 +67,15 @@ class ResultsFile:
     means: Mapping[str, Mapping[str, float]]
     videos: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
     is_long: bool = False
+    suites: Mapping[str, str] = field(default_factory=dict)
+
+    def fits_protocols(self, dimension: str) -> bool:
+        """Return whether a protocol's table may show a dimension."""
+        return self.suites.get(dimension) not in OTHER_SUITES
 
 
 def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
-    """Parse a result file of VBench, VBench-Long or Helios.
+    """Parse a result file of Helios, or of one of VBench's suites.
 
     Raises:
         ConfigError: The content has none of these formats.
@@ -76,18 +93,33 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
                 f"{file}: no results that can be imported (at {to_one_line(name)!r}). Pass VBench's "
                 "NAME_eval_results.json, or Helios' merged_results.json"
             )
-        dimension = re.sub(r"[^a-z0-9]+", "_", name.lower())[:64]
+        dimension = normalize_dimension(name)
         means[dimension] = float(entry[0])
         videos[dimension] = _average_by_video(entry)
+        if name in VBENCH_2_DIMENSIONS:
+            videos[dimension] = {path: value for path, value in videos[dimension].items() if value != NOT_EVALUATED}
     if not means:
         raise ConfigError(f"{file}: contains no results")
-    return ResultsFile(file, MAX_FRACTION, {"": means}, videos, any(map(_has_long_format, content.values())))
+    is_long = any(map(_has_long_format, content.values()))
+    is_image_to_video = _has_i2v_format(content)
+    suites = {
+        normalize_dimension(name): identify_suite(name, is_long=is_long, is_image_to_video=is_image_to_video)
+        for name in content
+    }
+    return ResultsFile(file, MAX_FRACTION, {"": means}, videos, is_long, suites)
+
+
+def _has_i2v_format(content: Mapping[str, Sequence[object]]) -> bool:
+    """Return whether a file compares videos with their input images, or has the camera motion's means by type."""
+    has_means_by_type = any(isinstance(part, dict) for part in content.get(I2V_CAMERA_MOTION, ()))
+    return has_means_by_type or not content.keys().isdisjoint(I2V_CONSISTENCIES)
 
 
 def _has_long_format(entry: Sequence[object]) -> bool:
     """Return whether a dimension has two lists after its mean, or a consistency within clips, or paths of clips."""
     items = _list_items(entry[-1])
-    return len(entry) > 2 or any("inclip_score" in item or _find_source_video(item["video_path"]) for item in items)
+    has_two_lists = len(entry) > 2 and isinstance(entry[1], list)
+    return has_two_lists or any("inclip_score" in item or _find_source_video(item["video_path"]) for item in items)
 
 
 def _average_by_video(entry: Sequence[object]) -> dict[str, float]:

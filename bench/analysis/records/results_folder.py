@@ -10,10 +10,12 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import NamedTuple
 
+from bench._compat.imported_suites import with_proven_suites
 from bench._compat.moviegen_format import with_moviegen_format
 from bench._compat.native_formats import with_stated_formats
 from bench._system.console import pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.protocols.imports import name_suites
 from bench.analysis.protocols.table_1 import upgrade_table_1
 from bench.analysis.records.setting_titles import RowDefinition, define_rows
 from bench.execution.reference_scoring import drop_outdated_scores
@@ -69,7 +71,7 @@ def read_results_folder(store: Store, *, all_runs: bool = False, hidden_rows: Co
     selection = _select_records(store, stored_info, all_runs, hidden_rows)
     records, outdated_notes = _clean_records(selection.records, store, stored_info)
     shown = _move_to_rows(records, selection.included)
-    info = _describe_run(stored_info, selection, shown)
+    info = name_suites(_describe_run(stored_info, selection, shown), shown)
 
     places = {record.key: (store, record) for record in records}
     notes = (*selection.corruption_notes, *outdated_notes, *_describe_hidden_videos(selection.hidden))
@@ -216,7 +218,7 @@ def _upgrade_record(record: Record, profile: str) -> Record:
     for name, score in record.scores.items():
         if not score.profile:
             scores[name] = replace(score, profile=profile)
-    return replace(record, title=to_one_line(record.title), scores=scores)
+    return with_proven_suites(replace(record, title=to_one_line(record.title), scores=scores))
 
 
 def _without_local_paths(record: Record) -> Record:

@@ -7,9 +7,16 @@ import json
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench._system.console import log_message
-from bench.analysis.leaderboard.protocol_table import MOVING, find_protocol, protocol_row, select_videos
+from bench._system.console import join_words, log_message
+from bench.analysis.leaderboard.protocol_table import (
+    MOVING,
+    find_protocol,
+    protocol_row,
+    select_videos,
+    without_other_suites,
+)
 from bench.analysis.leaderboard.report import Report
+from bench.analysis.protocols.suites import OTHER_SUITES, get_suite
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.profile import load_profile
@@ -27,7 +34,7 @@ def build_vbench_files(report: Report) -> dict[str, str]:
     Missing dimensions are reported in a note, because VBench's script counts them as 0.
 
     Raises:
-        ConfigError: No model has a score for any VBench dimension.
+        ConfigError: No model has a score for any VBench dimension, or an import from another suite.
     """
     results = report.results
     is_long = _follows_vbench_long(results)
@@ -57,7 +64,10 @@ def build_vbench_files(report: Report) -> dict[str, str]:
         texts[file_name] = json.dumps(content, indent=1, ensure_ascii=False, allow_nan=False)
         if missing:
             log_message(f"note: {row.title} has no score for {', '.join(missing)}. VBench's script counts these as 0.")
-    if not texts:
+    suites = {get_suite(score) for record in results.records for score in record.scores.values()}
+    if other_suites := sorted(suites.intersection(OTHER_SUITES)):
+        log_message(f"warning: --export vbench leaves out the scores imported from {join_words(other_suites)}.")
+    elif not texts:
         raise ConfigError("--export vbench: no model has VBench scores. Score the videos with --metrics vbench first.")
     return texts
 
@@ -83,6 +93,7 @@ def _build_protocol(results: Results, is_long: bool) -> Protocol:
 
 def _list_video_results(results: Results, videos: Sequence[int], column: Column) -> list[dict[str, object]]:
     """Return the values behind the mean of a column, in VBench's format. `videos` are indices of records."""
+    videos = without_other_suites(results, videos, column.metric)
     scores = results.scores
     scores = scores[(scores["reading"] == VIDEO) & (scores["metric"] == column.metric) & scores["video"].isin(videos)]
     files = list_video_files(results)

@@ -294,3 +294,74 @@ def test_an_imported_column_is_not_defined_as_our_metric(store, tmp_path):
     file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (0.9,)), "background_consistency")
     page = write_report(store, options=ReportOptions(imports=[file])).read_text(encoding="utf-8")
     assert "results; not measured here.</dd>" in page
+
+
+def list_videos(*values):
+    return [{"video_path": f"{name}.mp4", "video_results": value} for name, value in zip(NAMES, values, strict=True)]
+
+
+HALF = [0.5, list_videos(0, 0.5, 1)]
+CAMERA_MOTION = [0.5, {"pan_left": 0.5}, list_videos(0, 0.5, 1)]
+
+
+def write_json(path, content):
+    path.write_text(json.dumps(content))
+    return str(path)
+
+
+def get_labels(result):
+    return {score.settings["imported"] for video in result.results.records for score in video.scores.values()}
+
+
+@pytest.mark.parametrize(
+    ("content", "suite"),
+    [
+        ({"i2v_subject": HALF, "subject_consistency": HALF}, "VBench-I2V"),
+        ({"camera_motion": CAMERA_MOTION, "dynamic_degree": HALF}, "VBench-I2V"),
+        ({"Camera_Motion": HALF, "Human_Identity": [0.5, list_videos(0, -1, 1)]}, "VBench-2.0"),
+        ({"gender_bias": HALF}, "an unknown suite"),
+    ],
+)
+def test_other_suites_keep_their_name_and_enter_no_protocol(tmp_path, capsys, content, suite):
+    file = write_json(tmp_path / "a.json", content)
+    store = write_run(tmp_path / "run", {"ours": {}}, profile="mini")
+    save_imports([file], store)
+    result = report(store)
+    assert get_labels(result) == {suite}
+    assert [means(result, name.lower()) for name in content] == [{"ours": 0.5}] * len(content)
+    assert all(f"imported from {suite};" in column.definition for column in result.info.metrics)
+    assert result.protocol is None
+    assert not warnings(result)
+    assert build_vbench_files(result) == {}
+    assert f"imported from {suite}" in capsys.readouterr().err
+
+    chosen = report(write_run(tmp_path / "chosen", {"ours": {}}, profile="vbench"), file).protocol
+    assert chosen.rows[0].values == {}
+    assert "as short as" not in "".join(chosen.deviations)
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "values"),
+    [
+        ({"i2v_subject": HALF}, {"subject_consistency": HALF}, None),
+        ({"Human_Identity": HALF}, {"subject_consistency": HALF}, {"subject_consistency": 50}),
+        ({"color": HALF}, {"i2v_subject": HALF, "subject_consistency": HALF}, {"color": 50}),
+    ],
+)
+def test_several_files_share_a_protocol_only_with_text_to_video_results(tmp_path, first, second, values):
+    store = write_run(tmp_path / "run", {"ours": {}}, profile="mini")
+    table = report(store, write_json(tmp_path / "a.json", first), write_json(tmp_path / "b.json", second)).protocol
+    assert (table and table.rows[0].values) == values
+
+
+@pytest.mark.parametrize(
+    ("names", "label", "suite"),
+    [
+        (["camera_motion", "flickering"], "VBench-Long", "VBench-I2V"),
+        (["human_identity", "camera_motion"], "VBench", "an unknown suite"),
+        (["color", "flickering", "subject_consistency_long"], "VBench-Long", "VBench-Long"),
+    ],
+)
+def test_the_labels_in_an_earlier_bundle_are_corrected(tmp_path, names, label, suite):
+    scores = dict.fromkeys(names, StoredScore(0.5, settings={"imported": label}))
+    assert get_labels(report(write_run(tmp_path / "bundle", {"ours": scores}))) == {suite}
