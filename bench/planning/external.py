@@ -8,6 +8,7 @@ from pathlib import Path
 
 from bench._system.console import WARNING_PREFIX, abbreviate, count_noun, escape_text, log_message
 from bench._system.containers import group_by
+from bench._system.portability import make_relative
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.errors import ConfigError, CorruptFileError, raise_if_transient
@@ -31,7 +32,7 @@ from bench.store.moves import translate
 from bench.store.run_info import generated_methods
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, read_frames
-from metrics.decoding.headers import read_header
+from metrics.decoding.headers import read_header, starts_transparent
 from metrics.decoding.sources import absolute_path
 from metrics.errors import VideoError
 
@@ -133,7 +134,8 @@ def plan_external(
         all_notes += [
             f"the model {rename.old} is renamed to {escape_text(rename.title)}, {reason}" for rename in renames
         ]
-    all_notes += [_note_pairing_by_name(cells), _note_format_differences(cells, store)]
+    all_notes += [_note_pairing_by_name(cells), _note_format_differences(cells, store, options.reference)]
+    all_notes.append(_note_transparency(cells, store))
     all_notes += note_replacements(grid, store, options.redo)
     return grid, [note for note in all_notes if note]
 
@@ -269,7 +271,22 @@ def _note_pairing_by_name(cells: Sequence[Cell]) -> str:
     return f"videos without a prompt are paired by file name ({num_paired} of {len(unprompted)} have a partner)"
 
 
-def _note_format_differences(cells: Sequence[Cell], store: Store) -> str:
+def _note_transparency(cells: Sequence[Cell], store: Store) -> str:
+    """Return a note if the first frame of a video that is new to the results folder has transparent pixels."""
+    run = store.info_or_none()
+    known = set(run.cells if run is not None else ())
+    for cell in cells:
+        with suppress(VideoError, OSError):  # Scoring reports this error for the video.
+            if cell.external and cell.cell_name not in known and starts_transparent(cell.external.path):
+                return (
+                    f"transparency is ignored, for example in {escape_text(make_relative(cell.external.path))}: the "
+                    "colors under transparent pixels are scored too. To score only what is visible, composite the "
+                    "frames onto a background"
+                )
+    return ""
+
+
+def _note_format_differences(cells: Sequence[Cell], store: Store, reference: str) -> str:
     """Return a note with the options that give all models one format, if the models' first videos differ."""
     cells_by_method = group_by(cells, lambda cell: cell.method)
     if len(cells_by_method) < 2:
@@ -293,6 +310,8 @@ def _note_format_differences(cells: Sequence[Cell], store: Store) -> str:
     note = f"the models' videos differ in {describe_differences(specs)}. To make {scope} match, pass {options}"
     if options.startswith("--frames"):
         note += " (here, or later to `report`)"
+    if reference and "--frames" in options:
+        note += "\n  (this cuts only the end; a video and its reference must start on the same frame)"
     if not all(exact for _, exact in formats):
         shortest = min(spec.frames for spec, _ in formats)
         note += f"\n  (lengths are estimated from the headers; the shortest video has about {shortest} frames)"

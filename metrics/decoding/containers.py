@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +18,7 @@ from metrics.decoding.orientation import make_upright
 from metrics.decoding.sources import (
     DEFAULT_FPS,
     EVEN_FPS_TOLERANCE,
+    OPAQUE_ALPHA,
     PLAUSIBLE_FPS,
     ColorConversion,
     Condition,
@@ -46,6 +47,9 @@ ONE_FRAME_PER_PACKET = frozenset({"av1", "ffv1", "h264", "hevc", "mjpeg", "png",
 
 PROGRESSIVE_FIELD_ORDERS = (0, 1)
 """FFmpeg's field orders "unknown" and "progressive". An interlaced stream may store each field in its own packet."""
+
+WEBM_ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
+"""WebM stores the alpha channel beside the frames, where FFmpeg's default decoders do not read it."""
 
 
 def read_container_frames(
@@ -123,6 +127,26 @@ def packet_times(path: Path) -> list[float]:
             return []
         stamps.sort()
         return [float((stamp - stamps[0]) * stream.time_base) for stamp in stamps]
+
+
+def has_transparent_first_frame(path: Path) -> bool:
+    """Return whether the first frame has a pixel that is not opaque."""
+    with _open_video_stream(path) as (container, stream), suppress(av.FFmpegError, ValueError):  # Decoding reports it.
+        decoder = stream.codec_context
+        has_webm_alpha = "alpha_mode" in map(str.lower, stream.metadata)
+        if has_webm_alpha and decoder.name in WEBM_ALPHA_DECODERS:
+            decoder = av.CodecContext.create(WEBM_ALPHA_DECODERS[decoder.name], "r")
+        elif not (decoder.format and _may_have_alpha(decoder.format)):
+            return False
+        for packet in container.demux(stream):
+            for frame in decoder.decode(packet):
+                check_frame_size(path, frame.width, frame.height)
+                return bool(frame.to_ndarray(format="rgba")[..., 3].min() < OPAQUE_ALPHA)
+    return False
+
+
+def _may_have_alpha(pixel_format: Any) -> bool:
+    return pixel_format.has_palette or any(component.is_alpha for component in pixel_format.components)
 
 
 def _is_lossless_h264(stream: Any, first_packet: Any) -> bool:

@@ -8,7 +8,7 @@ from pathlib import Path
 from metrics.api import AssumedFps
 from metrics.decoding.arrays import find_array
 from metrics.decoding.delays import read_timeline
-from metrics.decoding.images import frame_files
+from metrics.decoding.images import frame_files, has_transparent_first_image
 from metrics.decoding.reader import probe
 from metrics.decoding.sources import DEFAULT_FPS, absolute_path, source_kind
 
@@ -58,6 +58,25 @@ def read_header(path: str | Path) -> Header:
     return Header(
         properties.width, properties.height, properties.fps if properties.fps_known else 0.0, num_frames, exact
     )
+
+
+def starts_transparent(path: str | Path) -> bool:
+    """Return whether a video's first frame has transparent pixels. The decoder ignores their transparency.
+
+    MP4 files are not opened, because they almost never have an alpha channel, and opening thousands takes minutes.
+
+    Raises:
+        VideoError: If the video cannot be opened.
+    """
+    from metrics.decoding.containers import has_transparent_first_frame
+
+    file = absolute_path(path)
+    if file.suffix.lower() == ".mp4":
+        return False
+    kind = source_kind(file)
+    if kind == "container":
+        return has_transparent_first_frame(file)
+    return kind != "array" and has_transparent_first_image(frame_files(file)[0] if kind == "folder" else file)
 
 
 def read_frame_times(path: str | Path, stated_fps: float = 0.0) -> tuple[float, list[float]]:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from metrics.decoding.natural_order import natural_order
-from metrics.decoding.sources import Condition, RgbFrame, check_frame_size
+from metrics.decoding.sources import OPAQUE_ALPHA, Condition, RgbFrame, check_frame_size
 from metrics.errors import VideoError
 
 if TYPE_CHECKING:
@@ -73,6 +73,13 @@ def read_animation_frames(path: Path, condition: Condition) -> Iterator[RgbFrame
         for frame in islice(ImageSequence.Iterator(image), num_hidden, None):
             yield _to_upright_rgb(frame.copy(), path)
     condition.end_known = True
+
+
+def has_transparent_first_image(file: Path) -> bool:
+    """Return whether an image, or the first frame of an animation, has a pixel that is not opaque."""
+    with _open_image(file, "not-a-video") as image:
+        image.seek(int(image.info.get("default_image", False)))
+        return image.has_transparency_data and bool(np.asarray(image.convert("RGBA"))[..., 3].min() < OPAQUE_ALPHA)
 
 
 def verify_gif_frames(path: Path, ffmpeg_frames: Iterator[RgbFrame]) -> Iterator[RgbFrame]:

@@ -52,6 +52,9 @@ PIXEL_ASPECT_TOLERANCE = 0.02
 EVEN_FPS_TOLERANCE = 0.05
 """Largest relative difference between nominal and actual frame rate. Short videos have coarse timestamps."""
 
+OPAQUE_ALPHA = 250
+"""The lowest 8-bit alpha value that counts as opaque. Lossy codecs and conversions do not keep 255 exactly."""
+
 ARRAY_EXTENSIONS = frozenset({".npy", ".npz"})
 """File extensions of videos saved by NumPy."""
 

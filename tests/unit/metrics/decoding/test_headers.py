@@ -11,7 +11,7 @@ from PIL import Image
 
 from bench.cli import main
 from metrics.decoding import FrameFormat, VideoReader, containers, read_frames
-from metrics.decoding.headers import Header, read_header
+from metrics.decoding.headers import Header, read_header, starts_transparent
 
 
 def write_video(path, num_frames=30, codec="libx264", fps=10, width=48, options=None):
@@ -116,3 +116,47 @@ def test_reading_needs_no_garbage_collector(tmp_path, num_frames):
     finally:
         gc.enable()
     assert not left
+
+
+def make_rgba_frames(alpha):
+    frames = np.random.default_rng(0).integers(0, 256, (3, 32, 32, 4), dtype=np.uint8)
+    frames[..., 3] = 255
+    frames[:, :16, :16, 3] = alpha
+    return frames
+
+
+def write_rgba_images(folder, alpha):
+    folder.mkdir(parents=True)
+    for index, frame in enumerate(make_rgba_frames(alpha)):
+        Image.fromarray(frame).save(folder / f"{index}.png")
+
+
+@pytest.mark.parametrize("alpha", [0, 128, 255])
+@pytest.mark.parametrize(
+    ("name", "codec", "pixel_format"),
+    [("a.webm", "libvpx-vp9", "yuva420p"), ("a.mov", "prores_ks", "yuva444p10le"), ("a.mkv", "ffv1", "bgra")],
+)
+def test_transparent_pixels_are_found_in_containers(tmp_path, name, codec, pixel_format, alpha):
+    with av.open(str(tmp_path / name), "w") as container:
+        stream = container.add_stream(codec, rate=8)
+        stream.width, stream.height, stream.pix_fmt = 32, 32, pixel_format
+        for frame in make_rgba_frames(alpha):
+            container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgba")))
+        container.mux(stream.encode())
+    assert starts_transparent(tmp_path / name) == (alpha < 255)
+
+
+@pytest.mark.parametrize("alpha", [0, 255])
+@pytest.mark.parametrize("name", ["a.gif", "a.webp", "a.png"])
+def test_transparent_pixels_are_found_in_animations(tmp_path, name, alpha):
+    first, *others = map(Image.fromarray, make_rgba_frames(alpha))
+    first.save(tmp_path / name, save_all=True, append_images=others, duration=100)
+    assert starts_transparent(tmp_path / name) == (alpha < 255)
+
+
+@pytest.mark.parametrize(("alpha", "num_notes"), [(0, 1), (255, 0)])
+def test_ignored_transparency_gets_one_note(workdir, run_command, alpha, num_notes):
+    for name in ("fox", "kite"):
+        write_rgba_images(workdir / "ours" / name, alpha)
+    output = run_command("score ours --metrics scuts --dry-run")
+    assert output.text.count("transparency is ignored") == num_notes
