@@ -188,9 +188,11 @@ def advise_on_formats(records: Iterable[Record], folder: str) -> str:
     if options and not options.startswith("--frames"):
         return f"The models' videos differ in resolution or frame rate. To compare them, score again with {options}"
     frames = common_spec(external, generated).frames
+    has_reference = any(score.reference for record in finished for score in record.scores.values())
+    condition = " A video and its reference must start on the same frame." if has_reference else ""
     return (
-        f"The models' videos differ in length. To compare their first {frames} frames without scoring again: "
-        f"python -m bench report {quote_argument(folder)} --frames {frames}"
+        f"The models' videos differ in length.{condition} To compare their first {frames} frames without scoring "
+        f"again: python -m bench report {quote_argument(folder)} --frames {frames}"
     )
 
 

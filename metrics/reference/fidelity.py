@@ -84,7 +84,8 @@ NO_REFERENCE = "there is no reference video to compare with: specify the referen
 """The reason reported when no reference video is given."""
 
 REFERENCE_SHORTER, REFERENCE_LONGER = (
-    f"the reference is {word}: score both with the same --frames" for word in ("shorter", "longer")
+    f"the reference is {word}: both videos must start on the same frame. If they do, score both with the same --frames"
+    for word in ("shorter", "longer")
 )
 
 

@@ -58,7 +58,8 @@ def _describe_divergence(results: Results, method: str, seconds: pd.DataFrame, r
         return f"is identical to {reference_title}"
     diverged_at = min(seconds["window"][seconds["mean"] < MIN_MATCHING_PSNR], default=None)
     if diverged_at == 0:
-        return f"diverges from {reference_title} in the first second (PSNR below {MIN_MATCHING_PSNR:g} dB)"
+        remarks = f"PSNR below {MIN_MATCHING_PSNR:g} dB; the videos must start on the same frame"
+        return f"diverges from {reference_title} in the first second ({remarks})"
     if diverged_at is None:
         lengths = [round(record.num_frames / record.fps, 1) for record in records]
         extent = "all " + format_range(f"{min(lengths):g}", f"{max(lengths):g}")

@@ -266,3 +266,19 @@ def test_reference_model_can_be_the_old_version_in_a_gate(rows: Path, blank_figu
     report(rows / "out", bundle=rows / "b.zip")
     with pytest.raises(ConfigError, match=r"has none\. Pass the results folder instead"):
         bench.compare(f"{rows}/b.zip:bf16", f"{rows}/b.zip:same", reference=True)
+
+
+@pytest.mark.slow
+def test_continuation_is_told_to_start_on_the_frame_of_its_reference(workdir: Path, run_command) -> None:
+    truth = np.stack([np.roll(TEXTURE, number, 1) for number in range(30)])
+    for name, frames in (("truth", truth), ("continued", truth[10:]), ("aligned", truth[:20])):
+        Path(name).mkdir()
+        np.save(f"{name}/fox.npy", frames)
+    options = "--reference truth --fps 8 --metrics psnr --executor serial"
+    refused = run_command(f"score continued {options} --out whole", code=1)
+    assert refused.err.count("must start on the same frame") == 2  # in the plan and in the reason
+    assert "must start on the same frame. To compare their first 20 frames" in refused.out
+    advised = run_command(f"score continued {options} --frames 20 --out advised").out
+    assert "in the first second (PSNR below 25 dB; the videos must start on the same frame)" in advised
+    assert "same frame" not in run_command(f"score aligned {options} --frames 20 --out right").text
+    assert "same frame" not in run_command("score continued truth --fps 8 --metrics scuts --executor serial").text
