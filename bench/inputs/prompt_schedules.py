@@ -27,7 +27,8 @@ DEFAULT_SWITCH_INTERVAL = "10s"
 
 SCHEDULE_ADVICE = (
     "For a prompt that changes, give each video one line in a .jsonl file, with "
-    '"prompts": [{"at": 0, "text": "rain"}, {"at": "5s", "text": "sun"}]'
+    '"prompts": [{"at": 0, "text": "rain"}, {"at": "5s", "text": "sun"}]. Add "cut": true to a prompt that starts '
+    "with an intended cut"
 )
 """The form of a schedule that always works, for messages about other forms."""
 

@@ -238,16 +238,31 @@ def _find_recurring_jumps(kind: Kind, video: ScoredVideo) -> int | None:
     this kind, return the frame of its last jump. Otherwise return None. For example, cuts at 5 s and 12 s and a flash
     at 20 s give 20 s for "cut", and None for "flash".
     """
+    group = _find_recurring_group(video)
+    is_main_kind = sum(jump.kind == kind for jump in group) > RECURRING_JUMPS / 2
+    return group[-1].frame if is_main_kind else None
+
+
+def jumps_at_switches(video: ScoredVideo) -> bool:
+    """Return whether most of the jumps by which a video fails are at prompt switches that request no cut."""
+    unmarked = tuple(frame for frame in video.switches.frames if frame not in video.switches.cuts)
+    if not unmarked:
+        return False
+    jumps = [jump.frame for jump in _find_recurring_group(video)]
+    return len(Switches(unmarked, cuts=unmarked).match_cuts(jumps, video.fps)) > RECURRING_JUMPS / 2
+
+
+def _find_recurring_group(video: ScoredVideo) -> list[Finding]:
+    """Return the first `RECURRING_JUMPS` cuts and flashes within `RECURRENCE_SECONDS`, or [] if there are none."""
     if not _has_frame_differences(video):
-        return None
+        return []
     jumps = _list_separate_jumps(video)
     for first in range(len(jumps) - RECURRING_JUMPS + 1):
         group = jumps[first : first + RECURRING_JUMPS]
         is_recurring = group[-1].frame - group[0].frame <= RECURRENCE_SECONDS * video.fps
         if is_recurring:
-            is_main_kind = sum(jump.kind == kind for jump in group) > RECURRING_JUMPS / 2
-            return group[-1].frame if is_main_kind else None
-    return None
+            return group
+    return []
 
 
 def _list_separate_jumps(video: ScoredVideo) -> list[Finding]:

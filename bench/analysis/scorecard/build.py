@@ -74,6 +74,7 @@ def build_scorecard(
         qualifications = list(notes.qualify_failures(rows, comparisons, results, failed_in_review))
 
     score_warnings = [*warn_about_scores(table, shown, records), *warnings, *list_limiting_scores(results.sources)]
+    score_warnings.append(notes.describe_jumps_at_switches(records))
     detector_advice = advise_on_detector(records, results.info)
     notes_on_checks = [describe_checks(records), " ".join(describe_accuracy_by_length(records, table)), detector_advice]
     notes_on_detector = [notes.describe_borderline(rows), describe_detector(records)]

@@ -10,12 +10,15 @@ from bench.analysis.dataframes.comparisons import count_fewest_prompts, has_too_
 from bench.analysis.metric_names import GUARD_METRICS, TIME_TO_FAILURE
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.marks import Ranking, is_better_mean, rank_models, select_tests
+from bench.analysis.records.time_to_failure import to_scored_video
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import ScorecardRow
 from bench.analysis.sentences.names import format_metric_list, format_model_list
 from bench.analysis.stats.sample_size import describe_prompts_needed
 from bench.analysis.temporal.paired_qualities import describe_losses
+from bench.store.records import Record
 from metrics.api import MetricInfo
+from metrics.failures.rules import jumps_at_switches
 
 MAX_CHECKED_TIES = 4
 """This many of the models that share the first place are checked for a loss of contrast or sharpness."""
@@ -140,6 +143,22 @@ def describe_baseline_wins(wins: Mapping[str, Sequence[MetricInfo]], *, brief: b
         noun = pluralize(len(titles), "Baseline" if brief else "The trivial baseline")  # "Still" alone reads as "yet".
         clauses.append(f"{noun} {names} {pluralize(len(titles), 'beats', 'beat')} every model on {metrics}")
     return "; ".join(clauses) + "." if clauses else ""
+
+
+def describe_jumps_at_switches(records: Sequence[Record]) -> str:
+    """Count the videos that fail by jumps at their prompt changes, which may be intended cuts. Empty without any."""
+    titles = []
+    for record in records:
+        score = record.scores.get(TIME_TO_FAILURE.name)
+        if score is not None and "cuts" in score.parts and jumps_at_switches(to_scored_video(record)):
+            titles.append(record.title)
+    if not titles:
+        return ""
+    videos = f"{count_noun(len(titles), 'video')} of {format_model_list([*dict.fromkeys(titles)])}"
+    return (
+        f"{videos} {pluralize(len(titles), 'fails', 'fail')} by jumps at prompt changes. If these cuts are intended, "
+        "set the field `cut` to true for each prompt that starts with one."
+    )
 
 
 def describe_borderline(rows: Sequence[ScorecardRow]) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -136,7 +137,10 @@ def test_anything_else_is_named_with_the_form_that_always_works(capsys, name, te
 
 
 def test_the_advised_form_works():
-    assert load("p.jsonl", "{" + SCHEDULE_ADVICE.partition("with ")[2] + "}") == [RAIN_THEN_SUN]
+    form, cut = re.search(r"with (.*)}\]\. Add (.*) to a prompt", SCHEDULE_ADVICE).groups()
+    assert load("p.jsonl", "{" + form + "}]}") == [RAIN_THEN_SUN]
+    Path("cut.jsonl").write_text("{" + form + ", " + cut + "}]}")
+    assert load_prompts("cut.jsonl").prompts[0].cuts == (50,)
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ from bench.reporting.tables.display import arrange_for_display
 from bench.store.bundles import open_records
 from bench.store.records import StoredScore
 from bench.store.store import Store
+from generators.api import TextChange
 from metrics.api import MetricInfo
 from metrics.failures import accuracy as failure_accuracy
 from metrics.failures.rules import ScoredVideo, find_failures
@@ -78,6 +79,28 @@ def test_requested_cuts_and_the_shared_first_chunk_do_not_count():
     assert find(cuts=cuts, switches=Switches(cuts, cuts)) == {}
     assert find(cuts=cuts, shared_frames=16) == {}
     assert find(frozen=range(900), shared_frames=16) == {"freeze": 16}
+
+
+@pytest.mark.parametrize(
+    ("jumps", "switches", "requested", "is_explained"),
+    [
+        ((50, 100, 150), (50, 100, 150), (), True),
+        ((50, 100, 150), (55, 95), (), True),
+        ((50, 100, 150), (50, 100, 150), (50, 100, 150), False),
+        ((50, 100, 150), (100,), (), False),
+        ((50, 100, 150), (), (), False),
+        ((50, 100), (50, 100), (), False),
+    ],
+    ids=["all", "most", "requested", "by chance", "one prompt", "no failure"],
+)
+def test_failure_by_jumps_at_prompt_changes_names_the_field_cut(jumps, switches, requested, is_explained):
+    info, (record,) = stability_run({"a": [stability_scores(num_frames=200, fps=10.0) | stillness(200, cuts=jumps)]})
+    changes = tuple(TextChange(frame, f"shot {frame}") for frame in switches)
+    prompt = replace(record.prompt, changes=changes, cuts=requested)
+    record = replace(record, prompt=prompt, num_frames=200, fps=10.0)
+    warnings = make_report(replace(info, prompts=(prompt,)), [record]).scorecard.warnings
+    sentence = "1 video of A fails by jumps at prompt changes. If these cuts are intended, set the field `cut`"
+    assert any(warning.startswith(sentence) for warning in warnings) == is_explained
 
 
 def test_the_order_and_the_summary_follow_the_first_failure_and_the_stable_time_does_not():
