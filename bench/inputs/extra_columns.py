@@ -8,8 +8,12 @@ Example:
 import json
 from collections.abc import Iterable, Mapping
 
+from bench._system.console import escape_text
 from bench.inputs.tables.reader import Row
 from generators.supervision.redaction import redact_settings
+
+NEUTRAL_NAME = "item_name"
+"""A column name that is not taken for that of a secret."""
 
 MAX_LIST_LENGTH = 100
 """A longer list is data, such as an embedding, and is too large to copy into every record."""
@@ -17,6 +21,35 @@ MAX_LIST_LENGTH = 100
 
 def read_extra_columns(row: Row) -> dict[str, str]:
     """Return the values of a row that the benchmark does not use, without secrets and data such as images."""
+    return dict(redact_settings(_format_columns(row)))
+
+
+def describe_hidden_columns(rows: Iterable[Row]) -> list[str]:
+    """Return one sentence for each column whose name or content is taken for a secret. No sentence quotes a value.
+
+    Such a value is also hidden where another column repeats it.
+    """
+    sentences: dict[str, str] = {}
+    for columns in map(_format_columns, rows):
+        for name, value in columns.items():
+            if name in sentences or not _is_hidden(name, value):
+                continue
+            column = f"the column {escape_text(name)!r}"
+            if _is_hidden(NEUTRAL_NAME, value):
+                sentences[name] = f"{column} seems to contain secrets, which are stored as <hidden-...>"
+            else:
+                sentences[name] = (
+                    f"{column} is named like a secret, so its values are stored as <hidden-...>. Renaming it, for "
+                    f"example to {NEUTRAL_NAME!r}, keeps them"
+                )
+    return list(sentences.values())
+
+
+def _is_hidden(name: str, value: str) -> bool:
+    return bool(redact_settings({name: value})[name] != value)
+
+
+def _format_columns(row: Row) -> dict[str, str]:
     columns = {}
     for name, value in row.unread.items():
         if name not in row.columns or _is_data(value):  # Markup that was removed from a line is not a column.
@@ -26,7 +59,7 @@ def read_extra_columns(row: Row) -> dict[str, str]:
         columns[format_extra_value(name)] = _join_distinct(
             format_extra_value(item) for item in values if item is not None
         )
-    return dict(redact_settings(columns))
+    return columns
 
 
 def merge_extra_columns(rows: Iterable[Mapping[str, str]]) -> dict[str, str]:

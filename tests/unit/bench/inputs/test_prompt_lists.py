@@ -212,3 +212,35 @@ def test_further_columns_omit_secrets_and_embeddings(tmp_path):
     assert columns["kind"] == "pet"
     assert "embedding" not in columns
     assert "q81Zk20xLm5v" not in str(columns)
+
+
+def write_list_with_column(file: Path, name: str, value: str) -> str:
+    file.write_text(f"prompt,{name},image\na red fox,{value}1,{value}1.jpg\ntwo kites,{value}2,{value}2.jpg\n")
+    return str(file)
+
+
+@pytest.mark.parametrize("name", ["key", "scene_key"])
+def test_hidden_column_is_named_once_and_renaming_keeps_its_values(tmp_path, capsys, name):
+    fox, _ = read_prompts(write_list_with_column(tmp_path / "p.csv", name, "00000001004"))
+    (warning,) = capsys.readouterr().err.splitlines()
+    assert fox.prompt_extra[name].startswith("<hidden-")
+    assert f"the column {name!r} is named like a secret" in warning
+    assert "00000001004" not in warning
+
+    advised = warning.split("'")[-2]
+    fox, _ = read_prompts(write_list_with_column(tmp_path / "p.csv", advised, "00000001004"))
+    assert fox.prompt_extra == {advised: "000000010041", "image": "000000010041.jpg"}
+    assert capsys.readouterr().err == ""
+
+
+def test_renaming_is_not_advised_for_a_secret_under_any_name(tmp_path, capsys):
+    read_prompts(write_list_with_column(tmp_path / "p.csv", "source", "https://me:hunter2x@example.org/"))
+    warnings = capsys.readouterr().err
+    assert "the column 'source' seems to contain secrets" in warnings
+    assert "Renaming" not in warnings
+    assert "hunter2x" not in warnings
+
+
+def test_column_named_key_with_ordinary_values_gets_no_warning(tmp_path, capsys):
+    fox, _ = read_prompts(write_list_with_column(tmp_path / "p.csv", "key", "fox"))
+    assert (fox.prompt_extra["key"], capsys.readouterr().err) == ("fox1", "")
