@@ -51,6 +51,7 @@ from bench.planning.grid import (
     select_shard,
     with_plugin_metrics,
 )
+from bench.planning.ignored_settings import describe_ignored_run_settings
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.planned_run import PlannedRun, default_folder
 from bench.planning.programs import describe_incomplete_programs
@@ -165,6 +166,9 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 
     # 4. Check the plan, and report what the user should know before it starts.
     check_device_names(grid, catalog)
+    if repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
+        for warning in describe_ignored_run_settings(options, grid):
+            log_message(f"warning: {warning}")
     notes += note_changed_packages(grid, catalog, store)
     table_advice = "" if out else advise_joining_table(grid, catalog, store)
     reuse_notes = note_reusable_run(grid, store, table_advice) if not out and redo != "all" else ()
