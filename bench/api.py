@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from bench.analysis.scores import Scores
     from bench.execution.phases import Progress
     from bench.execution.summary import RunSummary
+    from bench.inputs.skipped_videos import CommandFormatter
     from bench.planning.options import ScoreOptions
     from bench.planning.prepare import PreparedWork
     from bench.store.records import Record
@@ -449,7 +450,11 @@ def load(*folders: str | Path, methods: Names = "", all_runs: bool = False) -> S
 
 
 def score_videos(
-    options: ScoreOptions, progress: Progress | None, *, is_command_line: bool = False
+    options: ScoreOptions,
+    progress: Progress | None,
+    *,
+    is_command_line: bool = False,
+    format_command: CommandFormatter | None = None,
 ) -> tuple[PreparedWork, RunSummary | None]:
     """Find the videos, log how they were matched to prompts, and score them. `score` and the command both use this.
 
@@ -457,6 +462,7 @@ def score_videos(
         options: The options of the call.
         progress: The receiver of progress updates, or None for a dry run.
         is_command_line: See `bench.execution.run.execute`.
+        format_command: Formats the running command with other paths, for advice.
 
     Returns:
         The planned work, and a summary of its execution. The summary is None for a dry run.
@@ -467,7 +473,9 @@ def score_videos(
     from bench.inputs.collection import collect
     from bench.inputs.folders import expand_folder_globs
     from bench.inputs.reference_paths import add_reference_paths
+    from bench.inputs.skipped_videos import format_plain_command
     from bench.inputs.timing import match_timings
+    from bench.planning.ignored_settings import describe_ignored_score_settings
     from bench.planning.prepare import check_scoring_device, prepare_scoring
     from bench.planning.reuse.stored_grid import selects_stored_videos
     from bench.planning.scoring_settings import read_prompt_requirements
@@ -475,6 +483,8 @@ def score_videos(
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
     from bench.store.store import open_store
 
+    for warning in describe_ignored_score_settings(options):
+        log_message(f"warning: {warning}")
     videos = []
     if not selects_stored_videos(options):
         if progress is not None and not open_store(options.out).exists():  # Stored scores may need no device any more.
@@ -489,6 +499,7 @@ def score_videos(
             options.names,
             options.switch_every,
             requirements,
+            format_command or format_plain_command,
         )
     work = prepare_scoring(videos, options, use_fetched=True)
     timings = match_timings(Path(options.timing), work.grid.cells) if options.timing else {}
@@ -596,6 +607,9 @@ def _join_selection(names: Names) -> str:
 
 def _build_overrides(settings: Mapping[str, object] | None, executor: str) -> dict[str, object]:
     """Combine the arguments `set` and `executor` into overrides of the profile."""
+    from bench._system.console import log_message
     from bench.config.profile import merge_overrides
 
+    if executor and merge_overrides(settings or {}).get("run.executor", executor) != executor:
+        log_message("warning: the setting run.executor is ignored, because `executor` is given too. Omit one")
     return merge_overrides(settings or {}, {"run.executor": executor} if executor else {})

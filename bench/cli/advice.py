@@ -1,6 +1,6 @@
 """Format the running command with other options, as advice that the user can paste."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 import click
@@ -8,7 +8,7 @@ import click
 from bench._system.portability import join_arguments
 
 
-def format_command(**changes: str) -> str:
+def format_command(**changes: str | Sequence[str]) -> str:
     """Return the current command line, with new values for some of its options. "" removes an option."""
     context = click.get_current_context()
     values = {

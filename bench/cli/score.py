@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from bench._system.console import log_message, print_output, split_commas
-from bench.cli.advice import after_redo, format_retry_command
+from bench.cli.advice import after_redo, format_command, format_retry_command
 from bench.cli.help import Command
 from bench.cli.options import (
     COMMAND_LINE,
@@ -244,13 +244,22 @@ def score(
         else ProgressDisplay(shares_terminal=bool(score_options.plugins), shows_clock=bool(score_options.shard))
     )
     is_command_line = click.get_current_context().obj == COMMAND_LINE
-    work, summary = score_videos(score_options, display, is_command_line=is_command_line)
+    work, summary = score_videos(
+        score_options, display, is_command_line=is_command_line, format_command=_format_with_paths
+    )
     if summary is not None:
         with after_redo():
             _finish(work, summary, json_path, detect_screen(details=details), score_options.metrics)
     print_output(format_pairs(work.part, work.pairs))
     for line in describe_dry_run(work):
         print_output(line)
+
+
+def _format_with_paths(replacements: Mapping[str, Sequence[str]]) -> str:
+    """Return the current command with other paths, also for `--reference`."""
+    reference = click.get_current_context().params["reference"]
+    paths = [path for paths in replacements.values() for path in paths]
+    return format_command(paths=paths, reference=replacements.get(reference, [reference])[0])
 
 
 def _read_records(grid: Grid, store: Store) -> Iterator[Record]:

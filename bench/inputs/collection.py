@@ -52,11 +52,13 @@ from bench.inputs.prompt_lists import (
 from bench.inputs.prompt_schedules import Generator, TimedText, normalize_integer
 from bench.inputs.rank_repeats import warn_of_repeats_across_ranks
 from bench.inputs.schedule_checks import check_schedules, split_at_bars
+from bench.inputs.skipped_videos import CommandFormatter, format_plain_command, warn_of_skipped_videos
 from bench.inputs.switch_frames import SVI_MAX_CLIPS, find_svi_frames
 from bench.inputs.tables.columns import normalize_column_name
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.inputs.unknown_columns import describe_merged_models, describe_split_models
 from bench.inputs.unread_fields import format_warning
+from generators.paths import is_dir
 from metrics.decoding.headers import read_header
 from metrics.decoding.sources import absolute_path, stored_file
 from metrics.errors import VideoError
@@ -93,6 +95,7 @@ def collect(
     names: str = "",
     switch_every: str = "",
     requirements: VideoRequirements | None = None,
+    format_command: CommandFormatter = format_plain_command,
 ) -> list[VideoEntry]:
     """Return the videos to score, in scoring order. Skipped files are reported on stderr.
 
@@ -105,6 +108,7 @@ def collect(
         names: the pattern of the file names (see `bench.inputs.pairing`). If empty, it is inferred.
         switch_every: the value of `--switch-every`. With it, `rain | sun` is a prompt that changes.
         requirements: those of the protocol, which may select some of the prompts.
+        format_command: formats the command that a warning advises for other paths.
 
     Raises:
         ConfigError: there are no videos, a glob matches nothing, or the prompts cannot be paired with the videos.
@@ -112,7 +116,8 @@ def collect(
     options = ListOptions(score_prompt, names, bool(switch_every), requirements or VideoRequirements())
 
     def collect_by(pattern: str) -> list[VideoEntry]:
-        return attach_named_models(_collect_videos(paths, prompts, manifest, replace(options, names=pattern)), pattern)
+        videos = _collect_videos(paths, prompts, manifest, replace(options, names=pattern), format_command)
+        return attach_named_models(videos, pattern)
 
     videos = collect_by(names)
     if not manifest:
@@ -127,7 +132,11 @@ def collect(
 
 
 def _collect_videos(
-    paths: Sequence[str], prompts: str | Sequence[str], manifest: str, options: ListOptions
+    paths: Sequence[str],
+    prompts: str | Sequence[str],
+    manifest: str,
+    options: ListOptions,
+    format_command: CommandFormatter,
 ) -> list[VideoEntry]:
     tables = [path for path in paths if Path(path).suffix.lower() in TABLE_EXTENSIONS and Path(path).is_file()]
     if not manifest and paths and len(tables) == len(paths):
@@ -143,6 +152,7 @@ def _collect_videos(
         raise ConfigError("no videos to score: give video files, folders, globs, or --manifest FILE")
     if tables:
         log_message(f"note: skipped files that are not videos: {_format_file_names(tables)}")
+    warn_of_skipped_videos(sources, format_command)
     if prompts:
         files = [path for source in sources for path in source.videos]
         entries = options.read(prompts, files, _is_svi_schedule(prompts, sources))
@@ -162,10 +172,10 @@ def _build_entries(source: DiscoveredVideos, prompts: Sequence[ListedPrompt] = (
     if Path(paths[0]).parent == Path(argument):
         captions = [] if prompts or source.metadata else [find_caption_file(Path(path)) for path in paths]
         used = {source.metadata, source.prompts, *captions, *(stored_file(Path(path)) for path in paths)}
-        if unused := [entry for entry in list_visible_entries(Path(argument)) if entry not in used]:
-            log_message(
-                f"note: {escape_text(argument)}: skipped files that are not videos: {_format_file_names(unused)}"
-            )
+        unused = [entry for entry in list_visible_entries(Path(argument)) if entry not in used]
+        for is_folder, entries in group_by(unused, is_dir).items():
+            kind = "folders" if is_folder else "files that are not videos"
+            log_message(f"note: {escape_text(argument)}: skipped {kind}: {_format_file_names(entries)}")
     folders = find_model_folders(argument, paths)
     videos = [VideoEntry(path, folder=folder) for path, folder in zip(paths, folders, strict=True)]
     return videos if source.metadata and not prompts else attach_metadata(videos)
