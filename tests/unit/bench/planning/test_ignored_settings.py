@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from bench.api import _build_overrides
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 
@@ -62,12 +63,18 @@ def test_run_names_a_setting_that_an_option_overrides(capsys, setting, options, 
         ("video.num_frames=4", True),
         ("run.num_prompts=1", True),
         ('run.metrics=["mawe"]', True),
-        ("run.device=mps", True),
-        ("run.device=cpu", False),
+        ("run.device=cpu --device cuda", True),
+        ("run.device=cpu --device cpu", False),
         ("run.threads=1", False),
     ],
 )
 def test_score_names_a_setting_that_it_ignores_or_that_conflicts(run_command, setting, is_named):
     np.save("fox.npy", np.zeros((8, 16, 16, 3), np.uint8))
-    log = run_command("score fox.npy --metrics scuts --device cpu --dry-run --set", setting).err
+    log = run_command("score fox.npy --metrics scuts --dry-run --set", *setting.split()).err
     assert (f"warning: --set {setting.partition('=')[0]} " in log) == is_named
+
+
+@pytest.mark.parametrize(("executor", "is_ignored"), [("serial", True), ("processes", False), ("", False)])
+def test_python_functions_name_an_overridden_executor(capsys, executor, is_ignored):
+    _build_overrides({"run.executor": "processes"}, executor)
+    assert ("run.executor is ignored" in capsys.readouterr().err) == is_ignored
