@@ -31,8 +31,7 @@ STANDARD_OUTPUT = "-"
     "--metrics",
     default="",
     metavar="A,B",
-    help="Metrics to compare. Default: all metrics in OLD that rank models, except mawe_appendix, "
-    "the formula that Table 1 ranks.",
+    help="Metrics to compare. Default: all metrics in OLD that rank models, with both formulas of MAWE.",
 )
 @click.option(
     "--fail-if-worse",

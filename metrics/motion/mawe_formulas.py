@@ -55,5 +55,6 @@ def get_formula_by_metric(metric: str) -> Formula | None:
 
 
 def name_formula(title: str, formula: Formula | None) -> str:
-    """Return a title with its formula, such as "MAWE (script)". None stands for several formulas."""
-    return f"{title} ({formula.name if formula else 'mixed formulas'})"
+    """Return a title that names its formula once, such as "MAWE (script)". None stands for several formulas."""
+    label = f" ({formula.name if formula else 'mixed formulas'})"
+    return title if label in title else title + label

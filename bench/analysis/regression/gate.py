@@ -20,15 +20,12 @@ from bench.analysis.broken import describe_broken_videos, describe_suspect_video
 from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes
 from bench.analysis.metric_names import (
     MAWE,
-    MAWE_APPENDIX,
-    MAWE_SCRIPT,
     TIME_TO_FAILURE,
     is_derived_formula,
     is_survival_time,
     is_time_to_failure,
 )
 from bench.analysis.ranking.flags import find_static_flag
-from bench.analysis.ranking.precision import format_value
 from bench.analysis.records.common_duration import list_truncated_videos
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.formula_scores import with_formula_scores
@@ -43,6 +40,12 @@ from bench.analysis.regression.broken_videos import (
     find_broken_pairs,
     tie_broken_pairs,
 )
+from bench.analysis.regression.formulas import (
+    describe_formulas,
+    find_other_formula,
+    keep_only_loss,
+    list_row_formulas,
+)
 from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.regression.new_events import compare_model_events
 from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
@@ -50,13 +53,12 @@ from bench.analysis.regression.overview import Overview, build_overview
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
-from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
 from metrics.cards import metrics_for_question
-from metrics.motion.mawe_formulas import APPENDIX, SCRIPT
+from metrics.motion.mawe_formulas import Formula
 
 __all__ = [
     "Change",
@@ -140,6 +142,8 @@ class VersionComparison:
         rules_notes: The notes on scores of one version that change the checks of the other.
         scope_notes: The notes on broken or stored videos that the comparison does not cover.
         formula_notes: The notes on which formula of MAWE is compared, and on whether the other one disagrees.
+        formulas: The formula of each row that is a version of MAWE, by metric.
+        added_formula: The last row's metric if it was added for MAWE's other formula. Otherwise "".
     """
 
     old: str
@@ -157,6 +161,8 @@ class VersionComparison:
     rules_notes: tuple[str, ...] = field(default=(), repr=False)
     scope_notes: tuple[str, ...] = field(default=(), repr=False)
     formula_notes: tuple[str, ...] = field(default=(), repr=False)
+    formulas: Mapping[str, Formula] = field(default_factory=dict, repr=False)
+    added_formula: str = field(default="", repr=False)
 
     @property
     def rows(self) -> list[Any]:
@@ -195,6 +201,12 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     no_gain_note = _explain_no_gain(results)
     truncated = () if versions is whole_videos else _describe_truncated_videos(Results(whole_videos))
     comparisons = _compare_metrics(results, selected, options, truncated, gains_count=not no_gain_note)
+    other_formula = _compare_other_formula(results, selected, options, gains_count=not no_gain_note)
+    formula_notes = describe_formulas(results, comparisons, other_formula)
+    added_formula = ""
+    if other_formula is not None and not options.metrics and other_formula.metric not in selected:
+        added_formula = other_formula.metric.name
+        comparisons.append(keep_only_loss(other_formula, comparisons))
     if not options.metrics or TIME_TO_FAILURE.name in options.named:
         comparisons = [*_compare_failure_kinds(results, options), *comparisons]
         notes += describe_omitted_checks(results)
@@ -206,7 +218,6 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     if no_gain_note:
         notes.append(no_gain_note)
     rules_notes = tuple(list_limiting_scores(results.sources))
-    formula_notes = _describe_formulas(results, selected)
     notes += [*rules_notes, *formula_notes]
     return replace(
         assemble_comparison(results, comparisons, notes),
@@ -215,29 +226,21 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
         length_note="" if versions is whole_videos else versions.notes[0],
         rules_notes=rules_notes,
         formula_notes=formula_notes,
+        formulas=list_row_formulas(results, comparisons),
+        added_formula=added_formula,
     )
 
 
-def _describe_formulas(results: Results, selected: Sequence[MetricInfo]) -> tuple[str, ...]:
-    """Name the compared formula of MAWE, and say if the means of the two formulas change in opposite directions."""
-    legend = explain_formulas(selected, results.records)
-    notes = (legend,) if legend else ()
-    formulas = {
-        metric.name: metric for metric in results.info.metrics if metric.name == MAWE or is_derived_formula(metric)
-    }
-    if MAWE_APPENDIX not in formulas or not any(metric.name in formulas for metric in selected):
-        return notes
-    pair = {SCRIPT.name: formulas.get(MAWE_SCRIPT, formulas[MAWE]), APPENDIX.name: formulas[MAWE_APPENDIX]}
-    comparisons = _compare_metrics(results, list(pair.values()), CompareOptions(), (), gains_count=True)
-    changes = {}
-    for name, compared in zip(pair, comparisons, strict=True):
-        old, new = format_value(compared.old), format_value(compared.new)
-        if old != new:
-            direction = "rises" if float(new) > float(old) else "falls"
-            changes[direction] = f"the {name}'s {direction} from {old} to {new}"
-    if len(changes) < 2:
-        return notes
-    return (*notes, f"The formulas of MAWE change in opposite directions: {', but '.join(changes.values())}.")
+def _compare_other_formula(
+    results: Results, selected: Sequence[MetricInfo], options: CompareOptions, *, gains_count: bool
+) -> MetricComparison | None:
+    """Test the formula that `mawe` does not have in the place of `mawe`. Return None if no pair has such scores."""
+    other = find_other_formula(results)
+    if other is None or find_excused_metrics([other], results.records):
+        return None
+    family = [other, *(metric for metric in selected if metric.name not in (MAWE, other.name))]
+    compared, *_ = _compare_metrics(results, family, replace(options, allow_missing=True), (), gains_count=gains_count)
+    return compared if compared.videos else None
 
 
 def _describe_truncated_videos(whole_videos: Results) -> tuple[str, ...]:
@@ -356,7 +359,7 @@ def choose_metrics(results: Results, options: CompareOptions) -> list[MetricInfo
     The default is every ranking metric of the old run, so that a metric missing from the new run fails the gate. Left
     out are metrics that are undefined for all videos, such as `seams` without declared seams, metrics that would punish
     a change that the prompts request, and reference metrics if the old version is the reference itself. A derived
-    formula of MAWE is compared only on request.
+    formula of MAWE joins this family of tests only on request. See `bench.analysis.regression.formulas`.
     """
     known = {metric.name: metric for metric in results.info.metrics}
     scored = {name for record in results.finished(OLD) for name in record.scores}

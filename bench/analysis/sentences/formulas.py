@@ -10,7 +10,7 @@ from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
 from bench.store.records import Record
 from metrics.api import MetricInfo
-from metrics.motion.mawe_formulas import APPENDIX, SCRIPT, get_formula_by_metric, name_formula
+from metrics.motion.mawe_formulas import APPENDIX, SCRIPT, Formula, get_formula_by_metric, name_formula
 from metrics.vbench.dynamic_degree import DynamicDegree
 
 METRICS_WITH_MODE = (MAWE, "mawe_fast", "mawe_within_shots")
@@ -31,6 +31,14 @@ def with_formula(column: MetricInfo, results: Results) -> MetricInfo:
     return replace(column, title=name_formula(column.title, formula))
 
 
+def find_column_formula(column: MetricInfo, records: Sequence[Record]) -> Formula | None:
+    """Return the formula of a version of MAWE. None for any other column, and for scores with mixed formulas."""
+    metric = column_metric(column.name)
+    if _has_mode(column, records):
+        return find_formula(records, metric)
+    return get_formula_by_metric(metric) if is_derived_formula(column) else None
+
+
 def explain_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
     """Return a sentence on each column whose title does not name its formula. Empty without such a column."""
     sentences = []
@@ -38,7 +46,8 @@ def explain_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -
         if _has_mode(column, records):
             formula = find_formula(records, column_metric(column.name))
             used = f"the formula of {formula.source}" if formula else "mixed formulas"
-            sentences.append(f"{column.title} uses {used}.")
+            if column.title != name_formula(column.title, formula):
+                sentences.append(f"{column.title} uses {used}.")
         elif column.unit == DynamicDegree.info.unit and _has_scores(column, records):
             title = display_title(column)
             sentences.append(f"{title} is in multiples of VBench's threshold, not the percentage of moving videos.")
@@ -49,10 +58,7 @@ def cite_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -> s
     """Return `explain_formulas` for a paper: each column of MAWE gets its source, even if its title has the formula."""
     sentences = []
     for column in columns:
-        metric = column_metric(column.name)
-        formula = get_formula_by_metric(metric) if is_derived_formula(column) else None
-        if _has_mode(column, records):
-            formula = find_formula(records, metric)
+        formula = find_column_formula(column, records)
         if formula is None:
             sentences.append(explain_formulas([column], records))
         else:

@@ -18,7 +18,7 @@ from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.sentences.formulas import METRICS_WITH_MODE
 from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS
 from bench.reporting.tables.comparison_text import (
-    apply_display_titles,
+    apply_formula_titles,
     describe_new_failures,
     format_title,
     list_comparison_notes,
@@ -43,7 +43,17 @@ COLUMN_HEADERS = (
 )
 """The table's headers. The minimum detectable difference is given at 80% power."""
 
-UNSTORED_FIELDS = ("table", "metrics", "overview", "length_note", "rules_notes", "scope_notes", "formula_notes")
+UNSTORED_FIELDS = (
+    "table",
+    "metrics",
+    "overview",
+    "length_note",
+    "rules_notes",
+    "scope_notes",
+    "formula_notes",
+    "formulas",
+    "added_formula",
+)
 """The fields of a comparison that its JSON leaves out."""
 
 MAX_LISTED_FAILURES = 50
@@ -52,7 +62,7 @@ MAX_LISTED_FAILURES = 50
 
 def format_comparison_markdown(comparison: VersionComparison, gate: bool = False) -> str:
     """Return the comparison as Markdown, for a pull request or a CI job summary."""
-    comparison = apply_display_titles(comparison)
+    comparison = apply_formula_titles(comparison)
     opening = (summarize_comparison(comparison, gate), describe_new_failures(comparison, MAX_LISTED_FAILURES))
     lines = [f"### {escape_markdown(format_title(comparison))}", ""]
     for sentence in filter(None, opening):

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import abbreviate, count_noun, join_words
-from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
+from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, STABILITY_METRICS, TIME_TO_FAILURE
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.stats.joint_test import MIN_PROMPTS
@@ -14,6 +14,7 @@ from bench.analysis.stats.sample_size import format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
+from metrics.motion.mawe_formulas import APPENDIX, name_formula
 from metrics.stability import DEGRADATION
 
 MAX_NAMED_METRICS = 3
@@ -36,6 +37,24 @@ def apply_display_titles(comparison: VersionComparison) -> VersionComparison:
         else:
             titles.append(display_title(MetricInfo(row.metric, row.title, row.unit, row.better, version="")))
     return replace(comparison, table=comparison.table.assign(title=titles))
+
+
+def apply_formula_titles(comparison: VersionComparison) -> VersionComparison:
+    """Return the comparison with `apply_display_titles`, and with the formula in the title of every MAWE."""
+    comparison = apply_display_titles(comparison)
+    titles = []
+    for row in comparison.rows:
+        formula = comparison.formulas.get(row.metric)
+        titles.append(row.title if formula is None else name_formula(row.title, formula))
+    return replace(comparison, table=comparison.table.assign(title=titles))
+
+
+def find_ranked_mawe(comparison: VersionComparison) -> Any | None:
+    """Return the row of the MAWE that Table 1 ranks, if it was compared."""
+    for row in comparison.rows:
+        if row.metric in (MAWE, MAWE_APPENDIX) and comparison.formulas.get(row.metric) == APPENDIX and row.videos:
+            return row
+    return None
 
 
 def format_title(comparison: VersionComparison) -> str:
@@ -67,8 +86,13 @@ def _count_compared(comparison: VersionComparison) -> tuple[int, int]:
 def _state_verdict(comparison: VersionComparison, gate: bool) -> str:
     """Return the most important fact. A loss comes first, then an open question, then a gain."""
     old, new = name_versions(comparison)
-    rows = comparison.rows
+    ranked_mawe = find_ranked_mawe(comparison)
+    rows = _sort_for_sentence(comparison.rows, ranked_mawe)
     better = _select(rows, "better")
+    unconfirmed = []  # A gain in MAWE counts only if the ranked formula shows it.
+    if ranked_mawe is not None and ranked_mawe.verdict != "better":
+        unconfirmed = [row for row in better if row.metric in comparison.formulas]
+        better = [row for row in better if row not in unconfirmed]
     worse = _select(rows, "worse")
     if gate and not comparison.passed:  # Beside a margin, a loss on another metric may not be the reason.
         worse = [row for row in worse if row.failures]
@@ -87,6 +111,9 @@ def _state_verdict(comparison: VersionComparison, gate: bool) -> str:
         return f"{new} cannot be fully compared with {old} on {_name_metrics(incomplete or rows)}"
     if large_losses := [row for row in rows if row.inconclusive]:
         return f"{new} looks worse on {_name_metrics(large_losses)}, but not significantly"
+    if unconfirmed and ranked_mawe is not None:
+        gains = f", but is better on {_name_metrics(better)}" if better else ""
+        return f"{new} shows no clear gain on {ranked_mawe.title}{gains}"
     if better:
         return f"{new} is better on {_name_metrics(better)}"
     if any(row.metric == BROKEN_VIDEOS.name and row.old == row.new == row.videos for row in rows):
@@ -102,9 +129,12 @@ def _select(rows: Sequence[Any], verdict: str) -> list[Any]:
     return [row for row in rows if row.verdict == verdict]
 
 
+def _sort_for_sentence(rows: Sequence[Any], ranked_mawe: Any | None = None) -> list[Any]:
+    return sorted(rows, key=lambda row: (row != ranked_mawe, row.metric != TIME_TO_FAILURE.name))
+
+
 def _name_metrics(rows: Sequence[Any]) -> str:
-    ordered = sorted(rows, key=lambda row: row.metric != TIME_TO_FAILURE.name)
-    return join_words([row.title for row in ordered], most=MAX_NAMED_METRICS)
+    return join_words([row.title for row in rows], most=MAX_NAMED_METRICS)
 
 
 def _has_too_few_prompts(row: Any) -> bool:
@@ -204,7 +234,7 @@ def _describe_blind_spots(comparison: VersionComparison, gate: bool) -> Iterator
     """Yield the regressions that a met margin or a pass does not rule out."""
     if not gate:
         return
-    met = [row for row in comparison.rows if row.unseen_failure_rate is not None]
+    met = [row for row in _sort_for_sentence(comparison.rows) if row.unseen_failure_rate is not None]
     if met:
         weakest = min(met, key=lambda row: row.prompts)
         yield (
@@ -217,6 +247,7 @@ def _describe_blind_spots(comparison: VersionComparison, gate: bool) -> Iterator
 
 def _describe_uncounted_changes(rows: Sequence[Any]) -> Iterator[str]:
     """Yield the significant changes that count as neither worse nor better."""
+    rows = _sort_for_sentence(rows)
     tested = [row for row in _select(rows, "not worse") if row.difference is not None]  # `--reference` has no test.
     losses = [row for row in tested if (row.difference > 0) == (row.better == "lower")]
     gains = [row for row in tested if row not in losses]
@@ -228,11 +259,14 @@ def _describe_uncounted_changes(rows: Sequence[Any]) -> Iterator[str]:
 
 def _describe_sample(comparison: VersionComparison) -> str:
     """Return a sentence on the number of videos and prompts, and on the meaning of the p-values."""
-    num_tests = sum(row.p_adjusted is not None for row in comparison.rows)
+    added = [row for row in comparison.rows if row.metric == comparison.added_formula]
+    num_tests = sum(row.p_adjusted is not None for row in comparison.rows if row not in added)
     num_pairs, num_prompts = _count_compared(comparison)
     clauses = [f"{count_noun(num_pairs, 'pair')} of videos from {count_noun(num_prompts, 'prompt')}"]
     if num_tests > 1:
         clauses.append(f"p is corrected for {num_tests} tests (Westfall-Young)")
+    if added:
+        clauses.append(f"{added[0].title} is tested in the place of the other formula")
     if num_tests:
         clauses.append(f"worse and better mean p < {SIGNIFICANCE_LEVEL:g}")
     return f"{format_title(comparison)}: {'; '.join(clauses)}."

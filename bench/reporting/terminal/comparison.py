@@ -18,7 +18,9 @@ from bench.reporting.tables.comparison import (
 )
 from bench.reporting.tables.comparison_text import (
     apply_display_titles,
+    apply_formula_titles,
     describe_new_failures,
+    find_ranked_mawe,
     list_comparison_notes,
     name_versions,
     summarize_comparison,
@@ -27,7 +29,7 @@ from bench.reporting.terminal.scorecard import align_right, format_card
 from bench.reporting.terminal.screen import PIPE, Screen, Table
 
 MAX_ROWS = 7
-"""Maximum number of rows in the scorecard, below its header."""
+"""Maximum number of rows in the scorecard, besides its header and the MAWE that Table 1 ranks."""
 
 MAX_SHOWN_FAILURES = 3
 
@@ -54,7 +56,8 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
         gate: If true, also state whether the regression gate passes.
         screen: Where the text is printed. Notes are left out if they would push the verdict off the screen.
     """
-    comparison = apply_display_titles(comparison)
+    piped_rows = apply_display_titles(comparison).rows  # Programs find these rows by their titles.
+    comparison = apply_formula_titles(comparison)
     verdict = summarize_comparison(comparison, gate)
     table, shown_metrics = _tabulate(comparison)
     has_bound = any(LOWER_BOUND in cell for row in table[1:] for cell in row)
@@ -69,7 +72,8 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
         return format_card(verdict, table, [line for line in (new_failures, *lines) if line], screen, legend)
 
     if screen.details:
-        all_metrics = screen.format_table([COLUMN_HEADERS, *map(format_comparison_row, comparison.rows)])
+        rows = piped_rows if screen.width is None else comparison.rows
+        all_metrics = screen.format_table([COLUMN_HEADERS, *map(format_comparison_row, rows)])
         parts = [all_metrics, screen.wrap("\n".join(notes[MAX_NOTES:])), format_scorecard(notes[:MAX_NOTES])]
         if screen.width is None:
             parts.insert(0, verdict)
@@ -84,10 +88,14 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
 def _tabulate(comparison: VersionComparison) -> tuple[Table, set[str]]:
     """Return the table and the names of its metrics.
 
-    It has the failed videos, the time to failure and the motion, and then the metrics that decide the verdict.
+    It has the MAWE that Table 1 ranks, the failed videos, the time to failure and the motion, and then the metrics that
+    decide the verdict.
     """
     overview = comparison.overview
     metrics = {row.metric: row for row in comparison.rows}
+    ranked_mawe = find_ranked_mawe(comparison)
+    if ranked_mawe is not None:
+        del metrics[ranked_mawe.metric]
     rows = []
     if overview.checked and TIME_TO_FAILURE.name in metrics and metrics[TIME_TO_FAILURE.name].videos:
         time = metrics.pop(TIME_TO_FAILURE.name)
@@ -111,6 +119,11 @@ def _tabulate(comparison: VersionComparison) -> tuple[Table, set[str]]:
     for row in others[: MAX_ROWS - len(rows)]:
         rows.append((*_format_values(row), _format_verdict(row)))
         del metrics[row.metric]
+    if ranked_mawe is not None:
+        verdict = _format_verdict(ranked_mawe)
+        if not verdict and ranked_mawe.verdict == "no difference shown":
+            verdict = f"not significant (p = {ranked_mawe.p_adjusted:.2g})"
+        rows.insert(0, (*_format_values(ranked_mawe), verdict))
     shown_metrics = {row.metric for row in comparison.rows if row.metric not in metrics}
 
     table = [("", *shorten_titles(name_versions(comparison), MAX_NAME_WIDTH), ""), *rows]
