@@ -148,7 +148,7 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, details: bool, *
         if archives:
             hint = f". Pass --report {quote_argument(str(folder))} when you import their answers" if folder else ""
             log_message(f"note: send reviewers only {join_words(archives, 'or')} from the report's folder{hint}")
-        files = list_report_files(page.parent) if progress.has_summary else []
+        files = {*list_report_files(page.parent)}.difference(progress.empty_curves) if progress.has_summary else set()
         print_output(format_paths(str(address), files, options.bundle, screen))
         for store in stores:
             store.raise_if_corrupt()  # The report lists corrupt files, and the exit code must show them too.

@@ -2,10 +2,14 @@
 
 from collections.abc import Collection
 
+import pandas as pd
+
+from bench.analysis.leaderboard.report import Report
 from bench.analysis.protocols.table_1 import TABLE_1
+from bench.reporting.figures.curves import group_curves, list_means, select_curves
 
 PAPER_FILES = {
-    "mawe-scuts-clip.tex": "Table 1, with MAWE, SCuts and CLIP",
+    "mawe-scuts-clip.tex": "Table 1, with the paper's three metrics",
     "curves.pdf": "its stability curves, two columns wide",
     "curves-column.pdf": "the same curves, one column wide",
     "protocol.tex": "your results beside the published table",
@@ -43,3 +47,12 @@ def list_paper_files(files: Collection[str]) -> dict[str, str]:
         if is_curve and name not in PAPER_FILES and len(chosen) < MAX_FILES:
             chosen[name] = "scores over time"
     return chosen
+
+
+def list_empty_curves(report: Report, windows: pd.DataFrame) -> list[str]:
+    """Return the figures whose values are all zero, such as SCuts without a cut. `windows` is `windows.csv`."""
+    curves_by_kind = {"curve": select_curves(report, "prefix"), "window": group_curves(report, windows)}
+    files = []
+    for kind, curves_by_metric in curves_by_kind.items():
+        files += [f"{kind}-{name}.pdf" for name, curves in curves_by_metric.items() if not any(list_means(curves))]
+    return files

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -16,6 +17,9 @@ class ReportProgress:
 
     def show_step(self, name: str, done: int = 0, total: int = 0) -> None:
         """Receive the name of the files that are being written and, if `total` is not 0, how many are finished."""
+
+    def show_empty_curves(self, files: Collection[str]) -> None:
+        """Receive the names of the figures whose values are all zero, which must not be recommended."""
 
 
 SILENT = ReportProgress()

@@ -11,6 +11,7 @@ import pandas as pd
 from bench._system.console import abbreviate, log_message, muted_messages
 from bench._system.portability import make_relative
 from bench.analysis.leaderboard.fidelity import fidelity_table
+from bench.analysis.leaderboard.missing_table_1 import explain_missing_table_1
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
 from bench.analysis.leaderboard.report import Report, build_full_report
@@ -25,7 +26,7 @@ from bench.reporting.export import bundle, data_files, parquet, vbench_files, wo
 from bench.reporting.export.blind_archives import write_blind_archives
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
-from bench.reporting.figures.curves_caption import format_caption_comment, write_windows_caption
+from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
 from bench.reporting.figures.labels import with_distinct_titles
 from bench.reporting.figures.plots import draw_figures
@@ -33,7 +34,7 @@ from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import explain_missing_glyphs
 from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.figures.table_1_curves import DATA_FILE as CURVES_FILE
-from bench.reporting.figures.table_1_curves import draw_table_1_curves
+from bench.reporting.figures.table_1_curves import draw_table_1_curves, write_curves_caption
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
 from bench.reporting.figures.time_curves import draw_time_curves
 from bench.reporting.folder import ReportFolder
@@ -41,7 +42,7 @@ from bench.reporting.html.evidence import write_evidence
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews, write_previews
 from bench.reporting.html.review import ReviewSample, choose_review_sample, list_review_keys
-from bench.reporting.paper_files import list_paper_files
+from bench.reporting.paper_files import list_empty_curves, list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.saved_options import encode_options
 from bench.reporting.tables import latex, protocol
@@ -69,13 +70,21 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     if options.bundle is not None and sources.hidden:  # A bundle must not reveal the path of the results folder.
         sources = replace(sources, hidden_notes=(describe_hidden_videos(sources.hidden, ["report", "FOLDER"]),))
     with_failures = with_time_to_failure(sources)  # A bundle gets `sources`, because this column is never stored.
-    report = build_full_report(with_failures, options)
+    table_1_note = explain_missing_table_1(sources, options.metrics)
+    try:
+        report = build_full_report(with_failures, options)
+    except ConfigError as error:  # `--metrics` may name a metric of Table 1 that was not scored.
+        if not table_1_note:
+            raise
+        raise ConfigError(f"{error}\nnote: {table_1_note}") from error
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
     filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
     folder = ReportFolder(path)
 
     # 2. Print the answer.
     progress.show_summary(report)
+    if table_1_note and not report.has_table_1:
+        log_message(f"note: {table_1_note}")
 
     # 3. Write the tables, the figures and the previews.
     progress.show_step("tables")
@@ -91,7 +100,9 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
 
     # 4. Write the page, which links to all of them.
     for_page = arrange_for_display(report)
-    paper_files = list_paper_files(folder.written)
+    empty_curves = list_empty_curves(report, tables[TIME_WINDOWS_FILE])
+    progress.show_empty_curves(empty_curves)
+    paper_files = list_paper_files({*folder.written}.difference(empty_curves))
 
     def render(video_links: Mapping[str, str]) -> str:
         return render_page(for_page, figures, videos.previews, videos.sample, video_links, paper_files, videos.review)
@@ -165,8 +176,8 @@ def _write_tables(
     """Write the CSV, text, Markdown, LaTeX and Parquet files, and the exports that the options request."""
     texts = {name: format_csv(table) for name, table in tables.items()}
     texts |= build_text_files(report)
-    if report.has_table_1 and not tables[CURVES_FILE].empty:
-        caption = write_windows_caption(arrange_for_figures(report), tables[CURVES_FILE])
+    if report.table_1 is not None and not tables[CURVES_FILE].empty:
+        caption = write_curves_caption(arrange_for_figures(report), report.table_1)
         texts[TABLE_1_FILE] += format_caption_comment(caption)
     if options.export:
         texts |= vbench_files.build_vbench_files(report.with_whole_videos)

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from bench import compare
 from bench.reporting import write_report
+from bench.reporting.terminal.summary import format_run_summary
 from bench.store.store import Store
 from tests.browser.conftest import FPS, FRAMES, open_page, write_video
+from tests.support.browser import texts
 from tests.support.curve_runs import describe_run, make_video
 from tests.support.sample_run import PROMPTS
+from tests.support.table_1 import TERMINAL, find_row
 
 pytestmark = pytest.mark.slow
 
@@ -72,3 +77,44 @@ def test_the_videos_play_while_they_are_visible_until_the_user_pauses_them(brows
     scroll_to("table-1")
     scroll_to("grid")
     assert not is_playing()
+
+
+@pytest.mark.parametrize(("error", "number"), [(5.2, "5.20"), (6.625, "6.62")])
+def test_every_output_has_the_ranked_mawe_with_the_same_digits(browser, tmp_path, blank_figures, error, number):
+    store = Store(tmp_path / "run")
+    videos = [make_video("ours", error=error, num_frames=FRAMES), make_video("theirs", error=50.0, num_frames=FRAMES)]
+    store.open(replace(describe_run(videos), plugins=(), settings={}))
+    for index, video in enumerate(videos):
+        store.save(write_video(store, replace(video, fps=FPS, height=32, width=32), index))
+    index = write_report(store)
+    page = open_page(browser, index, width=1400)
+
+    assert find_row(format_run_summary(store, TERMINAL), "Ours").split()[1] == f"{number}*"
+    assert texts(page, ".table-1 [data-method=ours] .mean")[0] == number
+    assert texts(page, ".player[data-method=ours] p") == [f"MAWE (appendix) {number}"]
+    latex = (index.parent / "mawe-scuts-clip.tex").read_text(encoding="utf-8")
+    assert find_row(latex, "Ours").startswith(rf"Ours & \textbf{{{number}}}")
+    comparison = repr(compare(f"{store.path}:theirs", f"{store.path}:ours"))
+    assert re.findall(r"(?m)^MAWE \(appendix\) ↓ +50.00 +(\S+)", comparison) == [number, number]
+    headers = page.execute_script("return [...document.querySelectorAll('th, dt, option')].map((e) => e.textContent)")
+    assert not [header for header in headers if "MAWE" in header and not re.search("appendix|script", header)]
+
+
+def test_the_videos_of_a_row_line_up_below_titles_of_any_length(browser, page_file):
+    page = open_page(browser, page_file, width=900)
+    titles, videos = (page.find_elements("css selector", f".player {tag}") for tag in ("h3", "video"))
+    assert len({title.size["height"] for title in titles}) == 2
+    assert len({video.location["y"] for video in videos}) == 1
+
+
+def test_the_play_button_draws_its_icon(browser, page_file):
+    page = open_page(browser, page_file, width=1400)
+    button = page.find_element("id", "play")
+    icons = {}
+    for action in ("pause", "play"):
+        page.execute_script(f"document.getElementById('back').click(); compareClock.{action}()")
+        page.execute_script("compareClock.onFrame(0)")
+        (icon,) = [path for path in button.find_elements("tag name", "path") if path.is_displayed()]
+        icons[button.get_attribute("aria-label")] = icon.get_attribute("class")
+    assert icons == {"Play": "to-play", "Pause": "to-pause"}
+    assert button.get_attribute("textContent").strip() == ""

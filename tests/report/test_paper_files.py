@@ -3,12 +3,16 @@
 import re
 from dataclasses import replace
 
+import numpy as np
 import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.records.first_frames import keep_first_frames
 from bench.reporting.figures.curves_caption import write_windows_caption
+from bench.reporting.figures.table_1_curves import write_curves_caption
+from bench.reporting.paper_files import list_empty_curves
 from tests.support.curve_runs import METRICS, build_report, make_video
 from tests.support.table_1 import build_from_videos, find_row, make_scored_videos, write_formats
 
@@ -86,3 +90,35 @@ def test_shortened_videos_of_different_frame_rates_are_described_in_seconds():
     sources = build_report(make_video("a"), make_video("b", fps=20.0)).results.sources
     sources = keep_first_frames(sources, 80, {name: plugin.cls for name, plugin in METRICS.items()})
     assert build_full_report(sources, ReportOptions()).shortening_note.endswith("their first 4 s.")
+
+
+@pytest.mark.parametrize(
+    ("settings", "setup"),
+    [
+        ({"flow": "raft_large", "size": 720, "flow_weights": ""}, None),
+        ({"flow": "dis", "size": 720}, "DIS at 720"),
+        ({"flow": "raft_large", "size": 256}, "RAFT at 256"),
+        ({"flow": "raft_large", "size": 720, "flow_weights": "sha256:0123"}, "RAFT with other weights at 720"),
+    ],
+)
+def test_the_printed_note_says_if_mawe_has_another_flow_or_size(settings, setup):
+    videos = make_scored_videos("alpha", (20.0, 7.0, 0.0, 30.0), range(2))
+    for video in videos:
+        video.scores["mawe"] = replace(video.scores["mawe"], settings=settings)
+    formats = write_formats(build_from_videos(videos))
+    for name in PAPER_TABLES:
+        assert re.findall(r"optical flow from (.*?) \$", formats[name]) == ([setup] if setup else []), name
+
+
+@pytest.mark.parametrize(("late_error", "is_logarithmic"), [(6.0, False), (5000.0, True)])
+def test_the_caption_of_the_curves_explains_the_ratio_of_means_and_a_logarithmic_axis(late_error, is_logarithmic):
+    report = build_report(make_video("a", error=np.geomspace(5.0, late_error, 239)))
+    caption = write_curves_caption(report, report.table_1)
+    assert "MAWE (appendix) is a ratio of means, so its windows need not average to the table's value." in caption
+    assert ("The axis of MAWE (appendix) is logarithmic." in caption) == is_logarithmic
+
+
+@pytest.mark.parametrize(("cuts", "expected"), [((), ["curve-scuts.pdf", "window-scuts.pdf"]), ((100,), [])])
+def test_a_curve_whose_values_are_all_zero_is_not_recommended(cuts, expected):
+    report = build_report(make_video("a", cuts=cuts), make_video("b"))
+    assert list_empty_curves(report, summarize_time_windows(report.results)) == expected

@@ -14,8 +14,10 @@ from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import build_text_files
 from bench.store.records import StoredScore
+from bench.store.store import Store
 from generators.api import MethodInfo
 from metrics.api import MetricInfo
+from tests.support import curve_runs
 from tests.support.reports import make_report
 from tests.support.sample_run import record, run_info
 from tests.support.stable_runs import stability_run
@@ -116,3 +118,13 @@ def write_formats(report):
 def find_row(text, title):
     lines = [line for line in text.splitlines() if "best mean rank" not in line]  # The answer may start with the title.
     return next(line for line in lines if line.lstrip("| ").startswith(title))
+
+
+def save_run(path, videos, num_metrics=3):
+    store = Store(path)
+    info = curve_runs.describe_run(videos)
+    store.open(replace(info, metrics=info.metrics[:num_metrics], plugins=(), settings={}))
+    for video in videos:
+        scores = {metric.name: video.scores[metric.name] for metric in store.info().metrics}
+        store.save(replace(video, video_bytes=1, scores=scores))
+    return store

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from bench.analysis.leaderboard.protocol_table import find_protocol
 from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, STABILITY_METRICS, is_derived_formula
 from bench.analysis.protocols.table_1 import TABLE_1, find_published_row
+from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.config.catalog import Catalog
 from metrics.api import MetricInfo
@@ -16,19 +17,22 @@ def find_table_1_columns(results: Results, columns: Sequence[MetricInfo]) -> tup
     by_name = {column.name: column for column in columns}
     if MAWE_APPENDIX in by_name and is_derived_formula(by_name[MAWE_APPENDIX]):
         by_name.setdefault(MAWE, by_name[MAWE_APPENDIX])  # The user may choose only the formula that is ranked.
-    if not by_name.keys() >= {*TABLE_1} or not _calls_for_table_1(results):
+    if not by_name.keys() >= {*TABLE_1} or not calls_for_table_1(results.sources):
         return ()
     return tuple(by_name[name] for name in TABLE_1)
 
 
-def _calls_for_table_1(results: Results) -> bool:
+def calls_for_table_1(sources: Sources) -> bool:
     """Return whether a run generates videos or follows the paper's protocol, and has no reference model."""
-    if results.info.reference:
+    if sources.info.reference:
         return False
-    protocol = find_protocol(results.sources)
-    if protocol is not None and protocol.columns.keys() >= {*TABLE_1}:
-        return True
-    return any(not record.source for record in results.records)
+    return follows_table_1_protocol(sources) or any(not record.source for record in sources.records)
+
+
+def follows_table_1_protocol(sources: Sources) -> bool:
+    """Return whether all runs follow a protocol that has the columns of Table 1."""
+    protocol = find_protocol(sources)
+    return protocol is not None and protocol.columns.keys() >= {*TABLE_1}
 
 
 def find_variants(catalog: Catalog) -> frozenset[str]:

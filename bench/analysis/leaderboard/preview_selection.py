@@ -55,7 +55,8 @@ def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str
     keys.update(record.key for record in records if record.method in shown_in_full)
 
     parts = []
-    column = next((column for column in report.columns if column.better != "neither"), None)
+    columns = report.columns if report.table_1 is None else report.table_1.columns
+    column = next((column for column in columns if column.better != "neither"), None)
     if column is not None:
         for method in counts:
             model_records = [record for record in records if record.method == method]

@@ -170,6 +170,7 @@ def _list_formulas(mawe: MetricInfo, results: Results) -> dict[Formula, MetricIn
         if formula == own_formula or formula.metric in derived:
             name = MAWE if formula == own_formula else formula.metric
             column = replace(mawe, name=name, title=name_formula(mawe.title, formula), unit=formula.unit)
+            column = replace(column, definition=formula.definition)
             columns[formula] = with_display_title(column)
     return columns if mawe.name == MAWE and len(columns) == len(FORMULAS) else {}
 

@@ -51,10 +51,15 @@ def _split_entries(text: str) -> list[str]:
     return list(filter(None, next(csv.reader([one_line], skipinitialspace=True), [])))
 
 
+def list_selected_names(text: str) -> set[str]:
+    """Return the entries of a selection, each with and without its new title."""
+    entries = [normalize_nfc(entry.strip()) for entry in _split_entries(text)]
+    return {*entries, *(entry.partition("=")[0].strip() for entry in entries)}
+
+
 def find_hidden_rows(runs: Sequence[RunRecords], text: str) -> set[str]:
     """Return the models in a selection that no run shows, but of which some run has hidden videos."""
-    entries = [normalize_nfc(entry.strip()) for entry in _split_entries(text)]
-    names = {*entries, *(entry.partition("=")[0].strip() for entry in entries)}
+    names = list_selected_names(text)
     for run in runs:
         names -= {*run.info.methods, *(record.title for record in run.records)}
     hidden = [video for run in runs for video in run.hidden]

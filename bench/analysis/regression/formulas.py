@@ -53,7 +53,7 @@ def describe_formulas(
     results: Results, rows: Sequence[MetricComparison], other: MetricComparison | None
 ) -> tuple[str, ...]:
     """Name the formula of each row whose title lacks it, and say if the `other` formula disagrees with `mawe`."""
-    notes = [explain_formulas([row.metric for row in rows], results.records)]
+    notes = [explain_formulas([row.metric], results.records) for row in rows]
     mawe = _find_mawe(rows)
     if mawe is not None and other is not None:
         script, appendix = (mawe, other) if other.metric.name == APPENDIX.metric else (other, mawe)

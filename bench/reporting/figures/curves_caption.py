@@ -9,20 +9,32 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.footnotes import LEGEND, OWN_START
-from bench.analysis.sentences.formulas import cite_formulas, with_formula
+from bench.analysis.sentences.formulas import cite_formulas, find_column_formula, with_formula
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
 from bench.reporting.tables.legend import explain_unranked
 from bench.reporting.tables.tex_source import escape_latex
 from metrics.api import MetricInfo
+from metrics.motion.mawe_formulas import APPENDIX
 
 
-def write_windows_caption(report: Report, points: pd.DataFrame) -> str:
-    """Return the caption of `curves.pdf` and `curves-column.pdf`, given the content of `curves-over-time.csv`."""
+def write_windows_caption(report: Report, points: pd.DataFrame, logarithmic: Sequence[MetricInfo] = ()) -> str:
+    """Return the caption of `curves.pdf` and `curves-column.pdf`.
+
+    Args:
+        report: The report, arranged for figures.
+        points: The content of `curves-over-time.csv`.
+        logarithmic: The metrics with a logarithmic axis.
+    """
     rows = report.curve_rows
     metrics = [with_formula(metric, report.results) for metric in _list_drawn_metrics(report, points)]
     points = points[points["metric"].isin([metric.name for metric in metrics])]
-    sentences = [_describe_means(report, metrics, "in consecutive time windows")]
+    sentences = [_describe_means(report, metrics, "in consecutive time windows"), *_describe_axes(logarithmic)]
+    for metric in metrics:
+        if find_column_formula(metric, report.results.records) == APPENDIX:
+            sentences.append(
+                f"{metric.title} is a ratio of means, so its windows need not average to the table's value."
+            )
     if find_shared_seconds(report.results):
         sentences.append("Shaded: the shared first chunk.")
 
@@ -36,10 +48,16 @@ def write_windows_caption(report: Report, points: pd.DataFrame) -> str:
     return " ".join([*sentences, *_list_shared_sentences(report, metrics, points)])
 
 
-def write_cumulative_caption(report: Report, metrics: Sequence[MetricInfo], points: pd.DataFrame) -> str:
+def write_cumulative_caption(
+    report: Report, metrics: Sequence[MetricInfo], points: pd.DataFrame, logarithmic: Sequence[MetricInfo] = ()
+) -> str:
     """Return the caption of `curves-cumulative.pdf`, given its points with their `method`, `metric` and `videos`."""
     opening = _describe_means(report, metrics, "on the first n frames")
-    return " ".join([opening, *_list_shared_sentences(report, metrics, points)])
+    return " ".join([opening, *_describe_axes(logarithmic), *_list_shared_sentences(report, metrics, points)])
+
+
+def _describe_axes(logarithmic: Sequence[MetricInfo]) -> list[str]:
+    return [f"The axis of {metric.title} is logarithmic." for metric in logarithmic]
 
 
 def _list_drawn_metrics(report: Report, points: pd.DataFrame) -> list[MetricInfo]:

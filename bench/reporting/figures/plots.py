@@ -39,6 +39,7 @@ from bench.reporting.figures.style import (
 )
 from bench.reporting.figures.timelines import draw_timelines
 from bench.reporting.folder import ReportFolder
+from bench.reporting.tables.display import name_formulas
 from bench.reporting.tables.formatting import format_header
 from bench.store.records import Record
 from metrics.aggregation.drift import PREFIX_LENGTHS
@@ -153,7 +154,7 @@ def _plot_means(plot: ModelPlot, report: Report, curves: ModelCurves, x_column: 
 def _draw_training_curves(report: Report) -> Figure:
     """Plot the mean of each metric over training steps, with its confidence band."""
     steps = report.steps
-    columns = [column for column in report.columns if has_any_mean(steps.values(), column)]
+    columns = [column for column in name_formulas(report).columns if has_any_mean(steps.values(), column)]
     figure = create_figure(COLUMN_WIDTH, 0.15 + 1.5 * max(1, len(columns)))
     figure.set_layout_engine("constrained")
     for position, column in enumerate(columns, 1):

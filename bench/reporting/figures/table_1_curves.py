@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pandas as pd
 
+from bench._system.console import join_words
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.stability_curves import CUT_METRIC, find_shared_seconds
 from bench.analysis.leaderboard.table_1 import Table1
@@ -128,17 +129,33 @@ def draw_table_1_curves(report: Report, table: Table1, folder: ReportFolder) -> 
     figures = {}
     with paper_style():
         if panels := _list_window_panels(report, points, table.curves.ranked_metrics):
-            text = "MAWE, SCuts and CLIP in each time window, with one line per model"
+            text = f"{_name_metrics(panels)} in each time window, with one line per model"
             saved, stacked = _save(report, panels, WINDOWS_FIGURE, text, DATA_FILE, folder)
             save_pdf(stacked, COLUMN_FILE, folder, embed_fonts=True)
-            figures[WINDOWS_FIGURE] = replace(saved, caption=write_windows_caption(report, points))
+            figures[WINDOWS_FIGURE] = replace(saved, caption=write_curves_caption(report, table))
         if panels := _list_cumulative_panels(report, table.curves.ranked_metrics):
-            text = "MAWE, SCuts and CLIP on the first n frames, with one line per model"
+            text = f"{_name_metrics(panels)} on the first n frames, with one line per model"
             saved, _ = _save(report, panels, CUMULATIVE_FIGURE, text, "curves.csv", folder)
             drawn = pd.concat([curve for panel in panels for curve in panel.curves.values()])
-            caption = write_cumulative_caption(report, [panel.metric for panel in panels], drawn)
+            caption = write_cumulative_caption(
+                report, [panel.metric for panel in panels], drawn, _list_logarithmic(panels)
+            )
             figures[CUMULATIVE_FIGURE] = replace(saved, caption=caption)
     return figures
+
+
+def write_curves_caption(report: Report, table: Table1) -> str:
+    """Return the caption of the curves over time windows. The arguments are those of `draw_table_1_curves`."""
+    panels = _list_window_panels(report, table.curves.points, table.curves.ranked_metrics)
+    return write_windows_caption(report, table.curves.points, _list_logarithmic(panels))
+
+
+def _name_metrics(panels: Sequence[_Panel]) -> str:
+    return join_words([panel.metric.title for panel in panels])
+
+
+def _list_logarithmic(panels: Sequence[_Panel]) -> list[MetricInfo]:
+    return [panel.metric for panel in panels if _fit_y_axis(panel).is_logarithmic]
 
 
 def _list_window_panels(report: Report, points: pd.DataFrame, names: Sequence[str]) -> list[_Panel]:

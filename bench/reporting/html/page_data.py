@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.ranking.precision import is_identical
+from bench.analysis.ranking.precision import format_value, is_identical
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.temporal.windows import SLIDING_FRAMES
@@ -31,7 +31,7 @@ MAX_CURVE_POINTS = 120
 """Maximum number of points in the curve below a player, which is about 200 pixels wide."""
 
 SIGNIFICANT_DIGITS = 5
-"""Precision of the numbers embedded in the page. The data files keep full precision."""
+"""Precision of the curves embedded in the page. The data files keep full precision."""
 
 VideoCurves = dict[str, list[tuple[int, float | None]]]
 """The (middle frame, score) pairs of one video's sliding windows, by metric."""
@@ -149,8 +149,18 @@ def _describe_video(record: Record, report: Report, previews: Previews) -> dict[
         "seams": list(record.seams),
         "switches": Switches.of(record).frames,
         "broken": describe_broken(record),
-        "scores": {column: _round_significant(value) for column, value in report.values[record.key].items()},
+        "scores": _format_scores(record, report),
     }
+
+
+def _format_scores(record: Record, report: Report) -> dict[str, str]:
+    """Return a video's scores with the digits of the table, by column."""
+    values = report.values[record.key]
+    scores = {}
+    for name, metric in report.by_name.items():
+        if values.get(name) is not None:
+            scores[name] = format_value(values[name], metric.unit, report.rows[0].decimals.get(name, 0))
+    return scores
 
 
 def describe_broken(record: Record) -> str:
@@ -158,5 +168,5 @@ def describe_broken(record: Record) -> str:
     return f"broken from the start ({BROKEN_KINDS[record.broken]})" if record.broken else ""
 
 
-def _round_significant(value: float | None) -> float | None:
-    return None if value is None else float(f"{value:.{SIGNIFICANT_DIGITS}g}")
+def _round_significant(value: float) -> float:
+    return float(f"{value:.{SIGNIFICANT_DIGITS}g}")

@@ -78,13 +78,11 @@ if (pageData) {
     return player;
   }
 
-  // Return a video's score on the selected metric, such as "MAWE 52.3", or "" if it has none.
+  // Return a video's score on the selected metric, such as "CLIP 31.70", or "" if it has none.
   function formatScore(video) {
     const metric = findMetric(state.metric);
-    const value = metric && video.scores[metric.name];
-    if (value == null) return "";
-    const isPlaceholderPsnr = metric.unit === "dB" && value === 200;
-    return `${metric.title} ${isPlaceholderPsnr ? "identical" : Number(value.toPrecision(3))}`;
+    const score = metric && video.scores[metric.name];
+    return score ? `${metric.title} ${score}` : "";
   }
 
   // Return the lowest and the highest value that the curves of some videos must show.
@@ -208,7 +206,6 @@ if (pageData) {
       line.setAttribute("x2", videoFrame);
     }
     showActivePrompt(frame);
-    $("play").textContent = clock.playing ? "⏸" : "▶";
     $("play").setAttribute("aria-label", clock.playing ? "Pause" : "Play");
   }
 

@@ -62,7 +62,6 @@ if (document.getElementById("review-data")) {
     if (!video) return;
     $("scrub").value = frame;
     $("time").textContent = formatTime(video, frame);
-    $("play").textContent = clock.playing ? "⏸" : "▶";
     $("play").setAttribute("aria-label", clock.playing ? "Pause" : "Play");
     const current = video.texts.findLastIndex(([start]) => start <= frame);
     [...$("prompt").children].forEach((text, index) => text.classList.toggle("active", index === current));

@@ -15,11 +15,11 @@ from bench.analysis.ranking.precision import choose_decimals, format_value, get_
 from bench.analysis.regression.gate import Margin, VersionComparison
 from bench.analysis.regression.power import PowerAnalysis
 from bench.analysis.sentences.footnotes import LOWER_BOUND
-from bench.analysis.sentences.formulas import METRICS_WITH_MODE
 from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS
 from bench.reporting.tables.comparison_text import (
     apply_formula_titles,
     describe_new_failures,
+    explain_row_formulas,
     format_title,
     list_comparison_notes,
     summarize_comparison,
@@ -95,6 +95,7 @@ def format_comparison_junit(comparison: VersionComparison) -> str:
         "skipped": "0",
     }
     suite = ElementTree.Element("testsuite", {"name": format_title(comparison), **counts})
+    formulas = explain_row_formulas(comparison)
     for row in comparison.rows:
         case = ElementTree.SubElement(suite, "testcase", classname="bench.compare", name=row.metric)
         if row.failures:
@@ -102,8 +103,8 @@ def format_comparison_junit(comparison: VersionComparison) -> str:
             ElementTree.SubElement(case, "failure", message=reason).text = reason  # GitLab shows the text only
         cells = zip(COLUMN_HEADERS[1:], format_comparison_row(row)[1:], strict=True)
         fields = [f"{name}: {cell}" for name, cell in cells]
-        if row.metric in METRICS_WITH_MODE and comparison.formula_notes:
-            fields.append(f"formula: {comparison.formula_notes[0]}")
+        if row.metric in formulas:
+            fields.append(f"formula: {formulas[row.metric]}")
         ElementTree.SubElement(case, "system-out").text = "; ".join(fields)
     for element in suite.iter():  # XML cannot represent control characters.
         element.attrib.update({name: escape_text(text) for name, text in element.attrib.items()})

@@ -9,6 +9,7 @@ from bench._system.console import abbreviate, count_noun, join_words
 from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, STABILITY_METRICS, TIME_TO_FAILURE
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
+from bench.analysis.sentences.formulas import METRICS_WITH_MODE, explain_formula
 from bench.analysis.stats.joint_test import MIN_PROMPTS
 from bench.analysis.stats.sample_size import format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
@@ -40,13 +41,28 @@ def apply_display_titles(comparison: VersionComparison) -> VersionComparison:
 
 
 def apply_formula_titles(comparison: VersionComparison) -> VersionComparison:
-    """Return the comparison with `apply_display_titles`, and with the formula in the title of every MAWE."""
+    """Return the comparison with `apply_display_titles`, and move MAWE's formulas from the notes to the titles."""
+    explanations = explain_row_formulas(comparison).values()
+    comparison = replace(
+        comparison,
+        notes=tuple(note for note in comparison.notes if note not in explanations),
+        formula_notes=tuple(note for note in comparison.formula_notes if note not in explanations),
+    )
     comparison = apply_display_titles(comparison)
     titles = []
     for row in comparison.rows:
         formula = comparison.formulas.get(row.metric)
         titles.append(row.title if formula is None else name_formula(row.title, formula))
     return replace(comparison, table=comparison.table.assign(title=titles))
+
+
+def explain_row_formulas(comparison: VersionComparison) -> dict[str, str]:
+    """Return a sentence on each row of MAWE whose stored title lacks its formula, by metric."""
+    sentences = {}
+    for row in comparison.rows:
+        if row.metric in comparison.formulas and row.metric in METRICS_WITH_MODE:
+            sentences[row.metric] = explain_formula(row.title, comparison.formulas[row.metric])
+    return sentences
 
 
 def find_ranked_mawe(comparison: VersionComparison) -> Any | None:

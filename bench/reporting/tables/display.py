@@ -7,9 +7,11 @@ from dataclasses import replace
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.table_1 import insert_formulas
+from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import TableRow, has_any_mean
+from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
 from metrics.cards import apply_card
@@ -37,6 +39,14 @@ def arrange_for_paper(report: Report) -> Report:
     return replace(displayed, columns=insert_formulas(report.columns, report.table_1.formulas))
 
 
+def name_formulas(report: Report) -> Report:
+    """Return a report with both columns of Table 1's MAWE, and with the formula in the title of every MAWE."""
+    if report.table_1 is None:
+        return report
+    columns = insert_formulas(report.columns, report.table_1.formulas)
+    return replace(report, columns=tuple(with_formula(column, report.results) for column in columns), original=report)
+
+
 def _get_column_position(column: MetricInfo) -> float:
     position = apply_card(column).position
     return math.inf if position is None else position
@@ -55,7 +65,7 @@ def split_columns(report: Report) -> tuple[Sequence[MetricInfo], Sequence[Metric
     if report.has_column_order:
         return main, ()
     if report.has_table_1:
-        main = [column for column in scored if column.name in TABLE_1]
+        main = [column for column in scored if column.name in TABLE_1 or is_derived_formula(column)]
     elif len(scored) > MAX_MAIN_COLUMNS:
         main = omit_diagnostics(scored)
     return main, [column for column in scored if column not in main]

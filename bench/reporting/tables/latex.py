@@ -33,7 +33,7 @@ from bench.analysis.sentences.footnotes import (
     name_encoding_cuts,
     select_notes,
 )
-from bench.analysis.sentences.formulas import cite_formulas
+from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations
 from bench.analysis.temporal.windows import column_metric
 from bench.reporting.tables.display import (
     arrange_for_display,
@@ -119,6 +119,8 @@ def format_scores_latex(report: Report) -> str:
     """Return `scores.tex`: the tables of `table1.tex` with the page's titles, order and units, and Table 1's MAWE."""
     displayed = arrange_for_paper(report)
     table = build_score_table(displayed, "scores", with_units=True)
+    if deviations := describe_mawe_deviations(displayed.columns, report.results.records):
+        table = replace(table, caption=f"{table.caption} {escape_latex(deviations)}")
     further_tables = [*_build_first_seconds_tables(report, "scores"), *build_review_tables(displayed, "scores")]
     return render_tex_tables([table, *further_tables])
 

@@ -21,7 +21,7 @@ from bench.analysis.sentences.footnotes import (
     UNRANKED_SIGN,
     explain_excused_degradation,
 )
-from bench.analysis.sentences.formulas import cite_formulas
+from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations
 from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.outcomes import count_first_failures
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
@@ -111,7 +111,7 @@ def format_table_1_latex(table: Table1, report: Report) -> str:
         notes=[*list_comments(report, metrics, cells), *_list_partial_means(rows, columns), *intervals],
         label=TABLE_1_FILE.removesuffix(".tex"),
         is_plain=True,
-        legend=_join_caption([*_list_caveats(report, metrics), formulas], marks, signs),
+        legend=_join_caption([*_list_caveats(report, columns), formulas], marks, signs),
     )
     return render_tex_tables([source])
 
@@ -292,6 +292,7 @@ def _list_caveats(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
     """Return the sentences of a caption on toy networks, and on what the scores cover. Some may be empty."""
     return [
         describe_toys(report.rows, columns, report.results.records),
+        describe_mawe_deviations(columns, report.results.records),
         report.shortening_note,
         *list_skipped_checks(report.rows, columns, report.results.records),
         *warn_of_unreadable_prompts(columns, report.results.records, advise=False),

@@ -20,6 +20,7 @@ from bench.reporting.tables.comparison_text import (
     apply_display_titles,
     apply_formula_titles,
     describe_new_failures,
+    explain_row_formulas,
     find_ranked_mawe,
     list_comparison_notes,
     name_versions,
@@ -56,7 +57,7 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
         gate: If true, also state whether the regression gate passes.
         screen: Where the text is printed. Notes are left out if they would push the verdict off the screen.
     """
-    piped_rows = apply_display_titles(comparison).rows  # Programs find these rows by their titles.
+    all_metrics = _format_all_metrics(comparison, screen) if screen.details else ""
     comparison = apply_formula_titles(comparison)
     verdict = summarize_comparison(comparison, gate)
     table, shown_metrics = _tabulate(comparison)
@@ -72,8 +73,6 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
         return format_card(verdict, table, [line for line in (new_failures, *lines) if line], screen, legend)
 
     if screen.details:
-        rows = piped_rows if screen.width is None else comparison.rows
-        all_metrics = screen.format_table([COLUMN_HEADERS, *map(format_comparison_row, rows)])
         parts = [all_metrics, screen.wrap("\n".join(notes[MAX_NOTES:])), format_scorecard(notes[:MAX_NOTES])]
         if screen.width is None:
             parts.insert(0, verdict)
@@ -83,6 +82,14 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
     # The last note describes the tests, which only the details show.
     cards = [format_scorecard([*notes[:-1][:count], next_step]) for count in range(MAX_NOTES, 0, -1)]
     return next((card for card in cards if screen.has_room(card, reserved_lines=1)), cards[-1])
+
+
+def _format_all_metrics(comparison: VersionComparison, screen: Screen) -> str:
+    """Return the table of all tests. In a pipe, a legend names the formula, because programs read the titles."""
+    if screen.width is not None:
+        return screen.format_table([COLUMN_HEADERS, *map(format_comparison_row, apply_formula_titles(comparison).rows)])
+    table = screen.format_table([COLUMN_HEADERS, *map(format_comparison_row, apply_display_titles(comparison).rows)])
+    return "\n\n".join([table, *explain_row_formulas(comparison).values()])
 
 
 def _tabulate(comparison: VersionComparison) -> tuple[Table, set[str]]:

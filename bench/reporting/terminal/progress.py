@@ -1,5 +1,6 @@
 """Print the summary of a report at once, and then show the progress of its files on standard error."""
 
+from collections.abc import Collection
 from contextlib import suppress
 
 from rich.console import Console
@@ -23,10 +24,12 @@ class TerminalProgress(ReportProgress):
 
     Attributes:
         has_summary: Whether a summary was printed.
+        empty_curves: The figures that the last lines must not recommend.
     """
 
     def __init__(self, screen: Screen, *, quiet: bool) -> None:
         self.has_summary = False
+        self.empty_curves: Collection[str] = ()
         self._screen = screen
         self._quiet = quiet
         self._spinner = Console(stderr=True).status("comparing the models")
@@ -49,6 +52,9 @@ class TerminalProgress(ReportProgress):
             self._spinner.update(line)
         elif not self._quiet and done % LOGGED_EVERY == 0:
             log_message(line)
+
+    def show_empty_curves(self, files: Collection[str]) -> None:
+        self.empty_curves = files
 
     def close(self) -> None:
         """Remove the spinner."""

@@ -7,7 +7,9 @@ from bench._system.console import print_output
 from bench.analysis.leaderboard.report import Report, build_run_report
 from bench.analysis.metric_names import TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.records.sources import Sources, gather
+from bench.analysis.sentences.formulas import explain_formulas, with_formula
 from bench.planning.common_format import advise_on_formats
+from bench.reporting.tables.display import name_formulas
 from bench.reporting.tables.table_1_text import add_table_1_answer
 from bench.reporting.terminal import scores_table
 from bench.reporting.terminal.plan_table import SCREEN_VIDEOS
@@ -47,14 +49,22 @@ def print_score_summary(
     records = _with_time_to_failure(records, report)
     derived = [metric for metric in report.info.metrics if is_time_to_failure(metric) and metric not in metrics]
     columns = (*derived, *metrics)
+    titled_columns = columns
+    scorecard = add_table_1_answer(report)
+    if report.has_table_1 and screen.width is not None:  # In a pipe, programs find the columns by their titles.
+        report = name_formulas(report)
+        titled_columns = tuple(with_formula(column, report.results) for column in columns)
+        scorecard_columns = tuple(with_formula(column, report.results) for column in scorecard.columns)
+        legend = explain_formulas(scorecard_columns, report.results.records)
+        scorecard = replace(scorecard, columns=scorecard_columns, formula_legend=legend)
     # There are no rows if a concurrent command has replaced these models.
     has_scorecard = bool(report.rows) and scores_table.has_any_score(records)
 
     tables = ""
     if screen.details or not has_scorecard:
-        tables = scores_table.format_score_tables(records, columns, screen)
+        tables = scores_table.format_score_tables(records, titled_columns, screen)
     elif not report.scorecard.shows_all(requested):
-        tables = scores_table.format_model_table(records, columns, screen)
+        tables = scores_table.format_model_table(records, titled_columns, screen)
     if tables:
         print_output(tables + "\n")
     if tables and has_scorecard and (notes := report.list_column_notes(report.columns)):
@@ -75,7 +85,7 @@ def print_score_summary(
     if has_scorecard and report.table_1 is not None and not screen.details:
         print_output(format_table_1(report.table_1, report.scorecard, screen))
     elif has_scorecard:
-        print_output(format_scorecard(add_table_1_answer(report), screen, brief=True))
+        print_output(format_scorecard(scorecard, screen, brief=True))
 
 
 def _select_videos(store: Store, planned: Sequence[Cell | Record]) -> Sources:

@@ -19,7 +19,7 @@ from bench.analysis.scorecard.findings import NOT_RANKED, OMISSION_SIGN, REFEREN
 from bench.analysis.sentences.footnotes import ENCODING_SIGN, LEGEND
 from bench.analysis.sentences.names import format_ordinal
 from bench.analysis.titles import display_title, with_display_title
-from bench.reporting.tables.display import arrange_for_display, select_scored_columns, split_columns
+from bench.reporting.tables.display import arrange_for_display, name_formulas, select_scored_columns, split_columns
 from bench.reporting.tables.first_seconds import build_first_seconds_table
 from bench.reporting.tables.formatting import format_header, format_score
 from bench.reporting.tables.protocol import format_protocol_text
@@ -103,6 +103,8 @@ def format_summary(
         all_columns: Whether the table of scores has all metrics, and not only the main ones.
         table_advice: Where to find other models. It is the answer if the report has none to compare.
     """
+    if screen.width is not None:  # In a pipe, programs find the columns by their titles.
+        report = name_formulas(report)
     table = report.table_1
     has_rivals = sum(row.is_model and row.ranked and row.ok > 0 for row in report.rows) > 1
     advice = "" if has_rivals else table_advice
@@ -264,7 +266,8 @@ def _format_segments(report: Report, screen: Screen) -> str:
     if not tables:
         return ""
     table = tables[0]
-    rows = [(f"{display_title(table.metric)} per prompt", *table.headers, "")]
+    title = display_title(report.by_name.get(table.metric.name, table.metric))
+    rows = [(f"{title} per prompt", *table.headers, "")]
     for row in report.ordered_rows:
         if row.ok:
             decimals = row.decimals.get(table.metric.name, 0)

@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from bench import compare, load
+from bench import load
 from bench import report as write_report
 from bench.analysis.leaderboard import report as report_module
 from bench.analysis.leaderboard.options import ReportOptions
@@ -17,12 +17,9 @@ from bench.analysis.records.first_frames import keep_first_frames
 from bench.analysis.records.sources import gather
 from bench.reporting.figures import table_1_curves
 from bench.reporting.figures.style import create_figure
-from bench.reporting.tables.comparison import format_comparison_junit, format_comparison_markdown
-from bench.reporting.terminal.comparison import format_comparison_text
 from bench.reporting.terminal.score_summary import print_score_summary
 from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import arrange_for_figures, build_data_tables
-from bench.store.store import Store
 from metrics.motion.mawe_formulas import APPENDIX
 from tests.support import curve_runs
 from tests.support.reports import make_report
@@ -32,6 +29,7 @@ from tests.support.table_1 import (
     find_row,
     make_scored_video,
     make_scored_videos,
+    save_run,
     write_formats,
 )
 
@@ -159,16 +157,6 @@ def test_the_first_frames_keep_the_appendix_if_one_frame_pair_has_no_motion():
     assert shortened.scores["mawe"].parts["paper"] == pytest.approx(20)
 
 
-def save_run(path, videos, num_metrics=3):
-    store = Store(path)
-    info = curve_runs.describe_run(videos)
-    store.open(replace(info, metrics=info.metrics[:num_metrics], plugins=(), settings={}))
-    for video in videos:
-        scores = {metric.name: video.scores[metric.name] for metric in store.info().metrics}
-        store.save(replace(video, video_bytes=1, scores=scores))
-    return store
-
-
 @pytest.fixture
 def store(tmp_path):
     return save_run(tmp_path, [make_video_with_series()])
@@ -205,22 +193,6 @@ def test_the_appendix_covers_the_common_duration(tmp_path):
     assert load(store.path).summarize().set_index("metric").loc["mawe_appendix", "mean"].tolist() == [19, 19]
 
 
-def test_compare_names_its_formula_and_says_if_the_other_one_disagrees(tmp_path):
-    save_run(tmp_path, make_videos() + make_scored_videos("worse", (95.0, 9.0, 0.0, 30.0)))
-    old, new = f"{tmp_path}:lively", f"{tmp_path}:slow"
-    comparison = compare(old, new)
-    assert comparison.passed
-    assert comparison.table["title"].tolist() == ["MAWE", "SCuts", "CLIP"]
-    for text in (format_comparison_text(comparison, screen=TERMINAL), format_comparison_markdown(comparison)):
-        words = " ".join(text.split())
-        assert "MAWE uses the formula of the authors' script." in words
-        assert "the script's falls from 8.00 to 4.00, but the appendix's rises from 20.00 to 90.00." in words
-    assert "authors' script" in format_comparison_junit(comparison)
-    assert [*compare(old, new, metrics="mawe_appendix").failures] == ["mawe_appendix"]
-    assert "opposite" not in repr(compare(old, f"{tmp_path}:worse"))
-    assert "MAWE" not in repr(compare(old, new, metrics="clip"))
-
-
 def test_score_prints_both_formulas(store, capsys):
     print_score_summary(store.records(), store.info().metrics, store, TERMINAL, ())
     assert re.search(r"(?m)^A +19.00 +2.00 ", capsys.readouterr().out)
@@ -244,3 +216,12 @@ def test_a_report_builds_table_1_once_and_every_curve_names_its_formula(store, m
         assert "MAWE (script)" in (folder / f"{name}.svg").read_text(encoding="utf-8")
     axes = load(store.path).plot_over_time("mawe", create_figure(4, 3).add_subplot())
     assert axes.get_ylabel().startswith("MAWE (script)")
+
+
+def test_a_terminal_names_the_formula_of_every_mawe(store, capsys):
+    screen = replace(TERMINAL, width=200, details=True)
+    print_score_summary(store.records(), store.info().metrics, store, screen, ())
+    for text in (capsys.readouterr().out, format_summary(build_full_report(gather([store]), ReportOptions()), screen)):
+        assert "MAWE (script) ↓" in text
+        assert not re.search(r"(?m)MAWE ↓(?!.*\n.*appendix +script)", text)
+        assert "MAWE uses the formula" not in text
