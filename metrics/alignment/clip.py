@@ -82,8 +82,20 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
         return 100 * mean
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        features = tables[self._feature()]
+        parts = self._describe_model(features)
+        if not video.prompt.strip():
+            return Score(None, parts, {"cosine": []}, "the CLIP score needs a prompt, but the video has none")
+        cosine, switch_parts = _compute_cosines(features, video.prompt)
+        parts |= switch_parts
+        if "bias" in features:
+            logits = features["scale"] * cosine + features["bias"]
+            parts["probability"] = mean_or_none(to_json_list(1 / (1 + np.exp(-logits))))
+        return self.scored(cosine, parts)
+
+    def _describe_model(self, features: Arrays) -> dict[str, Part]:
+        """Return the details of a score that name the model and its preprocessing."""
         feature = self._feature()
-        features = tables[feature]
         parts: dict[str, Part] = {
             "model": feature.describe(),
             "activation": str(features["activation"][0]),
@@ -93,20 +105,18 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
         }
         if "max_tokens" in features:
             parts["max_tokens"] = int(features["max_tokens"][0])
-        if not video.prompt.strip():
-            return Score(None, parts, {"cosine": []}, "the CLIP score needs a prompt, but the video has none")
-        image, text = l2_normalize(features["image"]), l2_normalize(features["text"])
-        if isinstance(video.prompt, PromptSchedule):  # compare each frame with the prompt that applies to it
-            parts["texts"] = len(text)
-            active = video.prompt.active_text_index(len(image))
-            cosine = (image * text[active]).sum(axis=-1)
-            parts[SWITCH_RESPONSE] = mean_or_none(to_json_list(compute_switch_gains(image @ text.T, active)))
-        else:
-            cosine = image @ text
-        if "bias" in features:
-            logits = features["scale"] * cosine + features["bias"]
-            parts["probability"] = mean_or_none(to_json_list(1 / (1 + np.exp(-logits))))
-        return self.scored(cosine, parts)
+        return parts
+
+
+def _compute_cosines(features: Arrays, prompt: str) -> tuple[NDArray[Any], dict[str, Part]]:
+    """Return each frame's cosine similarity to the prompt that applies to it, and the details on prompt switches."""
+    image, text = l2_normalize(features["image"]), l2_normalize(features["text"])
+    if not isinstance(prompt, PromptSchedule):
+        return image @ text, {}
+    active = prompt.active_text_index(len(image))
+    cosine = (image * text[active]).sum(axis=-1)
+    gains = compute_switch_gains(image @ text.T, active)
+    return cosine, {"texts": len(text), SWITCH_RESPONSE: mean_or_none(to_json_list(gains))}
 
 
 def compute_switch_gains(cosines: NDArray[FloatT], active: Sequence[int]) -> NDArray[np.float64]:

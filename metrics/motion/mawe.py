@@ -8,6 +8,15 @@ magnitude. StreamingT2V has two formulas, whose means run over all i:
 
 The results can differ tenfold or more. Both are computed, and each score records which one it uses.
 
+A score takes four steps. `FlowStatisticsPass` in metrics/features/flow_statistics.py runs the first three.
+
+1. Resize the frames to 720 x 720: `resize_frames` in metrics/flow/resizing.py.
+2. Estimate the flow from frame i to frame i + 1, by default with RAFT: `load_estimator` in metrics/flow/estimators.py.
+3. Warp frame i along the flow, and measure W_i, O_i and Q_i: `pair_numbers` in metrics/flow/warping.py.
+4. Divide the warp error by the motion: `Mawe.windows` below.
+
+docs/metric-cards/mawe.md gives the cost, and compares the results with published values.
+
 Example: the score of a window is computed from the series alone.
     >>> series = {"warp_error": [4.0, 6.0], "motion": [2.0, 2.0], "motion_squared": [4.0, 4.0], "known": [9, 9]}
     >>> Mawe(mode="paper").window(series, 0, 3)
@@ -16,15 +25,6 @@ Example: the score of a window is computed from the series alone.
     2.5
     >>> Mawe(mode="paper").window(series, 0, 1) is None
     True
-
-Measurements that add to the card, docs/metric-cards/mawe.md:
-
-- Two cores score 25 frames 1.96 times as fast as one core, and the gain is smaller for shorter videos (`python -m
-  bench.studies.speed --videos VIDEO --flow-weights FILE --frames 25 --cores 2`). Each further core needs about 0.25 GB.
-- `--set metrics.mawe.flow_precision=bfloat16` changed the ratios of six real frame pairs by 0.3 % in the median, and by
-  up to 5 %. On a CPU without bfloat16 instructions, it is several times slower than float32, and a warning says so.
-- The official script's old PyAV ignores a BT.709 tag. Even with the "fast" color conversion, such files therefore
-  differ from the script's frames, by 2.4 gray levels on average.
 """
 
 from __future__ import annotations
