@@ -29,6 +29,14 @@ ConditioningEditor = Callable[[Frames], Frames]
 class ConditioningMixin:
     """The base class of the models that condition each chunk on the last frames of the video."""
 
+    def __init_subclass__(cls, **options: object) -> None:
+        """Keep the default `prepare_conditioning` from hiding that of a later base, as in `class A(Svd, Helpers)`."""
+        super().__init_subclass__(**options)
+        name = "prepare_conditioning"
+        owners = [base for base in cls.__mro__ if name in vars(base)]
+        if owners[0] is ConditioningMixin and len(owners) > 1:
+            setattr(cls, name, vars(owners[1])[name])
+
     def prepare_conditioning(self, frames: Frames, start: InitialChunk) -> Frames:
         """Change the frames that condition the next chunk, and return them as uint8 [T, H, W, 3].
 

@@ -86,6 +86,18 @@ def test_an_invalid_result_is_an_error(prepare, message):
         list(model.generate(REQUEST, make_start()))
 
 
+def test_the_default_does_not_hide_the_method_of_a_later_base_class():
+    class Helpers:
+        @staticmethod
+        def prepare_conditioning(image):
+            return image + 1
+
+    class Model(Constant, Helpers):
+        pass
+
+    assert Model().prepare_conditioning(1) == 2
+
+
 def test_a_model_without_an_override_copies_nothing():
     assert build_editor(Constant(), make_start(), 8, 8) is None
 
