@@ -1,5 +1,6 @@
 """Every built-in model, with its toy weights, can be changed through `prepare_conditioning` and `get_denoiser`."""
 
+import re
 from dataclasses import replace
 
 import numpy as np
@@ -9,7 +10,8 @@ import torch
 from bench.config.catalog import PAPER_MODELS, find_plugins
 from bench.config.settings import construct
 from bench.execution.check import sample_first_chunk
-from generators.api import Request
+from generators.api import InitialChunk, Request
+from tests.conftest import REPOSITORY
 from tests.support.fake_cuda import real_or_simulated_gpu
 from tests.support.models.quick_settings import SIZE, generate_video, method_settings, quick_profile
 from tests.support.tiers import slow_except
@@ -24,11 +26,14 @@ SHORT_CHUNKS = {
 }
 
 
+def get_settings(name, profile):
+    return method_settings(find_plugins().methods[name], profile) | SHORT_CHUNKS.get(name, {})
+
+
 def build(name, **overrides):
     plugin = find_plugins().methods[name]
     profile = quick_profile(plugin)
-    settings = method_settings(plugin, profile) | SHORT_CHUNKS.get(name, {}) | overrides
-    return construct(plugin.cls, settings, name), profile
+    return construct(plugin.cls, get_settings(name, profile) | overrides, name), profile
 
 
 @pytest.mark.parametrize("name", slow_except([*AUTOREGRESSIVE, *VARIANTS], "streaming_t2v"))
@@ -58,6 +63,24 @@ def test_an_identity_override_gives_the_parents_video_and_a_change_does_not(name
     model.prepare_conditioning = lambda frames, start: 255 - frames
     changed = next(model.generate(replace(request, num_frames=len(start.frames) + 1), start))
     assert np.abs(changed[0].astype(int) - expected[0]).mean() > 5
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", AUTOREGRESSIVE)
+def test_the_guides_example_works_with_each_parent(name):
+    parent, profile = build(name)
+    guide = (REPOSITORY / "docs/guides/add-a-method.md").read_text("utf-8")
+    example = re.search(r"color_match.py`:\n\n```python\n(.*?)```", guide, re.DOTALL)[1]
+    parent_import = f"from {type(parent).__module__} import {type(parent).__name__} as Parent"
+    namespace = {"__name__": __name__}
+    exec(re.sub(r"from .* as Parent", parent_import, example), namespace)
+    variant = namespace["ColorMatch"](**get_settings(name, profile))
+    assert variant.info.based_on == name
+
+    frames = sample_first_chunk(profile.video).frames.copy()
+    frames[-1] //= 2  # The colors have drifted.
+    request, start = Request("a red circle on grass", 0, 17, SIZE, SIZE, 10.0), InitialChunk(frames, frames)
+    assert not np.array_equal(next(variant.generate(request, start)), next(parent.generate(request, start)))
 
 
 @pytest.mark.slow

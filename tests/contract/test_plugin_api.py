@@ -77,7 +77,7 @@ def test_example_method_and_metric_in_the_guide_pass_all_checks(
 ) -> None:
     pages = ("add-a-method.md", "add-a-metric.md")
     text = "".join((ROOT / "docs/guides" / page).read_text(encoding="utf-8") for page in pages)
-    method, _subclass, _signature, metric = re.findall(r"```python\n(.*?)```", text, flags=re.DOTALL)
+    method, *_, metric = re.findall(r"```python\n(.*?)```", text, flags=re.DOTALL)
     for name, source, checks in (("zoom", method, 5), ("brightness", metric, 7)):
         assert len(source.splitlines()) <= 40
         file = tmp_path / f"{name}.py"

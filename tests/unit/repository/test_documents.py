@@ -25,7 +25,7 @@ PAGES = [
 CODE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 COMMAND = re.compile(r"python -m ((?:bench|baselines|generators|metrics)[\w.]*)((?:'[^'\n]*'|[^`'\n|;&#…])*)")
 FILE = re.compile(r"`((?:bench|baselines|generators|metrics|prompts|tests)/[\w/.-]+)")
-BUILT = ("generators/mini/cache", "baselines/slide.py", "baselines/zoom.py", "baselines/late_anchor.py")
+BUILT = ("generators/mini/cache", "baselines/slide.py", "baselines/zoom.py", "baselines/color_match.py")
 """Files that the training scripts or the reader create."""
 
 SOURCE_FOLDERS = ("baselines", "bench", "generators", "metrics", "prompts", ".github")

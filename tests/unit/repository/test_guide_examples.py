@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import shlex
 from pathlib import Path
+from textwrap import indent
 
 import av
 import numpy as np
@@ -116,19 +117,20 @@ def test_readme_and_troubleshooting() -> None:
 def test_add_a_method(run_command) -> None:
     page = "docs/guides/add-a-method.md"
     assert "5 of 5 checks passed" in follow(page, skip="bench (report|compare)")
-    run, compare = re.findall(r"^python .*results/anchor.*", (REPOSITORY / page).read_text("utf-8"), re.MULTILINE)
-    quick = "--plugin baselines/late_anchor.py --prompts 1 --frames 18 --metrics scuts --executor serial"
-    quick += " --set methods.streaming_t2v.num_inference_steps=2 --set first_chunk.num_inference_steps=1"
-    control = "--set methods.early.class=late_anchor --set methods.early.anchor_index=0"
-    run_command(
-        *split_command(
-            f"{run.replace('late_anchor', 'late_anchor,early')} {quick} {control}".replace("--prompts 6 ", "")
-        )
-    )
-    store = Store("results/anchor")
-    videos = {record.method: b"".join(map(bytes, store.frames(record))) for record in store.records_without_series()}
-    assert videos["early"] == videos["streaming_t2v"] != videos["late_anchor"]
-    assert run_command(*split_command(compare)).out.startswith("late_anchor ")
+    text = (REPOSITORY / page).read_text("utf-8")
+    example, *overrides = [code for _, language, code in BLOCK.findall(text) if language == "python"][1:4]
+    header = example.partition("    def ")[0]
+    for name, override in zip(("anchor", "hook"), overrides, strict=True):
+        Path(f"baselines/{name}.py").write_text(header.replace("color_match", name) + indent(override, "    "))
+    names = ("color_match", "anchor", "hook")
+    run, compare = re.findall(r"^python .*results/color.*", text, re.MULTILINE)
+    run = run.replace("color_match --prompts 6", ",".join(names))
+    run += "".join(f" --plugin baselines/{name}.py" for name in names)
+    run += " --prompts 1 --frames 18 --metrics scuts --executor serial"
+    run += " --set methods.streaming_t2v.num_inference_steps=2 --set first_chunk.num_inference_steps=1"
+    run_command(*split_command(run))
+    assert len({record.video_sha256 for record in Store("results/color").records_without_series()}) == 4
+    assert run_command(*split_command(compare)).out.startswith("color_match ")
 
 
 def test_score_your_videos() -> None:
