@@ -13,7 +13,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import wraps
 
@@ -82,26 +82,26 @@ class PoolLimit:
             cv2.setNumThreads(min(self.size, count_usable_cores()))
 
     def _limit_tokenizers(self) -> None:
-        """Start the pool just before the first batch. The library has no function that sets its size.
+        """Set the variable during the first batch, which starts the pool. The library has no function for its size.
 
-        It must not start any earlier, because a forked data loader would inherit the pool without its threads.
+        The pool must not start any earlier, because a forked data loader would inherit it without its threads.
         """
         library = sys.modules[TOKENIZERS_MODULE]
-        encode_batch = library.Tokenizer.encode_batch
         is_started = threading.Lock()  # The first caller takes it for good.
 
-        def start_pool_before(method: Callable[..., object]) -> Callable[..., object]:
+        def limit_first_call(method: Callable[..., object]) -> Callable[..., object]:
             @wraps(method)
             def call(*arguments: object, **options: object) -> object:
                 if is_started.acquire(blocking=False) and not read_user_size(TOKENIZERS_VARIABLES):
                     with temporary_env(RAYON_NUM_THREADS=str(self.size)):
-                        encode_batch(library.Tokenizer(library.models.BPE()), [])
+                        return method(*arguments, **options)
                 return method(*arguments, **options)
 
             return call
 
         for name in ("encode_batch", "encode_batch_fast", "decode_batch"):
-            setattr(library.Tokenizer, name, start_pool_before(getattr(library.Tokenizer, name)))
+            with suppress(AttributeError, TypeError):  # Other versions lack a method, or have an immutable class.
+                setattr(library.Tokenizer, name, limit_first_call(getattr(library.Tokenizer, name)))
 
 
 def choose_command_limit() -> PoolLimit:

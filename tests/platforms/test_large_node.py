@@ -1,4 +1,4 @@
-"""`run` and `score` on 128 imitated cores. Two workers start, and each must stay within its share of the threads."""
+"""`run` and `score` on 128 imitated cores. Two workers start, and each must stay within one of 128 shares."""
 
 import json
 import shutil
@@ -21,6 +21,15 @@ THREADS_PER_WORKER = 4096 // 128
 
 SUPERVISING_THREADS = 7
 """Two watchdogs of two processes each, and three threads in the command."""
+
+MAIN = """
+import runpy
+from bench.execution.executors import system_limits
+
+system_limits.MAX_RESERVED_SHARES = 128
+runpy.run_module("bench", run_name="__main__", alter_sys=True)
+"""
+"""The command, with the pools of a full node. 128 real workers would need too much memory."""
 
 PLUGIN = '''
 import json, os, subprocess
@@ -86,7 +95,7 @@ def run_on_large_node(workdir):
     environment.pop("TOKENIZERS_PARALLELISM", None)  # Importing open_clip sets it to false.
 
     def run(arguments, **variables):
-        command = ["bash", "-c", 'ulimit -Sn 24 && exec "$@"', "bash", sys.executable, "-m", "bench", *arguments]
+        command = ["bash", "-c", 'ulimit -Sn 24 && exec "$@"', "bash", sys.executable, "-c", MAIN, *arguments]
         variables["LD_PRELOAD"] = "./cores.so"
         done = subprocess.run([*command, "--workers", "128"], env=environment | variables, capture_output=True)
         assert done.returncode == 0, done.stderr.decode()

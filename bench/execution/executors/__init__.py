@@ -11,7 +11,7 @@ from typing import Any
 from bench._system.resources import count_usable_cores
 from bench.config.catalog import Catalog
 from bench.execution.executors.gpus import check_gpu_index, visible_gpus
-from bench.execution.executors.local_workers import choose_slots, count_requested_workers
+from bench.execution.executors.local_workers import choose_slots
 from bench.execution.executors.node_inputs import Workload, collect_workload
 from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
@@ -51,7 +51,7 @@ def open_executor(
 def _open_process_pool(grid: Grid, store: Store, slots: list[str | None]) -> Iterator[Pool[Any]]:
     run = grid.profile.run
     is_serial = run.executor == "serial"
-    count, pool_size, max_pool_size = fit_into_limits(grid, len(slots), count_requested_workers(run))
+    count, pool_size, max_pool_size = fit_into_limits(grid, len(slots))
     free_slots = slots[:count]
     workers_differ = len(set(free_slots)) > 1
     worker_grid = replace(grid, cells=())

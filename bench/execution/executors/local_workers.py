@@ -73,11 +73,6 @@ def worker_slots(
     return slots if run.workers else slots[: count_fitting_workers(available_memory(), worker_bytes)]
 
 
-def count_requested_workers(run: RunSettings) -> int:
-    """Return the number of local workers that the settings ask for, regardless of the tasks and the free memory."""
-    return 1 if run.executor == "serial" else len(_list_requested_slots(run, visible_gpus))
-
-
 def _list_requested_slots(run: RunSettings, gpus: Callable[[], Sequence[str]]) -> list[str | None]:
     if run.device == "cuda":
         return list(assign_gpus(gpus(), run.gpus_per_worker, run.workers))

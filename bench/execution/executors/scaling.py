@@ -325,7 +325,7 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
     prompt = next((task.cell.prompt.scored_text for task in tasks if task.cell.prompt.scored_text), "")
 
     most_workers = budget.count_workers(WITHOUT_NETWORKS)  # The measured footprint may be smaller than expected.
-    capacity = fit_into_limits(grid, most_workers, grid.profile.run.workers or budget.cores)
+    capacity = fit_into_limits(grid, most_workers)
     budget = replace(budget, max_workers=capacity.workers)
 
     with explain_reached_limits(), closing(_WorkerSupply(grid, store, budget, capacity)) as supply:

@@ -26,6 +26,9 @@ from bench.planning.grid import Grid
 THREADS_PER_LIBRARY = 256
 """The total size of one library's pools in all workers. Up to 16 workers on 16 cores keep the libraries' defaults."""
 
+MAX_RESERVED_SHARES = 8
+"""`--workers N` limits the pools even if fewer workers start, but leaves each an eighth of the total size."""
+
 THREADS_PER_WORKER = 16
 """A worker's threads outside the libraries' pools, including its watchdog and the threads that serve it here."""
 
@@ -55,14 +58,8 @@ class Capacity(NamedTuple):
     max_pool_size: int
 
 
-def fit_into_limits(grid: Grid, workers: int, requested_workers: int) -> Capacity:
-    """Make room for some workers, and log a note if a limit allows only fewer.
-
-    Args:
-        workers: The number of workers that have a task and fit into the memory.
-        requested_workers: The number that the settings ask for. It determines the size of the pools, which affects the
-            rounding of matrix products, so that a resumed run gets the same size unless it nears a limit.
-    """
+def fit_into_limits(grid: Grid, workers: int) -> Capacity:
+    """Make room for the workers that have a task and fit into the memory. Log a note if a limit allows only fewer."""
     if file_limit := reserve_open_files(SPARE_FILES + workers * FILES_PER_WORKER):
         workers = _reduce_workers(workers, (file_limit.free - SPARE_FILES) // FILES_PER_WORKER, file_limit)
     cores = count_visible_cores()
@@ -72,7 +69,8 @@ def fit_into_limits(grid: Grid, workers: int, requested_workers: int) -> Capacit
         workers = _reduce_workers(workers, thread_limit.free // _estimate_threads(grid, pool_size=1), thread_limit)
         while max_pool_size > 1 and workers * _estimate_threads(grid, max_pool_size) > thread_limit.free:
             max_pool_size -= 1
-    pool_size = min(max(1, total_size // requested_workers), max_pool_size)
+    num_shares = max(workers, min(grid.profile.run.workers, MAX_RESERVED_SHARES))
+    pool_size = min(max(1, total_size // num_shares), max_pool_size)
     if pool_size >= cores:  # The libraries' defaults fit.
         return Capacity(workers, 0, max_pool_size)
     return Capacity(workers, min(pool_size, count_usable_cores()), max_pool_size)

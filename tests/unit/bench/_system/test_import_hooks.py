@@ -2,6 +2,9 @@
 
 import importlib
 import sys
+from types import SimpleNamespace
+
+import pytest
 
 from bench._system.import_hooks import on_import
 
@@ -21,3 +24,10 @@ def test_nested_functions_run_once_after_the_import_and_the_outer_one_first(tmp_
         del sys.modules["late_library"]
     assert library.calls == ["outer", "inner", "already imported"]
     assert sys.meta_path == [importlib.machinery.PathFinder]
+
+
+def test_a_missing_module_stays_missing_beside_a_legacy_finder(monkeypatch):
+    legacy_finder = SimpleNamespace(find_module=lambda name, path: None)
+    monkeypatch.setattr(sys, "meta_path", [importlib.machinery.PathFinder, legacy_finder])
+    with on_import("absent_library", pytest.fail):
+        assert sys.meta_path[0].find_spec("absent_library", None) is None

@@ -45,7 +45,7 @@ def machine(monkeypatch):
 @pytest.mark.parametrize(("cores", "workers"), [(2, 2), (16, 16), (128, 1), (384, 1)])
 def test_small_machines_and_single_workers_keep_their_defaults(grid, machine, capsys, cores, workers):
     machine(cores, threads=4000, files=(256, 4096))
-    assert fit_into_limits(grid, workers, workers)[:2] == (workers, 0)
+    assert fit_into_limits(grid, workers)[:2] == (workers, 0)
     assert thread_pools.choose_command_limit().size == 0
     assert resource.getrlimit(resource.RLIMIT_NOFILE) == (256, 4096)
     assert not capsys.readouterr().err
@@ -54,19 +54,27 @@ def test_small_machines_and_single_workers_keep_their_defaults(grid, machine, ca
 @pytest.mark.parametrize("files", [(1024, 4096), (256, resource.RLIM_INFINITY)])
 def test_the_usual_limits_allow_a_worker_for_each_of_128_cores(grid, machine, capsys, files):
     machine(threads=4000, files=files)
-    assert fit_into_limits(grid, 128, 128)[:2] == (128, 2)
+    assert fit_into_limits(grid, 128)[:2] == (128, 2)
     assert resource.getrlimit(resource.RLIMIT_NOFILE)[0] > 1400
     assert not capsys.readouterr().err
 
 
-def test_the_last_video_of_a_resumed_run_gets_the_same_pools(grid, machine):
+@pytest.mark.parametrize(
+    ("requested", "started", "size"), [(0, 1, 0), (0, 4, 64), (0, 64, 4), (2, 1, 0), (128, 1, 32), (128, 16, 16)]
+)
+def test_threads_are_divided_among_the_workers_that_start(grid, machine, requested, started, size):
     machine()
-    assert fit_into_limits(grid, 1, 64).pool_size == fit_into_limits(grid, 64, 64).pool_size
+    assert fit_into_limits(replace(grid, profile=grid.profile.with_workers(requested)), started).pool_size == size
+
+
+def test_workers_that_a_limit_prevents_get_no_threads(grid, machine):
+    machine(files=(64, 64))
+    assert fit_into_limits(grid, 128)[:2] == (4, 64)
 
 
 def test_pools_shrink_before_the_number_of_workers(grid, machine):
     machine(threads=200)
-    assert fit_into_limits(grid, 2, 2) == (2, 17, 17)
+    assert fit_into_limits(grid, 2) == (2, 17, 17)
     assert thread_pools.choose_command_limit().size == 20
 
 
@@ -76,7 +84,7 @@ def test_pools_shrink_before_the_number_of_workers(grid, machine):
 )
 def test_a_hard_limit_gives_fewer_workers_and_a_note(grid, machine, capsys, limits, workers, name):
     machine(**limits)
-    assert fit_into_limits(grid, 128, 128).workers == workers
+    assert fit_into_limits(grid, 128).workers == workers
     note = capsys.readouterr().err
     assert name in note
     assert f"--workers {workers}" in note
@@ -84,9 +92,9 @@ def test_a_hard_limit_gives_fewer_workers_and_a_note(grid, machine, capsys, limi
 
 def test_threads_that_cannot_be_limited_give_fewer_workers(grid, machine, monkeypatch):
     machine(threads=4000)
-    assert fit_into_limits(replace(grid, metrics={"flickering": {"clip_seconds": 2}}), 128, 128).workers == 34
+    assert fit_into_limits(replace(grid, metrics={"flickering": {"clip_seconds": 2}}), 128).workers == 34
     monkeypatch.setenv("OMP_NUM_THREADS", "64")
-    assert fit_into_limits(grid, 128, 128).workers == 19
+    assert fit_into_limits(grid, 128).workers == 19
 
 
 @pytest.mark.parametrize(
