@@ -11,6 +11,8 @@ Example:
 
 import re
 from collections.abc import Sequence
+from enum import Enum, auto
+from itertools import pairwise
 from typing import NamedTuple
 
 from bench.inputs.tables.sections import HEADING, NEGATIVE_PROMPT, SETTINGS, strip_sections
@@ -60,6 +62,36 @@ class Caption(NamedTuple):
     resumed: Sequence[str] = ()
 
 
+class LineKind(Enum):
+    """The role of a line in a caption. `_select_prompt_lines` has an example of each."""
+
+    INTERRUPTION = auto()
+    PROMPT_TITLE = auto()
+    OTHER_TITLE = auto()
+    COMMENT = auto()
+    SEGMENT = auto()
+    PARAGRAPH = auto()
+    SETTING = auto()
+    CONTINUATION = auto()
+    TEXT = auto()
+
+
+class _Layout(NamedTuple):
+    """The facts about a whole caption on which the kind of a line depends.
+
+    Attributes:
+        has_other_text: whether any line is more than a comment, a title, a negative prompt or settings.
+        has_timed_start: whether a line starts with the time zero.
+        first_label: the number of the first line with a label such as `Prompt:`, or 0.
+        web_ui_end: the number of the first line with the settings of a web UI, or 0.
+    """
+
+    has_other_text: bool
+    has_timed_start: bool
+    first_label: int
+    web_ui_end: int
+
+
 def parse_caption(text: str) -> Caption:
     """Separate the prompt from the other text of a caption file."""
     body, sections = strip_sections(text)
@@ -73,50 +105,87 @@ def parse_caption(text: str) -> Caption:
 
 
 def _select_prompt_lines(all_lines: Lines) -> tuple[list[str], Caption]:
-    """Return the lines of the prompt, and a caption that describes the removed and the doubtful lines."""
+    """Return the lines of the prompt, and a caption that describes the removed and the doubtful lines.
+
+    | Kind         | Example                                 | In the prompt | After an interruption           |
+    |--------------|-----------------------------------------|---------------|---------------------------------|
+    | INTERRUPTION | `Negative: blur`, `Steps: 20, Seed: 4`  | removed       | removed                         |
+    | PROMPT_TITLE | `[Prompt]`                              | removed       | removed, and resumes the prompt |
+    | OTHER_TITLE  | `[Negative Prompt]`                     | removed       | removed                         |
+    | COMMENT      | `# take 2`                              | removed       | removed                         |
+    | SEGMENT      | `5-10s: it jumps`, if a line has `0-5s` | kept          | resumes the prompt              |
+    | PARAGRAPH    | The first label, or a new paragraph     | kept          | resumes it, as `resumed`        |
+    | SETTING      | `Seed: 41`                              | kept          | removed                         |
+    | CONTINUATION | `noise`, below `Negative: blur,`        | kept          | removed silently                |
+    | TEXT         | `noise`, below `Negative: blur`         | kept          | removed, as `unclear`           |
+    """
     lines = {number: line for number, line in all_lines.items() if line}
-    kinds = find_non_prompt_lines(lines)
-    has_other_text = len(kinds) < len(lines)
-    first_label = next((number for number, line in lines.items() if _is_labeled(line)), 0)
-    has_timed_start = any(map(_starts_at_zero, lines.values()))
-    web_ui_end = min((number for number, line in lines.items() if _is_web_ui_settings(line)), default=0)
+    non_prompt_lines = find_non_prompt_lines(lines)
+    layout = _Layout(
+        has_other_text=len(non_prompt_lines) < len(lines),
+        has_timed_start=any(map(_starts_at_zero, lines.values())),
+        first_label=next((number for number, line in lines.items() if _is_labeled(line)), 0),
+        web_ui_end=next((number for number, line in lines.items() if _is_web_ui_settings(line)), 0),
+    )
+    kinds = {number: classify_line(number, previous, lines, layout) for previous, number in pairwise([0, *lines])}
+    has_label = bool(layout.first_label) and not lines[layout.first_label].lower().startswith(("text", "caption"))
+
     kept: list[str] = []
     removed = []
     unclear = []
     resumed = []
-    # Without a label, the text below a leading negative prompt is the prompt.
-    knows_prompt_start = bool(first_label) and not lines[first_label].lower().startswith(("text", "caption"))
+    has_prompt_text = False
     is_interrupted = False
-    previous = ""
-    for number, line in lines.items():
-        follows_empty_line = number - 1 not in lines
-        is_continuation = previous.endswith((":", "=")) or (previous.endswith((",", "，")) and not follows_empty_line)
-        # A web UI's negative prompt may have several paragraphs, and extends to its settings.
-        starts_paragraph = follows_empty_line and not is_continuation and not web_ui_end
-        is_prose = line[0].isalpha() and not _FIELD.fullmatch(line)
-        is_next_segment = has_timed_start and TIME_HEADING.match(line) is not None
-        resumes_prompt = number == first_label or is_next_segment or (starts_paragraph and is_prose)
-        is_surely_negative = number < web_ui_end or (is_continuation and not _FIELD.fullmatch(line))
-        if NEGATIVE_PROMPT.fullmatch(line) or _is_web_ui_settings(line):
-            removed.append(kinds[number])
-            is_interrupted = knows_prompt_start
-        elif HEADING.fullmatch(line):
+    for number, kind in kinds.items():
+        line = lines[number]
+        if kind is LineKind.INTERRUPTION:
+            removed.append(non_prompt_lines[number])
+            # Without a label, the text below a leading negative prompt is the prompt.
+            is_interrupted = has_label or has_prompt_text
+        elif kind in (LineKind.PROMPT_TITLE, LineKind.OTHER_TITLE):
             removed.append("titles")
-            is_interrupted = is_interrupted and not _is_labeled(line)
-        elif _COMMENT.fullmatch(line) and has_other_text and not TIME_HEADING.match(line):
+            is_interrupted = is_interrupted and kind is LineKind.OTHER_TITLE
+        elif kind is LineKind.COMMENT:
             removed.append("comments")
-        elif not is_interrupted or resumes_prompt:
-            if is_interrupted and not is_next_segment and not all(map(_is_setting, kept)):
+        elif not is_interrupted or kind in (LineKind.SEGMENT, LineKind.PARAGRAPH):
+            if is_interrupted and kind is LineKind.PARAGRAPH and has_prompt_text:
                 resumed.append(line)
-            knows_prompt_start = knows_prompt_start or not _is_setting(line)
+            has_prompt_text = has_prompt_text or not _is_setting(line)
             is_interrupted = False
             kept.append(line)
-        elif _is_setting(line):
+        elif kind is LineKind.SETTING:
             removed.append("settings")
-        elif _is_labeled(line) or not is_surely_negative:
+        elif kind is LineKind.TEXT:
             unclear.append(line)
-        previous = line
     return kept, Caption("", removed, unclear=unclear, resumed=resumed)
+
+
+def classify_line(number: int, previous_number: int, lines: Lines, layout: _Layout) -> LineKind:
+    """Return the kind of a line. `lines` has no empty lines, and `previous_number` is 0 for the first one."""
+    line = lines[number]
+    if NEGATIVE_PROMPT.fullmatch(line) or _is_web_ui_settings(line):
+        return LineKind.INTERRUPTION
+    if HEADING.fullmatch(line):
+        return LineKind.PROMPT_TITLE if _is_labeled(line) else LineKind.OTHER_TITLE
+    has_time = TIME_HEADING.match(line) is not None
+    if _COMMENT.fullmatch(line) and layout.has_other_text and not has_time:
+        return LineKind.COMMENT
+    if has_time and layout.has_timed_start:
+        return LineKind.SEGMENT
+
+    previous = lines.get(previous_number, "")
+    follows_empty_line = number - 1 not in lines
+    continues_previous = previous.endswith((":", "=")) or (previous.endswith((",", "，")) and not follows_empty_line)
+    is_field = _FIELD.fullmatch(line) is not None
+    # A web UI's negative prompt may have several paragraphs, and extends to its settings.
+    starts_paragraph = follows_empty_line and not continues_previous and not layout.web_ui_end
+    if number == layout.first_label or (starts_paragraph and line[0].isalpha() and not is_field):
+        return LineKind.PARAGRAPH
+    if _is_setting(line):
+        return LineKind.SETTING
+    if not _is_labeled(line) and (number < layout.web_ui_end or (continues_previous and not is_field)):
+        return LineKind.CONTINUATION
+    return LineKind.TEXT
 
 
 def _strip_markup(lines: Sequence[str]) -> tuple[str, list[str]]:
