@@ -119,7 +119,7 @@ class EncodedVideo:
 
 
 class Clip:
-    """The frames start <= i < stop of a video. They are encoded once, when they are first read."""
+    """The frames start <= i < stop of a video. They are encoded and decoded once, when they are first read."""
 
     def __init__(self, start: int, frames: Sequence[Frames], fps: int) -> None:
         self.start = start
@@ -128,16 +128,16 @@ class Clip:
         self._fps = fps
 
     def read(self) -> Iterator[Frames]:
-        """Yield the re-encoded frames in chunks."""
-        return self._video.read()
+        """Yield the re-encoded frames in chunks. All readers share them, and must not modify them."""
+        return iter(self._chunks)
 
     @cached_property
-    def _video(self) -> EncodedVideo:
+    def _chunks(self) -> list[Frames]:
         video = EncodedVideo(self._fps)
         for frame in self._frames:
             video.write(frame)
         self._frames = ()
-        return video
+        return list(video.read())
 
 
 class ClipCutter:
@@ -187,7 +187,7 @@ class ClipStream:
         self._num_frames = 0
 
     def share(self, shared: dict[Hashable, Any]) -> None:
-        """Use one cutter for all metrics of a video, so that each clip is buffered and encoded only once."""
+        """Use one cutter for all metrics of a video, so that each clip is buffered, encoded and decoded only once."""
         self._cutter = shared.setdefault(self._format, self._cutter)
 
     def update(self, frames: Frames) -> None:

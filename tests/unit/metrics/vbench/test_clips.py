@@ -1,5 +1,7 @@
 """VBench-Long's clips: cutting, re-encoding and averaging."""
 
+import weakref
+
 import av
 import numpy as np
 import psutil
@@ -129,6 +131,27 @@ def test_each_clip_is_encoded_once_for_all_metrics(monkeypatch):
     monkeypatch.setattr(clips, "EncodedVideo", lambda fps: videos.append(encoded_video(fps)) or videos[-1])
     assert score(metrics, frames, chunk=13) == separately
     assert len(videos) == len(SPANS)
+
+
+def test_each_clip_is_decoded_once_and_then_released(monkeypatch):
+    decoded = []
+    read = clips.EncodedVideo.read
+
+    def watch(video):
+        for chunk in read(video):
+            decoded.append(weakref.ref(chunk))
+            yield chunk
+
+    monkeypatch.setattr(clips.EncodedVideo, "read", watch)
+    shared = {}
+    streams = [clips.ClipStream(clips.ClipFormat(2, FPS), lambda clip: list(clip.read())) for _ in range(2)]
+    for stream in streams:
+        stream.share(shared)
+    for num_clips in range(1, 5):
+        for stream in streams:
+            stream.update(make_video((3,) * 6, height=32, width=32))
+        assert len(decoded) == num_clips
+        assert all(chunk() is None for chunk in decoded[:-1])
 
 
 def test_features_of_clips_are_cached_by_frame_rate(tmp_path):
