@@ -55,7 +55,7 @@ from metrics.video_scores import VideoScores
 
 def score(
     video: str | Path,
-    prompt: str = "",
+    prompt: str | None = "",
     metrics: str | Metric | Sequence[str | Metric] | None = None,
     *,
     seams: Sequence[int] = (),
@@ -68,7 +68,7 @@ def score(
 
     Args:
         video: A video file, or a folder of images ordered by the numbers in their names.
-        prompt: The video's prompt. Required by the CLIP score.
+        prompt: The video's prompt, or None. Required by the CLIP score.
         metrics: One or several metric names or objects, or a string with comma-separated names. See `BUILT_IN` and
             `GROUPS`; installed packages can add more. Built-in metrics default to their published settings. None
             selects the metrics of `profile`, or MAWE and SCuts. "time_to_failure" selects the four metrics from which
@@ -100,6 +100,7 @@ def score(
     if num_frames is not None and num_frames < 2:
         raise SettingError(f"num_frames must be 2 or more, not {num_frames!r}: a video has at least two frames")
     metrics_by_name = resolve_metrics(metrics, profile)
+    prompt = "" if prompt is None else prompt
     _warn_of_unreadable_prompt(prompt, metrics_by_name)
     feature_cache = FeatureCache(default_folder()) if cache else None
     conversion = color_conversion or find_profile_color_conversion(profile)
@@ -123,7 +124,7 @@ def score(
 def score_frames(
     frames: Any,
     fps: float | Fraction,
-    prompt: str = "",
+    prompt: str | None = "",
     metrics: str | Metric | Sequence[str | Metric] | None = None,
     *,
     seams: Sequence[int] = (),
@@ -155,6 +156,7 @@ def score_frames(
     if not isinstance(fps, float | int | Fraction | np.number) or not min_fps <= float(fps) <= max_fps:
         raise SettingError(f"fps must be a number from {min_fps:g} to {max_fps:g}, not {fps!r}")
     metrics_by_name = resolve_metrics(metrics, profile)
+    prompt = "" if prompt is None else prompt
     _warn_of_unreadable_prompt(prompt, metrics_by_name)
     rate = fps if isinstance(fps, AssumedFps) else float(fps)
     scorer = VideoScorer({}, prompt, rate)
@@ -185,13 +187,11 @@ def score_frames(
 
 
 def _warn_of_unreadable_prompt(prompt: str, metrics: Mapping[str, object]) -> None:
-    from metrics.alignment.languages import is_mostly_non_latin, reads_only_english
+    from metrics.alignment.languages import describe_unreliable_metric, is_mostly_non_latin, reads_only_english
 
     for name, instance in metrics.items():
         if reads_only_english(name, getattr(instance, "__dict__", {})) and is_mostly_non_latin(prompt):
-            problem = (
-                f"{name} is unreliable for a prompt in a non-Latin script, because its model was trained on English"
-            )
+            problem = describe_unreliable_metric(name, "a prompt")
             warnings.warn(f"{problem}: pass a translation", stacklevel=3)
 
 

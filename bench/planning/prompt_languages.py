@@ -6,7 +6,7 @@ from bench._system.console import count_noun
 from bench.config.catalog import Catalog
 from bench.config.prompt import Prompt
 from bench.planning.grid import Grid
-from metrics.alignment.languages import is_mostly_non_latin, reads_only_english
+from metrics.alignment.languages import describe_unreliable_metric, is_mostly_non_latin, reads_only_english
 
 
 def describe_unreadable_prompts(title: str, prompts: Iterable[Prompt], *, advise: bool = True) -> Iterator[str]:
@@ -14,10 +14,7 @@ def describe_unreadable_prompts(title: str, prompts: Iterable[Prompt], *, advise
     texts = {prompt.text_hash: prompt.scored_text for prompt in prompts}
     if count := sum(map(is_mostly_non_latin, texts.values())):
         advice = " Pass English translations with `--score-prompt`." if advise else ""
-        yield (
-            f"{title} is unreliable for {count_noun(count, 'prompt')} in a non-Latin script, because its model was "
-            f"trained on English.{advice}"
-        )
+        yield f"{describe_unreliable_metric(title, count_noun(count, 'prompt'))}.{advice}"
 
 
 def predict_unreadable_prompts(grid: Grid, catalog: Catalog) -> Iterator[str]:

@@ -45,11 +45,16 @@ def reads_only_english(metric: str, settings: Mapping[str, object]) -> bool:
     return bool(_ENGLISH_MODEL.search(model)) and not _MULTILINGUAL_MODEL.search(model)
 
 
-def is_mostly_non_latin(prompt: str) -> bool:
-    """Return whether most letters of a prompt, or of any prompt in a schedule, are not Latin."""
+def is_mostly_non_latin(prompt: object) -> bool:
+    """Return whether most letters of a prompt, or of any prompt in a schedule, are not Latin. Accept any value."""
     changes = prompt.changes if isinstance(prompt, PromptSchedule) else ()
     texts = [prompt, *(text for _, text in changes)]
-    return any(not text.isascii() and _has_non_latin_majority(text) for text in texts)
+    return any(isinstance(text, str) and not text.isascii() and _has_non_latin_majority(text) for text in texts)
+
+
+def describe_unreliable_metric(metric: str, prompts: str) -> str:
+    """Return the warning for a metric and a phrase such as "2 prompts", without advice and without a period."""
+    return f"{metric} is unreliable for {prompts} in a non-Latin script, because its model was trained on English"
 
 
 def _has_non_latin_majority(text: str) -> bool:

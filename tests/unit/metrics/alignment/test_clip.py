@@ -148,6 +148,11 @@ def test_latin_prompts_may_have_foreign_characters(prompt):
     assert not is_mostly_non_latin(prompt)
 
 
+@pytest.mark.parametrize("prompt", [None, math.nan, 7, ["a fox"], "狐".encode(), PromptSchedule("rain", ((8, None),))])
+def test_a_prompt_that_is_not_a_string_has_no_language(prompt):
+    assert not is_mostly_non_latin(prompt)
+
+
 @pytest.mark.parametrize(
     ("settings", "expected"),
     [
@@ -160,6 +165,12 @@ def test_latin_prompts_may_have_foreign_characters(prompt):
 )
 def test_only_known_models_count_as_english(settings, expected):
     assert reads_only_english("clip", settings) == expected
+
+
+def test_none_counts_as_no_prompt():
+    scores = score_frames(np.zeros((2, 8, 8, 3), np.uint8), 8, None, ["scuts", ClipScore(weights=CLIP)])
+    assert scores["scuts"].value == 0
+    assert "needs a prompt" in scores["clip"].reason
 
 
 @pytest.mark.filterwarnings("error:clip is unreliable")
