@@ -90,11 +90,11 @@ def _warn_of_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Set
 def _warn_of_ignored_override(plugin: Plugin[Any], settings: Settings) -> Iterator[str]:
     """Yield a warning if a model has a `prepare_conditioning` that the benchmark does not call."""
     cls = plugin.cls
-    if not issubclass(cls, ConditioningMixin) or cls.prepare_conditioning is ConditioningMixin.prepare_conditioning:
+    function = getattr(cls, "prepare_conditioning", None)  # It may also be a setting or a property.
+    is_replaced = callable(function) and function is not ConditioningMixin.prepare_conditioning
+    if not issubclass(cls, ConditioningMixin) or not is_replaced:
         return
     where = f"{plugin.kind}.{plugin.info.name}"
-    if not callable(cls.prepare_conditioning):  # It is a setting or a property.
-        return
     if not accepts_frames_and_start(construct(cls, settings, where).prepare_conditioning):
         yield (
             f"warning: {where}: the benchmark does not call {cls.__name__}.prepare_conditioning, because its "
