@@ -432,6 +432,10 @@ def compare(
 def load(*folders: str | Path, methods: Names = "", all_runs: bool = False) -> Scores:
     """Load scores as a DataFrame with one row per video and metric. See `bench.analysis.scores.Scores`.
 
+    A warning names the videos that were regenerated after scoring. Arrays and other large lossless videos are hashed
+    for this, and compressed videos are checked by their size and timestamp first. The hashes are saved in the results
+    folder's `.index`. If that folder is read-only or in a bucket, each call computes them again.
+
     Args:
         folders: Results folders, addresses such as s3://bucket/run, or bundles. Several are combined in one table.
         methods: The models to load. Defaults to all.

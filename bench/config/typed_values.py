@@ -4,6 +4,14 @@ The type comes from the setting's annotation and default. Inside a dictionary su
 value that is replaced, and is only a hint: no value is rejected there. A value that already has the type stays exactly
 as it is, and so does its cache key: 5 is not turned into 5.0.
 
+| Type | Examples for `--set` |
+|---|---|
+| Boolean | `false`, `False`, `off` |
+| Number | `8`, `.5`, `1e-4`, and `None` if the setting is optional |
+| Text | `1234567` and `1.10` stay text. For an optional setting, `None` is no value, and `'"None"'` is the word. |
+
+In a dictionary, `21` becomes the text "21" if the old value is text. For a new key, `off` is text too.
+
 Example:
     >>> @dataclasses.dataclass
     ... class Model:

@@ -13,6 +13,11 @@ serial executor's worker normally runs in the caller. Two facts complicate this:
   then moves to another process.
 - A new process lacks the values that a script has set. A plugin therefore stays in the caller if it is the only user
   method of a serial API call, or if it uses the script's modules (`Identity.uses_program_state`).
+
+The script's modules are those that both the method and the script import: the user's own, or installed libraries other
+than the standard library and the benchmark's dependencies. A method is the only one if the call selects no other user
+method, and no other plugin file or module in `baselines/` defines one. A method in the caller sees all of the script's
+values. For any other method, a warning names the libraries that it shares with the script.
 """
 
 from __future__ import annotations

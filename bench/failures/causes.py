@@ -3,6 +3,9 @@
 Libraries and external programs report many faults only as text, so their messages are searched too. A program and a
 Python method thus get the same cause for the same fault.
 
+The message of a failure quotes the first error, the last error and the model's last output. The last error decides the
+cause.
+
 Example:
     >>> find_cause(RuntimeError("CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`"))
     'out of memory'

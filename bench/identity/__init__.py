@@ -16,4 +16,7 @@ What is watched:
   writes do not count.
 - A checkpoint counts wherever it is. If the method finds it by listing a folder or resolving a link, a newer checkpoint
   there counts as a change.
+- A file that a subprocess, another thread or a compiled library other than `safetensors` reads counts only if a setting
+  names it.
+- A logger's snapshot of the code does not count as a change.
 """

@@ -1,5 +1,11 @@
 """Carry the further columns of a prompt list, such as `category`, to the results. They are not part of any key.
 
+`run` and `score` both copy them. To update them, edit the list and repeat the command, which computes nothing again.
+Secrets are masked, and binary data and long lists are left out.
+
+A manifest's column takes precedence over the list's. If a prompt has several rows, a video gets the values of the row
+with its name or number. Without such a row, the distinct values are joined.
+
 Example:
     >>> merge_extra_columns([{"category": "animal", "level": "1"}, {"category": "snow", "level": "1"}])
     {'category': 'animal; snow', 'level': '1'}

@@ -1,5 +1,8 @@
 """Tell the thumbnails of a folder's videos from its other images, which may be the frames of a video.
 
+A thumbnail is named after a video, as a.jpg, a.thumb.jpg or cover_a.png beside a.mp4. A numbered series of images
+counts as frames.
+
 Example:
     >>> images = [Path("fox.thumb.jpg"), Path("fox_001.png"), Path("fox_002.png")]
     >>> [image.name for image in drop_thumbnails(images, [Path("fox.mp4")])]

@@ -9,6 +9,12 @@ rest on two operations of the storage itself:
 | Records, run.json | `Folder.update`: read, merge and write | Brief lock | `If-Match`, on S3 |
 
 Without shared locks or `If-Match`, one of two simultaneous updates can be lost. Repeating its command restores it.
+
+`gs://` and `az://` keep one first chunk per prompt, but their updates are unconditional. Storage without hard links,
+shared locks or conditional writes guarantees neither. Shards warn in both cases.
+
+If two commands finish the same video at the same moment, the video can differ from its record. The next `run` repairs
+that if the file sizes differ. Otherwise only `verify` and later metrics notice it.
 """
 
 from __future__ import annotations

@@ -4,6 +4,10 @@ A quantized layer stores its matrix in 8 bits or fewer, beside the scales that r
 transformers apply those only if they support the `quantization_config` in the model's config.json. Otherwise they drop
 the scales, and the model runs with weights that are hundreds of times too large. Plain float8 weights have no scales,
 and load correctly.
+
+Plain float8 weights are converted to `dtype`, so they save no memory. Of the supported formats, only a text encoder in
+bitsandbytes' formats has been tested, on a CPU. The scaled fp8 and int8 weights of ComfyUI and LightX2V are rejected.
+A single GGUF or safetensors file and "fp8" in `part_dtypes` are not supported either, which the plan says.
 """
 
 import json

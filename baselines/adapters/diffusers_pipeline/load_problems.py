@@ -38,7 +38,7 @@ def _list_lora_problems(pipeline: str) -> Iterator[str]:
 
 
 def describe_missing_lora_loader(pipeline_class: Any) -> str:
-    """Return the message for a pipeline that takes no LoRAs."""
+    """Return the message for a pipeline that takes no LoRAs, such as HunyuanVideo 1.5, Cosmos 2 or Cosmos 3."""
     if is_modular(pipeline_class):
         return (
             f"lora: the benchmark cannot load LoRAs into a modular pipeline such as {pipeline_class.__name__}. Merge "

@@ -5,7 +5,7 @@ arguments in every call, so it selects the branches once and loads only their co
 out a second transformer of 62 GB.
 
 The components are loaded here instead of by `load_components`, which follows the index file to other repositories and
-only logs a component that fails to load.
+only logs a component that fails to load. Custom blocks in the weights folder are not supported.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Describe the calls of a program for the video's record and its log, so that a user can repeat them by hand."""
+"""Describe the calls of a program for the video's record and its log, so that a user can repeat them by hand.
+
+`ProgramCall` describes the fields. To repeat a call, replace `{work}` with an empty folder and `$NAME` with the secret.
+Create `out/` and the files in that folder, and run `argv` in the `cwd` from run.json.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,13 @@
-"""The answer of Table 1. It names the model with the best mean rank, which a reader can check from the table."""
+"""The answer of Table 1. It names the model with the best mean rank, which a reader can check from the table.
+
+A warning follows if:
+
+- that model has missing, broken, static or looping videos;
+- that model has at most half of the other models' median motion;
+- most of its videos are stagnant, which means that they hardly change for several seconds;
+- its share of stagnant videos is at least 25 percentage points above the other models' median share, and this
+  difference amounts to at least two videos.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

@@ -2,6 +2,8 @@
 
 Per-video results are matched by file name and become columns marked "imported". Per-model means complete the totals of
 a published table. A column reproduces the mean that its file states, or a warning explains the difference.
+
+Results of VBench-I2V and VBench-2.0 become columns too, but enter no protocol's table and no export.
 """
 
 import hashlib

@@ -3,6 +3,16 @@
 A metric has its usual decimals. It gets more if a mark or a verdict would otherwise separate two numbers that look
 equal. A user's metric has no known scale, so it gets as many as it takes to tell all models apart.
 
+| Score | Printed digits |
+|---|---|
+| VBench's scores from 0 to 1, SSIM and LPIPS | Four decimals |
+| Other built-in metrics | See `format_value` |
+| The time to failure and the motion in a scorecard | One decimal |
+| The tables of videos and models that `score` prints | Up to four significant digits, if that is more |
+| A protocol's table | The digits of its paper |
+
+MAWE, SCuts and CLIP get no further decimals in a report with Table 1, where equal printed means share their place.
+
 Example:
     >>> format_value(6069.7), format_value(52.34), format_value(0.04), format_value(0.00123), format_value(None)
     ('6069.7', '52.34', '0.04', '0.0012', '–')

@@ -1,4 +1,7 @@
-"""Leave out the imported scores of models whose videos are shortened, because an import measured the whole files."""
+"""Leave out the imported scores of models whose videos are shortened, because an import measured the whole files.
+
+`--frames` and `--seconds` shorten videos. The lengths at the time of scoring count.
+"""
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace

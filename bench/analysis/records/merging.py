@@ -5,6 +5,8 @@ of the other. Other models with the same name get their folder's name added.
 
 A finished video or score takes the place of an error, in any order of the folders. If two folders
 have different finished results for one video, the first folder's is shown.
+
+Equal file names in different subfolders, such as ours/a/0.mp4 and ours/b/0.mp4, are different samples.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -5,6 +5,8 @@ A user's section with a preset's name either adjusts the preset or defines anoth
 neither does a plugin with the preset's name. A new preset therefore never changes an existing method.
 
 A new preset names its release with the key `added`, so that the default folder of its group is still found.
+
+A user's group also takes precedence over a preset or its group.
 """
 
 from __future__ import annotations

@@ -1,4 +1,13 @@
-"""List the inputs of a run on the driver, and compare them with what another node has."""
+"""List the inputs of a run on the driver, and compare them with what another node has.
+
+| Input | Compared by |
+|---|---|
+| The benchmark and its toy weights | Version and content. A wheel equals its checkout. |
+| The modules, configurations and checkpoints of plugins and programs | Content |
+| Downloaded weights | Sizes, and revisions in the Hub cache. The files are not read. |
+| Videos to score | Content, unless the size and the modification time are equal |
+| The results folder | The creation time in run.json |
+"""
 
 from __future__ import annotations
 

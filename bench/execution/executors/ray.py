@@ -137,7 +137,8 @@ def _is_connected() -> bool:
 def fit_resources(run: RunSettings, nodes: Iterable[Mapping[str, float]], *, only_scores: bool) -> dict[str, float]:
     """Return the `worker_resources`, with a default number of CPUs that leaves no GPU and no small node unused.
 
-    Generation on a CPU keeps `run.threads`, because it always runs that many threads.
+    Generation on a CPU keeps `run.threads`, because it always runs that many threads. A worker that only scores on
+    CPUs reserves one, or up to `run.threads` if the memory or `--workers` limits the number of workers.
     """
     need = worker_resources(run)
     if run.cpus_per_worker or not ("GPU" in need or only_scores):

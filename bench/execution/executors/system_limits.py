@@ -2,6 +2,9 @@
 
 The cheaper remedies come first: smaller thread pools, and a higher soft limit on open files. Only then are fewer
 workers started.
+
+The workers that start divide `THREADS_PER_LIBRARY` among themselves, so 128 workers fit into a limit of 4,096 threads.
+With VBench-Long's encoders, only 35 fit. The threads of external programs and of Ray's workers are not limited.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@ r"""Find the one prompt in a caption file, which may also hold a negative prompt
 
 Numbering, bullets and titles separate the prompts of a list. In a caption they are part of the prompt, and stay.
 
+A line such as `Negative prompt: blur` or `Steps: 20, Seed: 4` interrupts the prompt. The prompt resumes at the label
+`Prompt:`, at the next time of a prompt that changes or, in a file without the `Steps:` line, at a new paragraph.
+`Caption` lists the doubtful lines, which the warnings quote. A file without a prompt leaves its video without one.
+
 Example:
     >>> parse_caption("Negative prompt: blur\nPrompt: a red\nfox").prompt
     'a red fox'

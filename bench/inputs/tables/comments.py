@@ -9,6 +9,8 @@
     // nature              yes         no                        no              no             no
 
 The first two tests are for text files, and the next two for tables.
+
+If `score` finds a video for every line, including the comment lines, the comments count as prompts, with a warning.
 """
 
 import re

@@ -1,5 +1,7 @@
 r"""Find the prompts in the text that a generator saves with a video, such as the sections of Cosmos.
 
+Only the text under `[Prompt]` is used, not `[Negative Prompt]` or `[Refined Prompt]`.
+
 Example:
     >>> strip_sections("[Prompt]\na red\nfox\n[Negative Prompt]\nblurry")
     ('\na red fox\n\n\n', ['titles', 'negative prompts'])

@@ -1,6 +1,20 @@
 """Estimate the GPU memory of a diffusers pipeline for each level of offloading, and compare it with a GPU.
 
 The estimates are lower bounds on the weights and activations, plus `MARGIN_GB`. They never stop a run.
+
+A pipeline "does not fit" only if its weights and activations alone exceed the GPU. If they leave too little room, it
+"may run out of memory". The plan leaves a pipeline that does not fit out of its totals and its `fetch` command, but
+`run` still tries it if the weights are present. Offloading does not reduce the activations. `vae_tiling` reduces those
+of decoding, but is only suggested, because tiles change the frames slightly.
+
+The estimates have these gaps:
+
+- The text encoders' activations are not counted. Neither are the denoiser's activations of LTX, FramePack, Helios,
+  AnyFlow, Cosmos 3, MiniMax-H3 and Echo.
+- FramePack and Helios keep their finished frames on the GPU, so long videos need more memory than estimated.
+- If a preset's `weights` are changed, the networks are assumed to keep their size. Quantization is ignored.
+- For a pipeline with weights that no preset uses, the estimate omits the weights and the denoiser. It covers decoding
+  if `generators/weights/activations.toml` lists the pipeline's class.
 """
 
 from collections.abc import Mapping

@@ -1,4 +1,9 @@
-"""Describe a LaTeX table, and make it narrow enough to read in a paper with two columns."""
+"""Describe a LaTeX table, and make it narrow enough to read in a paper with two columns.
+
+On a page that is 6.875 in wide, the means have a font of at least 6 pt, and the intervals in scores.tex at most 5 pt.
+At their own widths, the curves beside the tables have text of at least 7 pt. A table that is too wide is split into
+several tables in the same file. Only table1.tex is never split, because programs read it.
+"""
 
 import math
 import re

@@ -356,7 +356,10 @@ def _has_marks_in_words(report: Report, column: MetricInfo) -> bool:
 
 
 def _list_further_remarks(report: Report, table: Table1, model: TableRow) -> Iterator[str]:
-    """Yield the other marks of Table 1 as places, and the other MAWE. A column for it would move later columns."""
+    """Yield the other marks of Table 1 as places, and the other MAWE. A column for it would move later columns.
+
+    A row says "1st in" or "2nd in" if the best means tie exactly, and for a formula without a column.
+    """
     if not any(map(is_derived_formula, table.paper_columns)):  # Programs rely on these rows as they are.
         return
     columns = [column for column in table.columns if not _has_marks_in_words(report, column)]

@@ -2,6 +2,9 @@
 
 Up to 0.15.0, a shard could overwrite a first chunk that others had used. That can still happen on storage without
 exclusive creation, or if another kind of GPU regenerates a corrupt chunk.
+
+The chunk in `starts/` is the right one, even if most models continued another. Table 1 instead calls a model "not
+comparable" if it has another first chunk than most models.
 """
 
 from __future__ import annotations

@@ -228,7 +228,8 @@ class CausalInferencePipeline(torch.nn.Module):
 @pytest.mark.slow
 def test_driver_script_in_the_guide_keeps_self_forcing_loaded(tmp_path: Path) -> None:
     text = (REPOSITORY / "docs/guides/other-models.md").read_text("utf-8").partition("## Keep Self-Forcing loaded")[2]
-    driver, profile = re.findall(r"```(?:python|toml)\n(.*?)```", text, re.DOTALL)[:2]
+    (profile,) = re.findall(r"```toml\n(.*?)```", text, re.DOTALL)
+    driver = (REPOSITORY / "docs/examples/serve_forcing.py").read_text("utf-8")
     clone = tmp_path / "clone"
     for name, content in {**FAKE_CLONE, "serve_forcing.py": driver}.items():
         (clone / name).parent.mkdir(parents=True, exist_ok=True)
