@@ -24,6 +24,9 @@ NEUTRAL_NAME = "item_name"
 MAX_LIST_LENGTH = 100
 """A longer list is data, such as an embedding, and is too large to copy into every record."""
 
+MAX_DEPTH = 100
+"""A value with more levels of lists and objects is data too."""
+
 
 def read_extra_columns(row: Row) -> dict[str, str]:
     """Return the values of a row that the benchmark does not use, without secrets and data such as images."""
@@ -87,9 +90,10 @@ def _join_distinct(values: Iterable[str]) -> str:
     return "; ".join(dict.fromkeys(values))
 
 
-def _is_data(value: object) -> bool:
-    if isinstance(value, dict):
-        return any(map(_is_data, value.values()))
-    if isinstance(value, list):
-        return len(value) > MAX_LIST_LENGTH or any(map(_is_data, value))
-    return isinstance(value, bytes)
+def _is_data(value: object, depth: int = 1) -> bool:
+    if not isinstance(value, dict | list):
+        return isinstance(value, bytes)
+    if depth > MAX_DEPTH or (isinstance(value, list) and len(value) > MAX_LIST_LENGTH):
+        return True
+    items = value.values() if isinstance(value, dict) else value
+    return any(_is_data(item, depth + 1) for item in items)

@@ -205,6 +205,15 @@ def test_a_folder_of_frames_that_ends_in_a_period_has_the_same_caption_on_every_
     assert find_caption_file(tmp_path / "A fox runs.") == tmp_path / caption
 
 
+@pytest.mark.parametrize(("opening", "closing"), [("[", "]"), ('{"a": ', "}")])
+@pytest.mark.parametrize(("depth", "names"), [(100, ["kind", "tree"]), (101, ["kind"]), (600, ["kind"])])
+def test_a_deeply_nested_column_counts_as_data(tmp_path, opening, closing, depth, names):
+    file = tmp_path / "prompts.jsonl"
+    file.write_text(f'{{"prompt": "a fox", "kind": "pet", "tree": {opening * depth}1{closing * depth}}}\n')
+    (columns,) = load_prompts(str(file)).extra.values()
+    assert list(columns) == names
+
+
 def test_further_columns_omit_secrets_and_embeddings(tmp_path):
     file = tmp_path / "prompts.jsonl"
     file.write_text(f'{{"prompt": "a fox", "kind": "pet", "api_key": "q81Zk20xLm5v", "embedding": {[[0.5] * 512]}}}\n')
