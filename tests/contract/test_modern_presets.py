@@ -96,7 +96,8 @@ def test_preset_weights_are_in_the_weights_table(name: str) -> None:
     locations = {location.removeprefix("hub:") for location in list_weight_locations({name: SECTIONS[name]}).values()}
     repositories = {"/".join(location.split("/")[:2]) for location in locations}
     model_weights = [entry for entry in required_weights(name) if not entry.read_by]
-    assert repositories == {entry.repository for entry in model_weights}
+    # A preset keeps a former name, which is part of the keys of its stored videos.
+    assert repositories == {entry.renamed_from or entry.repository for entry in model_weights}
     assert {entry.revision for entry in model_weights} == {SECTIONS[name].get("revision", "main")}
 
 
