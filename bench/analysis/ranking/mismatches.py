@@ -16,6 +16,7 @@ from operator import eq
 from typing import Any, NamedTuple
 
 from bench.analysis.metric_names import DURATION_METRICS
+from bench.analysis.protocols.suites import OTHER_SUITES, VBENCH, get_suite
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
 from bench.config.importing.file_versions import get_best_hash
 from bench.config.profile import Settings
@@ -201,6 +202,8 @@ def find_other_settings(records: Sequence[Record], metric: str) -> frozenset[str
     conversions_by_method: dict[str, set[str]] = {}
     for record, score in scored:
         settings = {name: value for name, value in score.settings.items() if name not in ignored}
+        if get_suite(score) in OTHER_SUITES:  # These names depend on how the results were divided among files.
+            settings["imported"] = VBENCH
         labels_by_method.setdefault(record.method, set()).add(settings_label(replace(score, settings=settings)))
         if record.source:
             conversions_by_method.setdefault(record.method, set()).add(get_color_conversion(score.settings))

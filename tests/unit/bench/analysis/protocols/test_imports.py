@@ -10,6 +10,7 @@ import pytest
 import bench
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.ranking.mismatches import find_other_settings
 from bench.analysis.records.common_duration import keep_common_duration
 from bench.analysis.records.imported_scores import save_imports
 from bench.analysis.records.sources import gather
@@ -365,3 +366,12 @@ def test_several_files_share_a_protocol_only_with_text_to_video_results(tmp_path
 def test_the_labels_in_an_earlier_bundle_are_corrected(tmp_path, names, label, suite):
     scores = dict.fromkeys(names, StoredScore(0.5, settings={"imported": label}))
     assert get_labels(report(write_run(tmp_path / "bundle", {"ours": scores}))) == {suite}
+
+
+def test_a_model_stays_comparable_if_only_its_file_proves_the_suite(tmp_path):
+    scores = {
+        model: {"subject_consistency": StoredScore(0.5, settings={"imported": suite})}
+        for model, suite in (("one_file", "VBench-I2V"), ("two_files", "VBench"))
+    }
+    records = report(write_run(tmp_path / "run", scores)).results.records
+    assert not find_other_settings(records, "subject_consistency")
