@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import cache
 
 from bench._system.console import count_noun, join_words, pluralize
@@ -111,9 +112,10 @@ def _find_dinov2_weights_dir(info: RunInfo) -> str | None:
     if fetched := read_fetched():
         folders.append(fetched[1])
     for weights_dir in ("", *filter(None, folders)):
-        path = find_in_weights_dir(entry, weights_dir) if weights_dir else find_weights(entry)
-        if path is not None and not any(find_damaged_weights(path, entry)):
-            return weights_dir
+        with suppress(OSError):  # A copy that this user cannot read, such as a colleague's, is of no use.
+            path = find_in_weights_dir(entry, weights_dir) if weights_dir else find_weights(entry)
+            if path is not None and not any(find_damaged_weights(path, entry)):
+                return weights_dir
     return None
 
 

@@ -162,6 +162,16 @@ def test_copied_weights_are_selected_offline_instead_of_downloaded(tmp_path, sco
     assert variants_in(score_into("selected")) == {DINOV2}
 
 
+def test_an_unreadable_weights_folder_does_not_fail_the_summary(tmp_path, score_into, monkeypatch):
+    store = Store(score_into("fallback", set={"run.weights_dir": str(tmp_path / "colleague")}))
+
+    def deny(entry, weights_dir):
+        raise PermissionError(weights_dir)
+
+    monkeypatch.setattr("bench.analysis.sentences.detector.find_in_weights_dir", deny)
+    assert "90 MB" in format_run_summary(store)
+
+
 def test_breaks_checks_the_subject_with_the_fetched_network(tmp_path, score_into, monkeypatch):
     monkeypatch.setattr("bench.analysis.temporal.single_video.transnet_version", lambda: "missing")
     score_into("written")
