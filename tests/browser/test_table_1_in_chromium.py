@@ -111,7 +111,7 @@ def test_the_play_button_draws_its_icon(browser, page_file):
     page = open_page(browser, page_file, width=1400)
     button = page.find_element("id", "play")
     icons = {}
-    for action in ("pause", "play"):
+    for action in ("play", "pause"):  # The browser outlives this test, and must not keep playing.
         page.execute_script(f"document.getElementById('back').click(); compareClock.{action}()")
         page.execute_script("compareClock.onFrame(0)")
         (icon,) = [path for path in button.find_elements("tag name", "path") if path.is_displayed()]
