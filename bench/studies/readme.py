@@ -55,6 +55,7 @@ from metrics.motion.mawe_formulas import SCRIPT, name_formula
 
 PAGE = Path("docs/studies/toy-benchmark.md")
 README = Path("README.md")
+VALIDATION_PAGE = Path("docs/reference/validation-status.md")
 TOY_BUNDLE = Path("results/published/mini-50.zip")
 CURVES = Path("docs/assets/curves.svg")
 FRAMES = Path("docs/assets/frames.png")
@@ -265,7 +266,7 @@ def main() -> None:
         prog="python -m bench.studies.readme", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("run", type=Path, help="a report directory, or a results folder that contains report/")
-    parser.add_argument("--scorecard", action="store_true", help="update the README from the five real models' results")
+    parser.add_argument("--scorecard", action="store_true", help="update the scorecard of the five real models")
     parser.add_argument("--frames", action="store_true", help="update the README's frames from a run with videos")
     parser.add_argument("--terminal", action="store_true", help="update the guides' picture of the terminal")
     options = parser.parse_args()
@@ -276,7 +277,9 @@ def main() -> None:
         draw_frames(Store(options.run), FRAMES)
         return
     if options.scorecard:
-        replace_table(README, format_readme_scorecard(open_records(str(options.run))))
+        scorecard = format_readme_scorecard(open_records(str(options.run)))
+        for page in (VALIDATION_PAGE, README):
+            replace_table(page, scorecard)
         return
     report = options.run / "report" if (options.run / "report").is_dir() else options.run
     results = pd.read_csv(report / "table1.csv") if (report / "table1.csv").is_file() else None

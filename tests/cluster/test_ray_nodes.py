@@ -1,4 +1,7 @@
-"""Ray on nodes that share only one folder. Each test damages the node `bad` in its own way."""
+"""Ray on nodes that share only one folder. Each test damages the node `bad` in its own way.
+
+A head and two nodes run on this machine, each with its own variables, home folder and copy of the source.
+"""
 
 import os
 import shlex

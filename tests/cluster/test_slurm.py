@@ -1,4 +1,10 @@
-"""The guide's recipe for Table 1 on a real Slurm with two nodes, with toy models and one canceled job."""
+"""The guide's recipe for Table 1 on a real Slurm with two nodes, with toy models and one canceled job.
+
+The recipe runs without its download, on two prompts and three shards. In a folder and in a bucket, the videos, the
+scores and Table 1 must equal a serial run's. CI uses three models and 24 frames, and `tox -e cluster -- -m by_hand` all
+nine models and 32 frames. Both nodes share their locks and compute identical frames. The slow tier simulates the
+opposite: it interleaves three writers without locks whose frames differ, and kills them at each write.
+"""
 
 import csv
 import os
