@@ -30,7 +30,8 @@ MAX_DEPTH = 100
 
 def read_extra_columns(row: Row) -> dict[str, str]:
     """Return the values of a row that the benchmark does not use, without secrets and data such as images."""
-    return dict(redact_settings(_format_columns(row)))
+    columns = _format_columns(row)
+    return dict(redact_settings(columns)) if columns else {}  # The search for secrets reads the whole environment.
 
 
 def describe_hidden_columns(rows: Iterable[Row]) -> list[str]:
