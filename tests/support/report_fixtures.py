@@ -32,8 +32,9 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Store:
         alpha = record("alpha", prompt, 1.0 + index)
         if prompt.id == "crane":
             alpha = replace(alpha, scores={**alpha.scores, "wobble": undefined})
-        for made in (alpha, record("beta", prompt, 4.0), record("delta", prompt, 0.5, start="elsewhere")):
-            store.save(write_video(store, made))
+        videos = (alpha, record("beta", prompt, 4.0), record("delta", prompt, 0.5, start="elsewhere"))
+        for blue, made in enumerate(videos, start=89):  # Identical videos would get a warning.
+            store.save(write_video(store, made, blue))
     for prompt, status in zip(PROMPTS, ("failed", "skipped"), strict=False):
         reason = f"gamma {status}: weights & <b>bytes</b>"
         store.save(record("gamma", prompt, 9.0, status=status, reason=reason, scores={}, cost={}, num_frames=0))

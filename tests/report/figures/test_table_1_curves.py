@@ -208,6 +208,7 @@ def test_the_caption_is_on_the_page_and_in_a_comment_of_the_latex_file(tmp_path,
     comment = page.with_name("mawe-scuts-clip.tex").read_text(encoding="utf-8").splitlines()[-1]
     assert comment == (
         "% MAWE (appendix), SCuts and CLIP in consecutive time windows, as means over 2 prompts. "
+        "MAWE (appendix) is a ratio of means, so its windows need not average to the table's value. "
         "Shaded: the shared first chunk. Models are offset within each window. "
         "MAWE (appendix) uses the formula of the StreamingT2V paper's appendix (arXiv:2403.14773). "
         "Hollow markers: some videos have no value."
