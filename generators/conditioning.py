@@ -64,17 +64,22 @@ def accepts_frames_and_start(function: Callable[..., object]) -> bool:
     """Return whether a bound method has the parameters of `prepare_conditioning`.
 
     Models written before 0.19.0 may have an unrelated helper of that name, which must not be called. The name of the
-    second parameter tells them apart. An unused one may be written `_start` or `_`.
+    second parameter tells them apart. An unused one may be written `_start` or `_`. A default such as 0 shows that
+    `start` is not the first chunk.
 
     Example:
         >>> accepts_frames_and_start(lambda clip, start: clip), accepts_frames_and_start(lambda frames, seed: frames)
         (True, False)
+        >>> accepts_frames_and_start(lambda frames, start=0: frames[start:])
+        False
     """
     try:
-        arguments = inspect.signature(function).bind(None, None).arguments
+        signature = inspect.signature(function)
+        *_, name = signature.bind(None, None).arguments
     except TypeError:
         return False
-    return list(arguments)[-1] in ("start", "_start", "_")
+    default = signature.parameters[name].default
+    return name in ("start", "_start", "_") and (default is None or default is inspect.Parameter.empty)
 
 
 def build_editor(model: object, start: InitialChunk, height: int, width: int) -> ConditioningEditor | None:
