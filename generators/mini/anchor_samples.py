@@ -6,8 +6,8 @@ the object. Other samples contradict a complete caption with their anchor or the
 network that the caption takes precedence, so that a change of the prompt still changes the video.
 
 Hidden objects also teach CAM to distrust its frames, which causes cuts. They therefore come only with short captions.
-For complete captions, training preserves the first stage's predictions (`denoising.Rehearsal`). A cost remains:
-with only the first stage, SCuts on the 50 toy prompts is 0.24, significantly lower than with both (p = 0.033).
+For complete captions, training preserves the first stage's predictions (`denoising.Rehearsal`). Some of these cuts
+remain; see docs/studies/streaming-t2v.md.
 
 The second stage starts with APM's warm-up (`apm_warm_up`), and APM then learns 500 times as fast as the other layers.
 It takes 15 minutes on one core. The ablations add `--short-term` or `--no-long-term` to the first stage.

@@ -4,9 +4,10 @@ Without options, they are computed from the stored values of single frame pairs.
 measured first, which takes about 40 minutes on one core. The videos are those of bench/studies/stability/labels.csv.
 
 With `--originals`, 70 original files are downloaded, and four pairs of each are measured at 720 x 720. That takes about
-an hour, and resumes from the file of `--original-pairs`. With `--original-scores`, the 45 files of Table 1's models get
-CLIP and SCuts, in about six minutes. That needs the weights from `python -m bench fetch clip aesthetic_quality`, and
-the videos' prompts, which you copy from their project pages.
+an hour, and resumes from the file of `--original-pairs`. The card's figures rest on only the first two pairs of each.
+With `--original-scores`, the 45 files of Table 1's models get CLIP and SCuts, in about six minutes. That needs the
+weights from `python -m bench fetch clip aesthetic_quality`, and the videos' prompts, which you copy from their project
+pages.
 
 Example:
     $ python -m bench.studies.mawe
