@@ -23,6 +23,8 @@ from bench.store.files import encode_text, read_bytes, write_bytes
 
 T = TypeVar("T")
 
+_REPAIR_HINT = "repeating the command that wrote it, such as `score` or `run`, regenerates it"
+
 
 def read_json(path: Path) -> dict[str, Any]:
     """Read a JSON file that contains an object."""
@@ -34,9 +36,9 @@ def parse_json(path: Path, text: bytes) -> dict[str, Any]:
     try:
         content = json.loads(text.decode(), parse_constant=_parse_finite_float, parse_float=_parse_finite_float)
     except (ValueError, RecursionError) as cause:
-        raise CorruptFileError(f"{path}: corrupt ({cause}); the same `run` command regenerates it") from cause
+        raise CorruptFileError(f"{path}: corrupt ({cause}); {_REPAIR_HINT}") from cause
     if not isinstance(content, dict):
-        raise CorruptFileError(f"{path}: corrupt (not a JSON object); the same `run` command regenerates it")
+        raise CorruptFileError(f"{path}: corrupt (not a JSON object); {_REPAIR_HINT}")
     return content
 
 
@@ -57,7 +59,7 @@ def parse_as(raw: Mapping[str, Any], kind: type[T], path: Path) -> T:
 
 def schema_error(path: Path, problem: str) -> CorruptFileError:
     """Return the error for a file with invalid content. `problem` describes what is wrong."""
-    return CorruptFileError(f"{path}: invalid content ({problem}); `run` regenerates it")
+    return CorruptFileError(f"{path}: invalid content ({problem}); {_REPAIR_HINT}")
 
 
 def check_format(where: str | Path, content: Mapping[str, Any], known: int | str, key: str = "format") -> None:

@@ -40,7 +40,7 @@ def test_a_truncated_run_json_is_rewritten(here: Path, capsys: pytest.CaptureFix
     before = json.loads(Path("out/run.json").read_text())
     Path("out/run.json").write_text("")
     assert call("report", "--out", "out") == 4
-    assert "the same `run` command regenerates it" in capsys.readouterr().err
+    assert "the command that wrote it, such as `score` or `run`" in capsys.readouterr().err
     assert command() == 0
     assert "note: out/run.json: corrupt" in capsys.readouterr().err
     times = {"created": "", "latest": ""}
