@@ -1,7 +1,7 @@
 """Carry the further columns of a prompt list, such as `category`, to the results. They are not part of any key.
 
 `run` and `score` both copy them. To update them, edit the list and repeat the command, which computes nothing again.
-Secrets are masked, and binary data and long lists are left out.
+Secrets are masked, and binary data and long lists are left out. A manifest's columns are stored unchanged.
 
 A manifest's column takes precedence over the list's. If a prompt has several rows, a video gets the values of the row
 with its name or number. Without such a row, the distinct values are joined.
@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping
 
 from bench._system.console import escape_text
 from bench.inputs.tables.reader import Row
-from generators.supervision.redaction import redact_settings
+from generators.supervision.redaction import KEY_SHAPE, find_secrets, redact_settings
 
 NEUTRAL_NAME = "item_name"
 """A column name that is not taken for that of a secret."""
@@ -53,6 +53,17 @@ def describe_hidden_columns(rows: Iterable[Row]) -> list[str]:
                     f"example to {NEUTRAL_NAME!r}, keeps them"
                 )
     return list(sentences.values())
+
+
+def list_secret_columns(cells: Iterable[tuple[str, str]]) -> list[str]:
+    """Return the columns that a prompt list would mask, given the (name, value) pairs of all rows."""
+    keys = list(filter(KEY_SHAPE.fullmatch, find_secrets()))
+    names = [
+        name
+        for name, value in dict.fromkeys(cells)
+        if find_secrets({name: value}, environment={}) or any(key in value for key in keys)
+    ]
+    return list(dict.fromkeys(names))
 
 
 def _is_hidden(name: str, value: str) -> bool:

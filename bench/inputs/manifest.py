@@ -19,7 +19,7 @@ from urllib.parse import unquote
 from bench._system.console import escape_text, log_message
 from bench._system.urls import find_url
 from bench.errors import ConfigError
-from bench.inputs.extra_columns import format_extra_value
+from bench.inputs.extra_columns import format_extra_value, list_secret_columns
 from bench.inputs.file_names import extract_alphanumerics, tokenize_name
 from bench.inputs.folders import VIDEO_EXTENSIONS
 from bench.inputs.prompt_schedules import (
@@ -132,6 +132,12 @@ def read_manifest(path: Path) -> list[VideoEntry]:
     if not rows:
         raise ConfigError(f"{name} lists no videos. Add one row per video")
     videos = [_parse_row(row) for row in rows]
+    for column in list_secret_columns(cell for video in videos for cell in video.extra):
+        log_message(
+            f"warning: {name}: the column {escape_text(column)!r} may contain secrets, and its values are stored "
+            "unmasked in records, reports and bundles. If they are secret, delete the column and score into a new "
+            "results folder"
+        )
     files = _resolve_paths(videos, path.parent, name)
     return [replace(video, path=file, paired_by=path.name) for video, file in zip(videos, files, strict=True)]
 

@@ -351,3 +351,22 @@ def test_copied_paths_are_normalized(tmp_path: Path, path: str) -> None:
 )
 def test_model_column_is_found_next_to_numeric_columns(tmp_path: Path, text: str, methods: list[str]) -> None:
     assert [video.method for video in read_manifest(write(tmp_path, text))] == methods
+
+
+@pytest.mark.parametrize(
+    ("column", "value", "warnings"),
+    [
+        ("api_key", "madeup7Qx91Lp2", 1),
+        ("origin", "https://ann:madeup7Qx@example.org", 1),
+        ("account", "exported7Qx91Lp2", 1),
+        ("sample_key", "red_fox", 0),
+        ("num_tokens", "1234567", 0),
+    ],
+)
+def test_a_secret_column_gets_one_warning_and_keeps_its_values(tmp_path, capsys, monkeypatch, column, value, warnings):
+    monkeypatch.setenv("SERVICE_API_KEY", "exported7Qx91Lp2")
+    videos = read_manifest(write(tmp_path, f"path,{column}\na.mp4,{value}\nb.mp4,{value}0\n"))
+    messages = capsys.readouterr().err
+    assert videos[0].extra == ((column, value),)
+    assert messages.count(f"{column!r} may contain secrets") == warnings
+    assert value not in messages
