@@ -4,7 +4,7 @@ A remedy is a `--names` pattern, one glob per model, or leaving out a stray file
 """
 
 import glob
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -140,9 +140,7 @@ class Advisor:
     # -- prompts in numbers --------------------------------------------------------------------------------------------
 
     def _count_by_pattern(self, error: AmbiguityError, strays: Collection[str]) -> Remedy | None:
-        patterns = [
-            pattern for pattern in list_number_patterns(error.videos.names) if self._is_sensible(pattern, error)
-        ]
+        patterns = self._find_number_patterns(error)
         if not patterns:
             return None
         options = [f"--names {quote_argument(pattern)}" for pattern in patterns]
@@ -150,6 +148,15 @@ class Advisor:
         legend = ", ".join(text for placeholder, text in _LEGEND.items() if placeholder in "".join(patterns))
         scope = self._describe_scope(patterns, error, strays)
         return Remedy(f"{scope}describe the file names with {choice}, where {legend}")
+
+    def _find_number_patterns(self, error: AmbiguityError) -> list[str]:
+        """Return the sensible patterns for the likeliest number that has any. A seed may precede the prompt's index."""
+        names = error.videos.names
+        for rank in range(len(find_varying_numbers(names))):
+            patterns = [pattern for pattern in list_number_patterns(names, rank) if self._is_sensible(pattern, error)]
+            if patterns:
+                return patterns
+        return []
 
     def _pair_in_order(self, error: AmbiguityError, strays: Collection[str]) -> Remedy | None:
         """Suggest the list's order for names that differ in one counter. Other names do not show an order."""
@@ -171,11 +178,9 @@ class Advisor:
         if _contradicts_names(texts, error.videos, error.listing):
             return False
         labels = {number.label for number in find_varying_numbers(error.videos.names)}
-        if "{seed}" in pattern and not labels & SAMPLE_LABELS and not _is_padded(error):
-            # `0_0` to `2_1` may also be six prompts in batches, so the samples must cover the whole list evenly.
-            counts = Counter(texts)
-            if len({counts[text] for text in error.listing.texts}) > 1:
-                return False
+        assumes_seeds = "{seed}" in pattern and not labels & SAMPLE_LABELS and not _is_padded(error)
+        if assumes_seeds and set(texts) != set(error.listing.texts):
+            return False  # `0_0` to `2_1` may also be six prompts in batches, so the samples must cover the whole list.
         num_models = len({video.model_in_name for video in paired})
         return num_models == 1 or len(set(texts)) < len(texts)  # Models without a common prompt cannot be compared.
 

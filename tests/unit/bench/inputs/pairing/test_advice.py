@@ -79,6 +79,8 @@ def test_a_pattern_without_a_sensible_result_is_not_suggested(names):
     [
         ({"rank0-1-0_ema": 0, "rank1-2-0_ema": 1, "rank0-3-0_ema": 2}, "rank{_}-{n}-0_ema", {""}),
         ({"seed7_1": 0, "seed8_1": 0, "seed7_2": 1, "seed8_2": 1}, "seed{seed}_{n}", {""}),
+        ({f"output_{seed}_{n}": n for seed in (1, 2, 3) for n in range(4)}, "output_{seed}_{n0}", {""}),
+        ({f"{seed}-{n + 1}": n for seed in (1, 2, 3) for n in range(5 - seed)}, "{seed}-{n}", {""}),
         ({f"cfg{cfg}_{n}": n for cfg in (5, 7.5) for n in range(4)}, "cfg{model}_{n0}", {"cfg5", "cfg7.5"}),
         ({f"{SLUGS[n]}_{m}": n for m in ("wan", "ours") for n in range(4)}, "{prompt}_{model}", {"wan", "ours"}),
         ({f"{m}-{SLUGS[n]}": n for m in ("wan", "my_net") for n in range(4)}, "{model}-{prompt}", {"wan", "my_net"}),
