@@ -250,6 +250,11 @@ def format_costs_latex(report: Report) -> str:
         caption = "Generation cost: mean per video, and peak memory."
     tables = _build_cost_tables(report, GENERATION_COSTS, caption, "costs")
     tables += _build_cost_tables(report, LIVE_COSTS, "Playback during generation: mean per video.", "costs-playback")
+    if not tables:
+        return (
+            "% There is no table, because no finished video in these results has a recorded time or memory use.\n"
+            "% `run` and `score` record the costs on your hardware. The published bundles omit them.\n"
+        )
     return render_tex_tables(tables)
 
 

@@ -67,3 +67,10 @@ def test_a_mean_is_never_over_different_hardware() -> None:
     ]
     (row,) = make_report(run_info(("a",), Path("none")), records).rows
     assert (row.hardware, row.cost["generation_seconds"]) == ("NVIDIA H100", 3.0)
+
+
+@pytest.mark.parametrize("cost", [{}, {"metric_seconds": 2.0}])
+def test_the_latex_file_has_a_table_or_says_why_not(cost: dict[str, float]) -> None:
+    text = format_costs_latex(make_report(run_info(("a",), Path("none")), [record("a", PROMPTS[0], 1.0, cost=cost)]))
+    assert (r"\begin{tabular}" in text) == bool(cost)
+    assert text.startswith("% There is no table, because") == (not cost)
