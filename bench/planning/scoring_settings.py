@@ -12,7 +12,7 @@ from dataclasses import fields, is_dataclass
 
 import msgspec
 
-from bench._system.console import abbreviate, escape_text, log_message
+from bench._system.console import abbreviate, escape_text, join_words, log_message
 from bench._system.devices import describe_device_problem, is_available_gpu, is_device_name
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import (
@@ -264,7 +264,10 @@ def with_flow(catalog: Catalog, profile: Profile, flow: str, weights: str, overr
             continue
         section = as_section(sections.get(name, {}))
         estimator = flow or str(section.get("flow", defaults["flow"]))
-        if estimator not in getattr(cls, "flows", [estimator]):
+        supported = getattr(cls, "flows", [estimator])
+        if estimator not in supported:
+            if flow and name in chosen:
+                log_message(f"note: {name} ignores --flow {flow}, because it supports only {join_words(supported)}")
             continue
         changes = {"flow": flow, "flow_weights": "mini:raft" if flow == "mini" else ""} if flow else {}
         if weights and estimator and _takes_flow_weights(cls, estimator, weights):
