@@ -285,7 +285,7 @@ def _finish(
     metrics = [work.catalog.metrics[name].info for name in grid.metrics]
     records = [record for cell in grid.cells if (record := store.find_without_series(cell)) is not None]
     if screen.details or requested:
-        for hint in scores_table.suggest_weightless_options(records):
+        for hint in scores_table.suggest_weightless_options(records, grid.metrics):
             log_message(hint)
     else:
         summary = replace(summary, not_computed=())  # The remarks have named these metrics.

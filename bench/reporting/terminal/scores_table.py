@@ -6,7 +6,7 @@ Example:
     clips/a.mp4  a red ball  clips  240     45.2    ok
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
@@ -198,9 +198,13 @@ def _build_legacy_fields(record: Record) -> dict[str, Any]:
     }
 
 
-def suggest_weightless_options(records: Sequence[Record]) -> list[str]:
-    """Suggest options with which the skipped metrics can run without their usual weights."""
-    settings = {name: score.settings for name, score in _find_skipped_scores(records).items()}
+def suggest_weightless_options(records: Sequence[Record], metrics: Collection[str] | None = None) -> list[str]:
+    """Suggest options with which the skipped metrics can run without their usual weights.
+
+    `metrics` limits the advice to the current command, because records also keep the skipped scores of earlier ones.
+    """
+    skipped = _find_skipped_scores(records)
+    settings = {name: score.settings for name, score in skipped.items() if metrics is None or name in metrics}
     return suggest_substitutes(settings)
 
 

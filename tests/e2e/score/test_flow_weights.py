@@ -101,3 +101,16 @@ def test_only_a_long_job_gets_a_warning(
     assert not is_warned("--flow-weights", checkpoints[0])
     assert not is_warned("--flow-weights", checkpoints[0], "--device", "cuda", *large)
     assert not is_warned("--flow", "dis", *large)
+
+
+@pytest.mark.slow
+def test_dis_is_not_suggested_to_a_command_that_passes_it(
+    here: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("TORCH_HOME", str(here))  # It has no weights.
+    score("a.mkv", "--executor", "serial", metrics="brightness,mawe", code=1)
+    assert "or else --flow dis" in capsys.readouterr().err
+    score("a.mkv", "--executor", "serial", "--flow", "dis", metrics="brightness,mawe_fast", code=1)
+    messages = capsys.readouterr().err
+    assert "mawe_fast ignores --flow dis" in messages
+    assert messages.count("--flow dis") == 1
