@@ -28,7 +28,6 @@ from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
 from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
-from bench.reporting.figures.labels import with_distinct_titles
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import explain_missing_glyphs
@@ -46,7 +45,7 @@ from bench.reporting.paper_files import list_empty_curves, list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.saved_options import encode_options
 from bench.reporting.tables import latex, protocol
-from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.display import arrange_for_display, arrange_for_figures, label_toy_models
 from bench.reporting.tables.formatting import TABLE_1_FILE
 from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_table, format_table_1_latex
 from bench.reporting.tables.tex_characters import find_rejected_characters
@@ -92,7 +91,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     _write_tables(report, tables, options, folder)
     with explain_missing_glyphs(row.title for row in report.rows):
         progress.show_step("figures")
-        figures = _draw_plots(report, tables, folder)
+        figures = draw_plots(report, tables, folder)
         videos = _write_videos(report, filmstrip_videos, options, folder, progress)
         progress.show_step("filmstrips and the page")
         draw_sheets(arrange_for_figures(report), videos.previews, folder)
@@ -116,12 +115,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     return path / "index.html"
 
 
-def arrange_for_figures(report: Report) -> Report:
-    """Return the report with the order and the titles that the figures show."""
-    return with_distinct_titles(label_toy_models(arrange_for_display(report)))
-
-
-def _draw_plots(report: Report, tables: Mapping[str, pd.DataFrame], folder: ReportFolder) -> dict[str, SavedFigure]:
+def draw_plots(report: Report, tables: Mapping[str, pd.DataFrame], folder: ReportFolder) -> dict[str, SavedFigure]:
     """Write the figures that show scores, and return them by name."""
     for_figures = arrange_for_figures(report)
     figures = draw_figures(replace(report, rows=for_figures.rows), folder)
@@ -270,12 +264,6 @@ def build_text_files(report: Report) -> dict[str, str]:
         shortening_note = describe_shortening(report.rows, report.with_whole_videos.results.records)
         texts["protocol.tex"] = protocol.format_protocol_latex(report.protocol, shortening_note)
     return texts
-
-
-def label_toy_models(report: Report) -> Report:
-    """Prefix the titles of toy models with "toy", because figures get shared without the report's caveats."""
-    rows = (replace(row, title=f"toy {row.title}") if row.is_toy else row for row in report.rows)
-    return replace(report, rows=tuple(rows), original=report)
 
 
 def build_video_links(sources: Sources, folder: Path) -> dict[str, str]:

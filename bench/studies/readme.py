@@ -43,10 +43,10 @@ from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.reporting.figures.table_1_curves import WINDOWS_FIGURE, draw_table_1_curves
 from bench.reporting.folder import ReportFolder
+from bench.reporting.tables.display import arrange_for_figures
 from bench.reporting.tables.formatting import BLOCK_TITLES, format_counted_name, format_header, format_score
 from bench.reporting.tables.legend import explain_marks, explain_signs
 from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard
-from bench.reporting.write import arrange_for_figures
 from bench.store.bundles import open_records
 from bench.store.ffv1 import pick_frames
 from bench.store.store import Store

@@ -1,25 +1,18 @@
-"""The labels of the models in a figure. They differ from each other, and wrap between words."""
+"""Measure the labels of the models in a figure, and wrap them between words."""
 
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from bench._system.console import to_one_line
-from bench._system.shortening import shorten_titles
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.rows import TableRow
 from bench.reporting.figures.style import FONT_SIZE, escape_label
 
 if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
-
-MAX_TITLE_LENGTH = 72
-"""A title with more characters is abbreviated. Shorter ones are wrapped."""
 
 LINE_BREAKS = (r"(?<= )", r"(?<=[=,/])", r"(?<=_)|(?<=[^\W\d]-)(?=[^\W\d])", r"")
 """Where a label may break, from best to worst. A later pattern applies only to a part that is wider than a line."""
@@ -28,18 +21,6 @@ ROW_LABEL_FRACTION = 0.45
 """The labels beside the rows of a heat map take at most this fraction of the figure's width."""
 
 POINTS_PER_INCH = 72
-
-
-def with_distinct_titles(report: Report) -> Report:
-    """Return the report with titles that fit into a figure. Models with the same title also get their names."""
-    titles = [to_one_line(row.title) for row in report.rows]
-    counts = Counter(titles)
-    for index, row in enumerate(report.rows):
-        if counts[titles[index]] > 1:
-            titles[index] += f" [{row.method}]"
-    short_titles = shorten_titles(titles, MAX_TITLE_LENGTH)
-    rows = [replace(row, title=title) for row, title in zip(report.rows, short_titles, strict=True)]
-    return replace(report, rows=tuple(rows))
 
 
 def format_label(row: TableRow, counts: pd.Series) -> str:

@@ -1,9 +1,24 @@
-"""Arrange a report for the page, the terminal and papers. Data files keep the stored titles and row order."""
+"""Arrange a report for the page, the terminal, papers and figures. Each view maps a `Report` to a `Report`.
+
+| Output                      | Views, in order                                                      |
+|-----------------------------|----------------------------------------------------------------------|
+| The page                    | `arrange_for_display`, `name_formulas`                               |
+| The terminal                | `name_formulas` except in a pipe, `arrange_for_display` for columns  |
+| `scores.tex`                | `arrange_for_paper`                                                  |
+| `stability.tex`             | `arrange_for_display`                                                |
+| `paper-table.tex`           | `label_toy_models`, `arrange_for_paper`                              |
+| `mawe-scuts-clip.tex`       | `label_toy_models`                                                   |
+| Figures                     | `arrange_for_figures`. The training curves also get `name_formulas`. |
+| Data files and `table1.tex` | None. They keep the stored titles and row order.                     |
+"""
 
 import math
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
+from bench._system.console import to_one_line
+from bench._system.shortening import shorten_titles
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.table_1 import insert_formulas
@@ -18,6 +33,9 @@ from metrics.cards import apply_card
 
 MAX_MAIN_COLUMNS = 8
 """Number of metrics that fit side by side on a laptop screen."""
+
+MAX_TITLE_LENGTH = 72
+"""A figure abbreviates a title with more characters, and wraps shorter ones."""
 
 
 def arrange_for_display(report: Report) -> Report:
@@ -37,6 +55,29 @@ def arrange_for_paper(report: Report) -> Report:
     if report.table_1 is None:
         return displayed
     return replace(displayed, columns=insert_formulas(report.columns, report.table_1.formulas))
+
+
+def arrange_for_figures(report: Report) -> Report:
+    """Return the report with the order and the titles that the figures show."""
+    return with_distinct_titles(label_toy_models(arrange_for_display(report)))
+
+
+def label_toy_models(report: Report) -> Report:
+    """Prefix the titles of toy models with "toy", because figures get shared without the report's caveats."""
+    rows = (replace(row, title=f"toy {row.title}") if row.is_toy else row for row in report.rows)
+    return replace(report, rows=tuple(rows), original=report)
+
+
+def with_distinct_titles(report: Report) -> Report:
+    """Return the report with titles that fit into a figure. Models with the same title also get their names."""
+    titles = [to_one_line(row.title) for row in report.rows]
+    counts = Counter(titles)
+    for index, row in enumerate(report.rows):
+        if counts[titles[index]] > 1:
+            titles[index] += f" [{row.method}]"
+    short_titles = shorten_titles(titles, MAX_TITLE_LENGTH)
+    rows = [replace(row, title=title) for row, title in zip(report.rows, short_titles, strict=True)]
+    return replace(report, rows=tuple(rows))
 
 
 def name_formulas(report: Report) -> Report:

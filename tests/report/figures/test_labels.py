@@ -10,11 +10,12 @@ import pytest
 from matplotlib.text import Text
 
 from bench.reporting.figures import saving
-from bench.reporting.figures.labels import MAX_TITLE_LENGTH, measure_text, with_distinct_titles, wrap_label
+from bench.reporting.figures.labels import measure_text, wrap_label
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.style import choose_line_style, paper_style
 from bench.reporting.figures.time_curves import draw_time_curves
 from bench.reporting.folder import ReportFolder
+from bench.reporting.tables.display import MAX_TITLE_LENGTH, with_distinct_titles
 from tests.support.curve_runs import build_report, make_video
 
 

@@ -24,7 +24,7 @@ from bench.reporting.figures.saving import save_figure
 from bench.reporting.figures.style import COLORS, create_figure, report_style
 from bench.reporting.figures.timelines import draw_timelines
 from bench.reporting.folder import ReportFolder
-from bench.reporting.write import label_toy_models
+from bench.reporting.tables.display import label_toy_models
 from bench.store.store import Store
 from tests.support.reports import make_sources
 from tests.support.sample_run import PROMPTS, record, run_info

@@ -18,8 +18,8 @@ from bench.reporting import write_report
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures import saving, table_1_curves
 from bench.reporting.figures.curves_caption import write_windows_caption
-from bench.reporting.figures.labels import with_distinct_titles
 from bench.reporting.folder import ReportFolder
+from bench.reporting.tables.display import with_distinct_titles
 from bench.reporting.tables.drift import format_drift
 from bench.store.records import StoredScore
 from bench.store.store import Store

@@ -17,9 +17,10 @@ from bench.analysis.records.first_frames import keep_first_frames
 from bench.analysis.records.sources import gather
 from bench.reporting.figures import table_1_curves
 from bench.reporting.figures.style import create_figure
+from bench.reporting.tables.display import arrange_for_figures
 from bench.reporting.terminal.score_summary import print_score_summary
 from bench.reporting.terminal.summary import format_summary
-from bench.reporting.write import arrange_for_figures, build_data_tables
+from bench.reporting.write import build_data_tables
 from metrics.motion.mawe_formulas import APPENDIX
 from tests.support import curve_runs
 from tests.support.reports import make_report
