@@ -3,6 +3,7 @@
 import inspect
 import re
 import sys
+from collections.abc import Collection
 from typing import Any
 
 from bench._system.console import join_words
@@ -37,14 +38,15 @@ def read_setting_descriptions(cls: type[Any]) -> dict[str, str]:
     return descriptions
 
 
-def read_public_functions(cls: type[Any]) -> dict[str, str]:
+def read_public_functions(cls: type[Any], omit: Collection[str] = ()) -> dict[str, str]:
     """Return the summary of each public function of a class, by a signature such as "begin(self, prompt)".
 
-    Properties and deprecated names are left out. An override without a docstring gets the summary of its parent.
+    Properties, deprecated names and the names in `omit` are left out. An override without a docstring gets the summary
+    of its parent.
     """
     summaries = {}
     for name, function in inspect.getmembers_static(cls, inspect.isfunction):
-        if name.startswith("_"):
+        if name.startswith("_") or name in omit:
             continue
         parameters = [
             parameter.replace(annotation=parameter.empty)

@@ -21,7 +21,7 @@ from bench.inputs.prompt_lists import list_packaged_sets, load_prompts
 from bench.planning.readiness import describe_weight_problems
 from bench.planning.requests import has_toy_weights
 from bench.reporting.terminal.screen import detect_screen
-from generators.api import MethodInfo, list_parent_methods
+from generators.api import MethodClassInfo, MethodInfo, list_parent_methods
 from generators.supervision.redaction import redact_settings
 from generators.weights import Weights, required_weights
 from metrics.api import MetricInfo
@@ -148,9 +148,16 @@ def describe_method(plugin: Plugin[MethodInfo], profile: Profile) -> str:
     root = plugin.root  # The module of a plugin file has no name that a user could import.
     location = f"{cls.__name__} in {root.origin}" if root.code else f"{cls.__module__}.{cls.__name__}"
     functions = [f"A subclass of {location} may override:"]
-    for signature, summary in read_public_functions(cls).items():
+    for signature, summary in read_public_functions(cls, omit=_list_unusable_functions(plugin)).items():
         functions += [f"  {signature}", screen.fill(summary, HANGING_INDENT, HANGING_INDENT)]
     return "\n\n".join("\n".join(filter(None, lines)) for lines in (introduction, settings, functions))
+
+
+def _list_unusable_functions(plugin: Plugin[MethodInfo]) -> list[str]:
+    """Return the functions that a method has but cannot use. A pipeline that needs frames generates no first chunk."""
+    class_info = getattr(plugin.cls, "class_info", None)
+    has_draw = isinstance(class_info, MethodClassInfo) and class_info.draws_start
+    return ["draw"] if has_draw and plugin.info.continues_start else []
 
 
 def _format_settings(plugin: Plugin[Any], settings: Settings) -> str:

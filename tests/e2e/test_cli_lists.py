@@ -143,6 +143,13 @@ def test_subclass_is_described_with_inherited_values_and_descriptions(run_comman
     assert 'methods.faded.weights="hub:PAIR/StreamingT2V"' in pretrained
 
 
+@pytest.mark.parametrize(("takes", "offers_draw"), [("image", False), ("nothing", True)])
+def test_only_a_text_to_video_pipeline_offers_draw(run_command, workdir, takes, offers_draw):
+    section = f'[methods.own]\nclass = "diffusers_video"\npipeline = "WanPipeline"\nweights = "."\ntakes = "{takes}"\n'
+    Path("mine.toml").write_text(f'extends = "mini"\n{section}')
+    assert ("draw(self, request)" in run_command("list methods own --profile mine.toml").out) == offers_draw
+
+
 def test_describing_a_method_hides_secrets_and_runs_no_constructor(run_command, workdir):
     Path("ideas.py").write_text(IDEAS)
     output = run_command("list methods remote --plugin ideas.py").out
@@ -205,7 +212,7 @@ def test_protocol_is_listed_with_its_requirements(capsys: pytest.CaptureFixture[
 def test_models_defined_in_profiles_are_listed(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     own = tmp_path / "own.toml"
     own.write_text(
-        'extends = "mini"\nname = "own"\n[methods.mine]\nclass = "diffusers_video"\ntitle = "Mine, at last"\n'
+        'extends = "mini"\nname = "own"\n[methods.own]\nclass = "diffusers_video"\ntitle = "Mine, at last"\n'
         'pipeline = "WanPipeline"\nweights = "here"\n'
     )
     rows = {line.split()[0]: line for line in lines(capsys, "list", "methods", "--profile", str(own))}
@@ -222,7 +229,7 @@ def test_model_with_a_missing_weights_directory_is_not_ready(
 ) -> None:
     own, folder = tmp_path / "own.toml", tmp_path / "weights"
     own.write_text(
-        'extends = "mini"\nname = "own"\n[methods.mine]\nclass = "diffusers_video"\npipeline = "WanPipeline"\n'
+        'extends = "mini"\nname = "own"\n[methods.own]\nclass = "diffusers_video"\npipeline = "WanPipeline"\n'
         f'weights = "{folder.as_posix()}"\n'
     )
     for listed, examined in (("weights missing", "cannot run here"), ("ready", "can run here")):
@@ -238,7 +245,7 @@ def test_method_is_ready_once_its_weights_exist(capsys: pytest.CaptureFixture[st
     own = tmp_path / "own.toml"
     own.write_text(
         f'extends = "mini"\nname = "own"\n[run]\nweights_dir = "{tmp_path.as_posix()}"\n'
-        '[methods.mine]\nclass = "diffusers_video"\npipeline = "WanPipeline"\nweights = "hub:nobody/nothing"\n'
+        '[methods.own]\nclass = "diffusers_video"\npipeline = "WanPipeline"\nweights = "hub:nobody/nothing"\n'
     )
     for state in ("weights missing", "ready"):
         rows = {
