@@ -1,12 +1,7 @@
 """The answer of Table 1. It names the model with the best mean rank, which a reader can check from the table.
 
-A warning follows if:
-
-- that model has missing, broken, static or looping videos;
-- that model has at most half of the other models' median motion;
-- most of its videos are stagnant, which means that they hardly change for several seconds;
-- its share of stagnant videos is at least 25 percentage points above the other models' median share, and this
-  difference amounts to at least two videos.
+A warning follows if that model has missing, broken, static or looping videos, little motion (`FAR_LESS_MOTION`), or
+many stagnant videos (`_is_remarkable_stagnation`). A stagnant video hardly changes for several seconds.
 """
 
 from collections import Counter

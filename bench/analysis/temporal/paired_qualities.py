@@ -1,15 +1,10 @@
 """Motion, contrast and sharpness: qualities that a model can give up to score better on stability.
 
 A slow or pale video may be what its prompt asks for. A loss therefore shows only against another model's video of the
-same prompt.
-
-- `relative_contrast` is the standard deviation of luma, in percent of the larger value in the pair.
-- `relative_motion` is the change between frames per second, divided by the contrast, also in percent of the larger
-  value. Cuts and flashes are capped.
-- `noise` is the standard deviation of the noise in smooth regions, and `blur` is the width of edges.
+same prompt. docs/guides/regression-gate.md defines the four `QUALITY_METRICS`.
 
 All four are measured until the first prompt change. Contrast and motion also end where a video degrades, but not before
-5 s, because degradation often raises both.
+`MIN_SECONDS`.
 
 Example: the second model moves a quarter as much on one prompt, and twice as much on the other.
     >>> relative_to_larger(np.array([[8.0, 1.0], [2.0, 2.0]])).tolist()
