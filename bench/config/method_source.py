@@ -49,15 +49,23 @@ class MethodSource:
     base_name: str = ""
 
     def relocate(self) -> MethodSource:
-        """Return the source for another machine, whose `baselines/` may be elsewhere, or may lack a one-file module."""
+        """Return the source for another machine, whose `baselines/` may be elsewhere, or may lack a one-file module.
+
+        That machine imports its local copy of a module. Without one, it uses the driver's path on a shared file system.
+        If a one-file module is missing or differs there, it runs the transmitted `code`.
+        """
         if self.kind != "module":
             return self
-        planned = Path(self.location)
-        own = PACKAGE_ROOT / "baselines" / planned.name
-        path = planned if os.access(planned, os.R_OK) and not exists(own) else own
-        if self.code and not (is_file(path) and path.read_bytes() == self.code):
-            return replace(self, kind="file", location=str(own))
-        return replace(self, location=str(path), files=tuple(path / file.relative_to(planned) for file in self.files))
+        shared_path = Path(self.location)
+        local_copy = PACKAGE_ROOT / "baselines" / shared_path.name
+        uses_shared_path = os.access(shared_path, os.R_OK) and not exists(local_copy)
+        module_path = shared_path if uses_shared_path else local_copy
+
+        needs_transmitted_code = self.code and not (is_file(module_path) and module_path.read_bytes() == self.code)
+        if needs_transmitted_code:
+            return replace(self, kind="file", location=str(local_copy))
+        files = tuple(module_path / file.relative_to(shared_path) for file in self.files)
+        return replace(self, location=str(module_path), files=files)
 
     def import_class(self) -> type[Any]:
         """Import the class in this process.

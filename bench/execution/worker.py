@@ -78,9 +78,9 @@ class Worker:
         self._check_plugins()
         if task.reference is not None:
             return self._pair_scorer.run(task)
-        with storage_errors(), self.store.lock(cell, start=is_first_chunk, wait=task.waits) as acquired:
-            if task.waits or not acquired:
-                return Outcome(task, "locked")
+        with storage_errors(), self.store.lock(cell, start=is_first_chunk, wait=task.only_waits) as acquired:
+            if task.only_waits or not acquired:
+                return Outcome(task, "locked")  # The pool queues the task again.
             if is_first_chunk and self.store.has_start(cell.start_key):
                 return Outcome(task, "ok")
             stored = None if is_first_chunk else self.store.find_valid(cell)

@@ -61,13 +61,15 @@ def assemble_schedules(rows: Sequence[Row], name: str = "") -> list[Row]:
     Raises:
         ConfigError: rows that belong to a schedule lack an id or a prompt, or have an invalid `prompt_index`.
     """
-    is_declared = any({"group", "prompt_index"} & row.known.keys() or {"at", "id"} <= row.known.keys() for row in rows)
+    has_schedule_columns = any(
+        {"group", "prompt_index"} & row.known.keys() or {"at", "id"} <= row.known.keys() for row in rows
+    )
     rows = [_mark_unread_columns(row) for row in rows]
-    if is_declared:
+    if has_schedule_columns:
         assembled = [_merge_rows(group) for group in _group_by_id(rows)]
     else:
         assembled = _merge_if_timed(rows) or [_attach_listed_times(row) for row in rows]
-    fields = dict.fromkeys(field for _, used in assembled for field in used if field != "at")
+    fields = dict.fromkeys(field for _, time_fields in assembled for field in time_fields if field != "at")
     if fields and name:
         log_message(f"note: {name}: read the times of the prompts from {join_words(list(map(repr, fields)))}")
     return [row for row, _ in assembled]
@@ -125,11 +127,11 @@ def _merge_if_timed(rows: Sequence[Row]) -> list[tuple[Row, list[str]]]:
         return []
     merged = []
     for group in groups:
-        row, used = _merge_rows(group)
+        row, time_fields = _merge_rows(group)
         has_one_text = len({member.known["prompt"] for member in group}) == 1
-        if len(group) > 1 and (has_one_text or not used):
+        if len(group) > 1 and (has_one_text or not time_fields):
             return []
-        merged.append((row, used) if len(group) > 1 else (_mark_read(group[0], used), used))
+        merged.append((row, time_fields) if len(group) > 1 else (_mark_read(group[0], time_fields), time_fields))
     return merged
 
 
@@ -155,20 +157,25 @@ def _merge_rows(rows: Sequence[Row]) -> tuple[Row, list[str]]:
     fields = {name: [row.unread.get(name) for row in rows] for name in names}
     if any("at" in row.known for row in rows):  # `parse_schedule` validates these times.
         starts = [row.known.get("at", "") for row in rows]
-        used = ["at", *_find_matching_ends(fields, _parse_times("at", starts))]
+        time_fields = ["at", *_find_matching_ends(fields, _parse_times("at", starts))]
     else:
-        starts, used = find_start_times(fields, len(rows))
+        starts, time_fields = find_start_times(fields, len(rows))
     schedule = [
         {"text": row.known["prompt"], "at": start, "cut": row.known.get("cut")}
         for row, start in zip(rows, starts or [""] * len(rows), strict=True)
     ]
-    unread = {name: values if _differ_or_count(values) else values[0] for name, values in fields.items()}
+    unread = {name: values if _is_per_prompt(values) else values[0] for name, values in fields.items()}
     merged = replace(rows[0], known={**rows[0].known, "prompts": schedule, "cut": False}, unread=unread)
-    return _mark_read(merged, used), used
+    return _mark_read(merged, time_fields), time_fields
 
 
-def _differ_or_count(values: Sequence[Any]) -> bool:
-    """Return whether each prompt has its own value. Equal texts describe the video, but equal numbers may add up."""
+def _is_per_prompt(values: Sequence[Any]) -> bool:
+    """Return whether each prompt has its own value. Equal texts describe the video, but equal numbers may add up.
+
+    Example:
+        >>> _is_per_prompt(["day", "night"]), _is_per_prompt(["anime", "anime"]), _is_per_prompt(["5s", "5s"])
+        (True, False, True)
+    """
     return any(value != values[0] or str(value)[:1].isdecimal() for value in values[1:])
 
 
@@ -186,11 +193,12 @@ def _attach_listed_times(row: Row) -> tuple[Row, list[str]]:
     texts = parse_list_cell(row.known.get("prompts"), "prompts", row.where) or row.known.get("prompt")
     if not (isinstance(texts, list) and len(texts) > 1 and all(isinstance(text, str) for text in texts)):
         return row, []
-    starts, used = find_start_times({name: split_values(value) for name, value in row.unread.items()}, len(texts))
+    fields = {name: split_values(value) for name, value in row.unread.items()}
+    starts, time_fields = find_start_times(fields, len(texts))
     if not starts:
         return row, []
     schedule = [{"text": text, "at": start} for text, start in zip(texts, starts, strict=True)]
-    return _mark_read(replace(row, known={**row.known, "prompts": schedule}), used), used
+    return _mark_read(replace(row, known={**row.known, "prompts": schedule}), time_fields), time_fields
 
 
 def split_values(value: Any) -> list[Any]:
@@ -217,9 +225,9 @@ def find_start_times(fields: Mapping[str, Sequence[Any]], num_prompts: int) -> t
     starts = next(iter(found.values()))
     if any(other.in_seconds == starts.in_seconds and other != starts for other in found.values()):
         return [], []
-    used = [name for name, other in found.items() if other == starts]
+    time_fields = [name for name, other in found.items() if other == starts]
     texts = [format_seconds(amount) if starts.in_seconds else f"{amount:.0f}" for amount in starts.amounts]
-    return texts, [*used, *_find_matching_ends(fields, starts)]
+    return texts, [*time_fields, *_find_matching_ends(fields, starts)]
 
 
 def _read_start_times(name: str, values: Sequence[Any], num_prompts: int) -> Times | None:

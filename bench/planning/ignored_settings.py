@@ -37,7 +37,11 @@ def describe_ignored_run_settings(options: RunOptions, grid: Grid) -> Iterator[s
     if "all" not in split_commas(options.methods) and not grid.methods.keys() >= set(grid.profile.run.also):
         for key in given.keys() & {"run.also", "run.extra_methods"}:
             yield f"--set {key} is ignored, because it extends only --methods all. Add its models to --methods"
+    yield from _describe_prompt_conflicts(given, options, grid)
 
+
+def _describe_prompt_conflicts(given: Mapping[str, object], options: RunOptions, grid: Grid) -> Iterator[str]:
+    """Yield a warning if `--prompts` overrides the given prompt list, and another if it overrides the given count."""
     prompts = options.prompts
     is_count = isinstance(prompts, str) and (prompts in ("", "all") or prompts.isdecimal())
     if not is_count:

@@ -46,7 +46,7 @@ class Task:
             scores to a finished video.
         stale: For "scores", the metrics to compute, each with the reason.
         failures: How each attempt of this command has failed.
-        waits: Whether the worker only waits for the cell's lock, which another command held at the previous attempt.
+        only_waits: Whether the worker only waits for the cell's lock, which another command held earlier.
         part: The group of tasks that this one belongs to: a prompt and seed across all methods, or a method.
         reread: For "video", the reason why a finished external video is read and scored again.
         reference: For "scores" with fidelity metrics, the video to compare with.
@@ -60,7 +60,7 @@ class Task:
     cell: Cell
     stale: Mapping[str, str] = field(default_factory=dict)
     failures: tuple[Failure, ...] = ()
-    waits: bool = False
+    only_waits: bool = False
     part: str = ""
     reread: str = ""
     reference: Record | None = None

@@ -278,37 +278,56 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
     if old is None:
         return new
     _reject_mixed_methods(old, new)
-    kept = tuple(name for name in old.methods if name not in new.methods)
-    method_infos = {name: info for name, info in old.method_infos.items() if name in kept} | dict(new.method_infos)
-    only_external = not generated_methods(new)
-    base = _add_external_videos(old, new) if only_external else _keep_earlier_metrics(old, new)
-    methods = kept + new.methods if only_external else new.methods + kept
-    if set(new.methods) <= set(old.methods):
-        methods = old.methods
-    cells = [*new.cells, *(cell for cell in old.cells if get_method(cell) in kept)]
+    base = _keep_earlier_metrics(old, new) if generated_methods(new) else _add_external_videos(old, new)
     named_metrics = {*old.named_metrics, *new.named_metrics}
-    knows_profile = old.unused_sections is not None or new.profile_named or not only_external
     return replace(
-        base,
+        _merge_models(base, old, new),
         created=old.created,
         latest=new.latest,
-        methods=methods,
-        cells=tuple(sorted(cells, key=lambda cell: methods.index(get_method(cell)))),
-        method_infos=method_infos,
-        settings={**base.settings, "methods": {**_section(old, "methods"), **_section(new, "methods")}},
         plugins=tuple(dict.fromkeys((*old.plugins, *new.plugins))),
         release=new.release if new.methods else old.release,
         columns=column_order([new.columns, old.columns]),
         reference=new.reference or old.reference,
         profile_named=new.profile_named or old.profile_named,
         named_metrics=tuple(metric.name for metric in base.metrics if metric.name in named_metrics),
+        stated_rates={**old.stated_rates, **new.stated_rates},
+        unused_sections=_choose_unused_sections(old, new, base.profile),
+    )
+
+
+def _merge_models(base: RunInfo, old: RunInfo, new: RunInfo) -> RunInfo:
+    """Return `base` with the models of both runs. A `run` that adds a model lists its own models first."""
+    kept = tuple(name for name in old.methods if name not in new.methods)
+    if set(new.methods) <= set(old.methods):
+        methods = old.methods
+    elif generated_methods(new):
+        methods = new.methods + kept
+    else:
+        methods = kept + new.methods
+    cells = [*new.cells, *(cell for cell in old.cells if get_method(cell) in kept)]
+    return replace(
+        base,
+        methods=methods,
+        cells=tuple(sorted(cells, key=lambda cell: methods.index(get_method(cell)))),
+        method_infos={name: info for name, info in old.method_infos.items() if name in kept} | dict(new.method_infos),
+        settings={**base.settings, "methods": {**_section(old, "methods"), **_section(new, "methods")}},
         folders={name: folder for name, folder in old.folders.items() if name in kept} | dict(new.folders),
         former_names={**old.former_names, **new.former_names},
         former_models={**old.former_models, **new.former_models},
         history=_merge_histories(old, new),
-        stated_rates={**old.stated_rates, **new.stated_rates},
-        unused_sections=new.unused_sections if knows_profile and new.profile == base.profile else old.unused_sections,
     )
+
+
+def _choose_unused_sections(old: RunInfo, new: RunInfo, profile: str) -> Mapping[str, UnusedSection] | None:
+    """Return the command's `unused_sections` if they come from the folder's `profile`, and otherwise the stored ones.
+
+    `score` without `--profile` takes the sections from the folder. If the folder has none, the command has guessed
+    them, and a guess is not stored.
+    """
+    is_guess = old.unused_sections is None and not new.profile_named and not generated_methods(new)
+    if is_guess or new.profile != profile:
+        return old.unused_sections
+    return new.unused_sections
 
 
 def column_order(rows: Iterable[Sequence[str]]) -> tuple[str, ...]:

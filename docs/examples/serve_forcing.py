@@ -13,6 +13,9 @@ import torch
 
 DEVICE = torch.device("cuda" if torch.cuda.is_available() else "cpu")
 
+LATENT_SHAPE = (16, 480 // 8, 832 // 8)
+"""The channels, height and width of a latent frame. They fix the resolution of the video at 832 x 480."""
+
 
 def load_model(config_file: str, checkpoint: str) -> torch.nn.Module:
     """Build the clone's pipeline, and load its weights."""
@@ -41,7 +44,7 @@ def main() -> None:
     for line in sys.stdin:
         job = json.loads(line)
         torch.manual_seed(job["seed"])
-        noise = torch.randn(1, job["latents"], 16, 60, 104, device=DEVICE, dtype=torch.bfloat16)
+        noise = torch.randn(1, job["latents"], *LATENT_SHAPE, device=DEVICE, dtype=torch.bfloat16)
         video = generate(noise=noise, text_prompts=[job["prompt"]])[0]
         frames = (255 * video).byte().permute(0, 2, 3, 1).cpu().numpy()
         model.vae.model.clear_cache()

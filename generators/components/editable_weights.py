@@ -37,6 +37,8 @@ def make_weights_editable(network: nn.Module) -> None:
         outer_hook = getattr(layer, "_hf_hook", None)
         for hook in getattr(outer_hook, "hooks", [outer_hook]):  # A layer with several hooks has a `SequentialHook`.
             if type(hook) is AlignDevicesHook and hook.offload:
+                # A new hook would lack the state that accelerate recorded when it attached this one, such as the
+                # original devices and the tied weights. Attaching it would record those of the placeholders.
                 hook.__class__ = EditableWeightsHook
                 for name in hook.list_weights(layer):
                     set_module_tensor_to_device(layer, name, "cpu", value=hook.weights_map[name])

@@ -263,7 +263,7 @@ class Pool(Generic[Handle]):
                 self._idle.remove(worker)
                 if task.kind != "start" and task.cell.external is None:  # Others do not load the cell's method.
                     self._loaded[worker].add(task.cell.method)
-                if self._running is not None and not task.waits:
+                if self._running is not None and not task.only_waits:
                     self._running.start(task)
                 self._submit(worker, task)
 
@@ -320,7 +320,7 @@ class Pool(Generic[Handle]):
             self._stop_watching(task)
             failure = _describe_loss(task, lost)
             self._end_lost_worker(worker, failure)
-            if task.waits:
+            if task.only_waits:
                 advice = "Run the same command again once that process has ended."
                 raise TransientStorageError(f"{task.label} is still locked by another process. {advice}") from lost
             outcome = store_failure(task, failure)
@@ -356,11 +356,11 @@ class Pool(Generic[Handle]):
             self._end_worker(worker)
         if self._retry_in_new_process(outcome, note):
             return
-        if outcome.task.waits:  # The lock is free now. The work gets its own time limit.
-            self.requeue(replace(outcome.task, waits=False))
+        if outcome.task.only_waits:  # The lock is free now. The work gets its own time limit.
+            self.requeue(replace(outcome.task, only_waits=False))
         elif outcome.status == "locked":
             note(f"{_task_label(outcome.task)}: locked by another process; will retry after the others")
-            self._waiting.append(replace(outcome.task, waits=True))
+            self._waiting.append(replace(outcome.task, only_waits=True))
         elif not (self._workers_differ and self._opinions.holds(worker, outcome)):
             yield outcome
         elif self.active_workers == {worker} and self.size() - len(self._retired) <= 1:

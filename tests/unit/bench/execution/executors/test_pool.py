@@ -65,7 +65,7 @@ class Mortal:
             self.pool.deadly[key] -= 1
             raise WorkerLost("killed by SIGKILL (signal 9)")
         if key == "locked" and self.pool.is_locked:
-            self.pool.is_locked = not task.waits
+            self.pool.is_locked = not task.only_waits
             return Outcome(task, "locked")
         return Outcome(task, "ok") if task else None
 
@@ -120,7 +120,7 @@ def with_time_limit(grid: Grid) -> Grid:
 
 def test_waiting_too_long_for_a_lock_stores_no_failure(grid: Grid) -> None:
     with Fake(with_time_limit(grid), 1, {}) as pool:
-        pool.hangs = lambda task: task is not None and task.waits
+        pool.hangs = lambda task: task is not None and task.only_waits
         with pytest.raises(TransientStorageError, match="still locked by another process"):
             list(pool.run([task("a", "locked")], print, store_failure=lambda *_: pytest.fail("it was stored")))
 
