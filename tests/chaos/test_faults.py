@@ -96,7 +96,7 @@ with short_retry_delays():
 
 
 def test_a_run_resumes_after_running_out_of_file_descriptors(finished_run: Path) -> None:
-    """Regression test: the run used to wait for its own locks."""
+    """A run does not wait for its own locks."""
     Path("plugin.py").write_text(WALK + DESCRIPTOR_LEAK_PLUGIN + BRIGHTNESS)
     argv = arguments("--seeds", "0,1", methods="still,hoards,walk")
     result = subprocess.run(

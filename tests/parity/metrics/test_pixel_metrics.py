@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from metrics.appearance.exposure import Exposure
-from metrics.continuity.repetition import SinkCollapse, lag_distances, norepeat
+from metrics.continuity.repetition import SinkCollapse, lag_distances, largest_return, norepeat
 from metrics.decoding import probe
 from metrics.scoring import VideoScorer
 from metrics.vbench.flickering import Flickering
@@ -68,8 +68,8 @@ def test_repetition_by_lag(clip):
     frames = read_clip(clip)
     actual = lag_distances(frames)
     np.testing.assert_allclose(actual, expected["rms_levels_by_lag"], atol=1e-6)
-    shortest = min(16, len(frames) // 3)
-    assert shortest + int(actual[shortest:].argmin()) == expected["best_lag"]
+    _, lag = largest_return(actual.tolist(), len(frames))
+    assert lag == expected["best_lag"]
 
 
 @pytest.mark.parametrize("clip", REPETITION)

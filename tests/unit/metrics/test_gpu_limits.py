@@ -76,10 +76,12 @@ def test_mawe_stays_within_the_limits_of_apples_gpus():
 
 
 @pytest.mark.parametrize("upload", [to_device, copy_to])
-def test_only_uploads_to_cuda_are_asynchronous(upload):
+@pytest.mark.parametrize(("device", "is_asynchronous"), [("cuda", True), ("cuda:1", True), ("mps", False)])
+def test_only_uploads_to_cuda_are_asynchronous(upload, device, is_asynchronous):
     tensor = Mock()
-    upload(tensor, "mps")
-    assert not tensor.to.call_args.kwargs.get("non_blocking")
+    tensor.pin_memory.return_value = tensor
+    upload(tensor, device)
+    assert tensor.to.call_args.kwargs.get("non_blocking", False) == is_asynchronous
 
 
 def test_the_memory_estimate_knows_rafts_batches():

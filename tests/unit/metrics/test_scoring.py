@@ -119,9 +119,9 @@ def test_flow_and_clip_features_are_computed_once(all_metrics, monkeypatch):
     for one in all_metrics.values():
         if isinstance(one, SceneCuts):
             continue
-        sanitized = one.open
+        original = one.open
         monkeypatch.setattr(
-            one, "open", lambda source, prompt, sanitized=sanitized: opened.append(source) or sanitized(source, prompt)
+            one, "open", lambda source, prompt, original=original: opened.append(source) or original(source, prompt)
         )
     compute_scores(all_metrics, make_random_walk(9))
     assert len(opened) == len(set(opened)) == 8  # mini flow, dis flow, clip, rigid motion, four frame statistics

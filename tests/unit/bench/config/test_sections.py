@@ -57,10 +57,10 @@ def test_key_depends_on_settings_but_not_on_descriptions(tmp_path: Path) -> None
     def key(section: str) -> str:
         return planned(tmp_path, section).cells[0].key
 
-    sanitized = key(WAN)
-    assert key(WAN + 'title = "Another"\nlicence = "x"\n') == sanitized
-    assert key(WAN + "num_frames = 17\n") != sanitized
-    assert key(WAN + "arguments.guidance_scale = 2.0\n") != sanitized
+    plain = key(WAN)
+    assert key(WAN + 'title = "Another"\nlicence = "x"\n') == plain
+    assert key(WAN + "num_frames = 17\n") != plain
+    assert key(WAN + "arguments.guidance_scale = 2.0\n") != plain
 
 
 @pytest.mark.parametrize(
@@ -180,10 +180,10 @@ def test_prompt_changes_affect_the_video_key_but_not_the_first_chunk_key(tmp_pat
     def spec(*lines: object) -> Grid:
         return plan(find_plugins(), load_profile("mini"), methods="still", prompts=str(prompts(tmp_path, *lines)))
 
-    sanitized, changing = spec({"text": "rain"}), spec([{"at": 0, "text": "rain"}, {"at": 40, "text": "sun"}])
-    assert sanitized.cells[0].start_key == changing.cells[0].start_key
-    assert sanitized.cells[0].key != changing.cells[0].key
-    assert run_name(sanitized) != run_name(changing)
+    plain, changing = spec({"text": "rain"}), spec([{"at": 0, "text": "rain"}, {"at": 40, "text": "sun"}])
+    assert plain.cells[0].start_key == changing.cells[0].start_key
+    assert plain.cells[0].key != changing.cells[0].key
+    assert run_name(plain) != run_name(changing)
     assert changing.cells[0].prompt.scored_text == "rain"
 
 

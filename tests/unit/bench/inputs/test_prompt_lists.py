@@ -128,9 +128,9 @@ def test_a_lone_surrogate_is_rejected(tmp_path: Path, name: str, text: str, word
 
 
 def test_fingerprint_depends_only_on_words_and_order() -> None:
-    sanitized = prompts_fingerprint(['it\'s "late"', "a fox"])
-    assert prompts_fingerprint(["  it\u2019s \u201clate\u201d ", "", "a\u00a0 fox\t"]) == sanitized
-    assert prompts_fingerprint(["a fox", 'it\'s "late"']) != sanitized
+    plain = prompts_fingerprint(['it\'s "late"', "a fox"])
+    assert prompts_fingerprint(["  it\u2019s \u201clate\u201d ", "", "a\u00a0 fox\t"]) == plain
+    assert prompts_fingerprint(["a fox", 'it\'s "late"']) != plain
     assert prompts_fingerprint(["\uff41 fox"]) == prompts_fingerprint(["a fox"])  # NFKC: full-width letters
 
 

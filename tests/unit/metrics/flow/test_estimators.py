@@ -111,12 +111,12 @@ def test_running_out_of_memory_halves_the_batch_and_changes_nothing(monkeypatch)
     frames = resize_frames(make_moving_frames(7, 64), 0)
     expected = estimate_flow(RaftFlow(model), frames)
     monkeypatch.setattr("metrics.flow.raft_streaming._pairs_per_batch", lambda frames: 6)
-    sanitized = RaftFlow.flow
+    original = RaftFlow.flow
 
     def flow_with_little_memory(self, images, *rest):
         if len(images) > 2:
             raise torch.OutOfMemoryError("no memory")
-        return sanitized(self, images, *rest)
+        return original(self, images, *rest)
 
     monkeypatch.setattr(RaftFlow, "flow", flow_with_little_memory)
     flow = estimate_flow(RaftFlow(model, precision=GPU_PATH), frames)

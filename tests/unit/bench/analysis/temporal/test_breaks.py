@@ -58,7 +58,7 @@ def test_an_injected_artifact_is_found_at_its_frame(fault: Fault, kind: str, fra
 
 
 def test_blur_that_saturates_is_found_at_its_onset() -> None:
-    """Edge width stops growing, which used to make the fitted line start too early."""
+    """Edge width stops growing, which must not make the fitted line start too early."""
     breaks = kinds(detect_toy_breaks(frames_of(Fault("blur", 4.0, at=16)), ""))
     assert abs(breaks["sharpness"] - 19) <= 4
 
@@ -113,7 +113,7 @@ def test_a_gradual_change_is_not_a_cut(difference: list[float]) -> None:
 
 
 def test_a_cut_seen_only_by_a_detector_is_not_a_drift() -> None:
-    """Without frame differences, a step in brightness used to be reported as a drift that began much earlier."""
+    """Without frame differences, a step in brightness must not be reported as a drift that began much earlier."""
     series = {"scuts": {"cuts": [30.0]}, "exposure": {"luma": [0.3] * 30 + [0.6] * 30}}
     assert kinds(breaks_of(series, 10.0)) == {"cut": 30}
 
@@ -130,7 +130,7 @@ def test_per_chunk_losses_are_a_drift_only_if_they_accumulate(afresh: bool, drif
 
 @pytest.mark.parametrize("lost", [0.0, 0.6])
 def test_prompt_drift_at_seams_is_found_at_its_onset(lost: float) -> None:
-    """Each chunk has its own level. Removing the steps between chunks used to remove the drift as well."""
+    """Each chunk has its own level. Removing the steps between chunks must not remove the drift as well."""
     seams, chunks = range(16, 1200, 16), np.arange(1200) // 16
     cosine = 0.9 - lost * np.clip((chunks - 10) / 15, 0, 1) + np.random.default_rng(0).normal(0, 0.08, 75)[chunks]
     difference = [30.0 if frame in seams else 2.0 for frame in range(1, 1200)]
