@@ -64,6 +64,7 @@ nav:
   - More guides:
       - guides/pretrained-models.md
       - guides/other-models.md
+      - guides/wrap-a-repository.md
       - guides/scaling.md
       - guides/regression-gate.md
       - guides/monitor-training.md
@@ -99,6 +100,8 @@ nav:
       - studies/streaming-t2v.md
   - Development:
       - changelog.md
+      - releases.md
       - contributing.md
       - architecture.md
+      - tests.md
       - golden-data.md

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import griffe
 from mkdocs.config.defaults import MkDocsConfig
-from mkdocs.structure.files import File, Files
+from mkdocs.structure.files import File, Files, InclusionLevel
 from mkdocs.structure.pages import Page
 
 from bench._compat.page import render_tables
@@ -25,8 +25,11 @@ CARDS = {name: card for name, card in load_cards().items() if card.validation or
 EXTERNAL_PAGES = {
     "CHANGELOG.md": "changelog.md",
     "CONTRIBUTING.md": "contributing.md",
+    "baselines/README.md": "guides/wrap-a-repository.md",
     "prompts/README.md": "reference/prompt-sets.md",
+    "tests/README.md": "tests.md",
     "tests/golden/README.md": "golden-data.md",
+    "tests/releases/README.md": "releases.md",
 }
 """The pages outside docs/ that the site includes: the path in the repository, and the path in the site."""
 
@@ -40,6 +43,11 @@ GENERATED_PAGES = {
 
 A git host does not have these pages. The manual therefore links to the source file, and the site redirects the link.
 """
+
+LISTINGS = "source/"
+"""The site's folder with a listing of every other source file that the manual links to."""
+
+LISTING_LANGUAGES = {".py": "python", ".toml": "toml"}
 
 SEARCH_BOOSTS = {
     "reference/validation-status.md": 3,
@@ -117,7 +125,7 @@ def on_config(config: MkDocsConfig) -> MkDocsConfig:
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
-    """Add the pages outside docs/ and the metric cards to the site. A rendered card replaces its committed copy."""
+    """Add the pages outside docs/, the metric cards and the listings. A rendered card replaces its committed copy."""
     for source, destination in EXTERNAL_PAGES.items():
         files.append(File.generated(config, destination, abs_src_path=str(REPOSITORY / source)))
     without_page = {f"{name}.md" for name in load_cards() if name not in CARDS}
@@ -127,11 +135,20 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
             files.remove(stored)
         if name not in without_page:
             files.append(File.generated(config, destination, content=text))
+    for target in list_link_targets(files):
+        page = find_page(target)
+        if page is not None and page.startswith(LISTINGS):
+            listing = format_listing(target)
+            files.append(File.generated(config, page, content=listing, inclusion=InclusionLevel.NOT_IN_NAV))
     return files
 
 
 def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Files) -> str:
     """Adapt a page's links, set its search rank, and insert the generated sections at their marks."""
+    if page.file.src_uri.startswith(LISTINGS):
+        page.meta["search"] = {"exclude": True}
+        page.meta["hide"] = ["navigation"]
+        return markdown
     if page.file.src_uri in SEARCH_BOOSTS:
         page.meta["search"] = {"boost": SEARCH_BOOSTS[page.file.src_uri]}
     if page.file.src_uri == "reference/metrics.md":
@@ -148,22 +165,58 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
 def rewrite_link(match: re.Match[str], page: str) -> str:
     """Convert a link between files of the repository into a link between pages of the site.
 
-    A link to a file that is not part of the site, such as a source file, becomes plain text. A broken link is left
+    If the target has no page, as with a folder, the link becomes its text and the target's path. A broken link is left
     unchanged, so that MkDocs reports it.
     """
-    if match["path"] is None:
+    target = resolve_link(match, page)
+    if target is None:
         return match[0]
+    text = match["text"]
+    destination = find_page(target)
+    if destination is None:
+        return text if target in text else f"{text} (`{target}`)"
+    relative = posixpath.relpath(destination, posixpath.dirname(page) or ".")
+    if destination.startswith(LISTINGS):
+        return f'[{text}]({relative} "{target}")'
+    return f"[{text}]({relative}{match['anchor'] or ''})"
+
+
+def resolve_link(match: re.Match[str], page: str) -> str | None:
+    """Return the path of a link's target in the repository, or None for a code block or a broken link."""
+    if match["path"] is None:
+        return None
     sources = {destination: source for source, destination in EXTERNAL_PAGES.items()}
     source = sources.get(page, f"docs/{page}")
     target = posixpath.normpath(posixpath.join(posixpath.dirname(source), match["path"]))
-    if not (REPOSITORY / target).exists():
-        return match[0]
-    destinations = EXTERNAL_PAGES | GENERATED_PAGES
-    if target not in destinations and not target.startswith("docs/"):
-        return match["text"]
-    destination = destinations.get(target, target.removeprefix("docs/"))
-    relative = posixpath.relpath(destination, posixpath.dirname(page) or ".")
-    return f"[{match['text']}]({relative}{match['anchor'] or ''})"
+    return target if (REPOSITORY / target).exists() else None
+
+
+def list_link_targets(files: Files) -> list[str]:
+    """Return the repository's files and folders that some page links to."""
+    targets = set()
+    for file in files.documentation_pages():
+        for match in CODE_OR_LINK.finditer(file.content_string):
+            if target := resolve_link(match, file.src_uri):
+                targets.add(target)
+    return sorted(targets)
+
+
+def find_page(path: str) -> str | None:
+    """Return the place in the site that shows a file of the repository, or None if there is none."""
+    pages = EXTERNAL_PAGES | GENERATED_PAGES
+    if path in pages:
+        return pages[path]
+    if path.startswith("docs/"):
+        return path.removeprefix("docs/")
+    if Path(path).suffix in LISTING_LANGUAGES:
+        return f"{LISTINGS}{path}.md"
+    return None
+
+
+def format_listing(path: str) -> str:
+    """Return a page with a source file's path and content. The long fence allows code blocks in its docstrings."""
+    file = REPOSITORY / path
+    return f"# `{path}`\n\n``````{LISTING_LANGUAGES[file.suffix]}\n{file.read_text('utf-8')}\n``````\n"
 
 
 def format_definitions() -> str:
