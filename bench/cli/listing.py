@@ -110,7 +110,10 @@ def _shorten_model_name(entry: Weights) -> str:
 
 
 def describe_selection(catalog: Catalog, name: str) -> str:
-    """Describe a metric, or each metric of a group."""
+    """Describe a metric, each metric of a group, or a column that is derived from other scores."""
+    is_metric = name in catalog.metrics or f"metric {name}" in catalog.broken
+    if not is_metric and (description := _describe_derived_column(name)):
+        return description
     selected = catalog.choose_metrics([name])
     if name != TIME_TO_FAILURE.name or name in catalog.metrics:
         return "\n\n".join(describe_metric(catalog.metrics[metric]) for metric in selected)
@@ -118,6 +121,24 @@ def describe_selection(catalog: Catalog, name: str) -> str:
     settings = screen.fill(f"It is derived from {join_words(selected)}, and has no settings of its own.", "  ", "  ")
     card = format_card(load_cards()[name], screen)
     return "\n\n".join([f"{name}: {TIME_TO_FAILURE.definition}", *card, f"Settings:\n{settings}"])
+
+
+def _describe_derived_column(name: str) -> str:
+    """Return the definition and the origin of a column of reports or comparisons, or "" for any other name."""
+    from bench.analysis.temporal.derived_scores import BREAK_METRICS, BREAKS, DYNAMIC_DEGREE_LONG
+    from bench.analysis.temporal.paired_qualities import QUALITY_METRICS
+    from bench.analysis.temporal.switch_scores import COLUMNS
+
+    origins = {
+        BREAKS: f"`compare` derives it from {join_words(BREAK_METRICS)}",
+        DYNAMIC_DEGREE_LONG: "Reports derive it from dynamic_degree",
+        **dict.fromkeys(QUALITY_METRICS, "`compare` derives it from exposure and stillness"),
+        **{column.info: f"Reports derive it from {column.source} if a video's prompt changes" for column in COLUMNS},
+    }
+    for info, origin in origins.items():
+        if info.name == name:
+            return f"{name}: {info.definition}\n\n{origin}. It cannot be scored by itself."
+    return ""
 
 
 def describe_metric(plugin: Plugin[MetricInfo]) -> str:

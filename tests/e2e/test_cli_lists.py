@@ -78,6 +78,13 @@ def test_every_metric_prints_its_card_as_plain_text(run_command):
     assert run_command("list metrics mawe").out.startswith(f"mawe: {definition}\n")
 
 
+@pytest.mark.parametrize(("column", "source"), [("switch_response", "clip"), ("blur", "exposure")])
+def test_derived_column_names_its_source_unless_a_plugin_has_its_name(run_command, workdir, column, source):
+    assert f"from {source}" in run_command(f"list metrics {column}").out
+    Path("mine.py").write_text(BRIGHTNESS.replace('"brightness"', f'"{column}"'))
+    assert "Settings:" in run_command(f"list metrics {column} --plugin mine.py").out
+
+
 def test_plugin_with_the_name_of_a_built_in_metric_gets_no_card(run_command, workdir):
     Path("mine.py").write_text(BRIGHTNESS.replace('"brightness"', '"stagnation"'))
     output = run_command("list metrics stagnation --plugin mine.py").out
