@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
@@ -71,6 +72,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...], 
             continue
         record_flow_fetch(names, weights_dir, was_enabled=had_exact_flow)  # A later download may be interrupted.
         print_output(f"{repository}: {path} ({licenses.get(repository, SEE_MODEL_CARD)})")
+        _warn_if_incomplete(repository, path)
 
     variant = variants[0] if variants else DINOV2
     if "degradation" in names and variant.removeprefix("hub:") not in errors:
@@ -81,6 +83,19 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...], 
         is_usage_error = any(isinstance(error, ConfigError) for error in errors.values())
         error_class = ConfigError if is_usage_error else BenchError
         raise error_class("\n".join([*messages, *hints]))
+
+
+def _warn_if_incomplete(repository: str, folder: Path) -> None:
+    """Warn if a component lacks a file although everything was downloaded. Another `fetch` would not help."""
+    from generators.weights import find_entry
+    from generators.weights.completeness import list_missing_files
+
+    entry = find_entry(repository)
+    if entry and (missing := list_missing_files(folder, entry)):
+        log_message(
+            f"warning: {repository} has no {missing[0]!r} on the Hub, so the model cannot load. "
+            "Name a local folder for this component in the method's `parts`"
+        )
 
 
 def _describe_failure(repository: str, error: Exception) -> str:

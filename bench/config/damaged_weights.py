@@ -1,12 +1,12 @@
-"""Find weights that are on this machine, but are empty or truncated.
+"""Find weights that are on this machine, but are incomplete, empty or truncated.
 
-`doctor` and the plan report them. A run still tries such a method, because it may not read the damaged file.
+`doctor` and the plan report them. A run still tries a method with a damaged file, because it may not read that file.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from pathlib import Path
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from pathlib import Path, PurePosixPath
 
 from bench._system.console import count_noun, escape_text
 from bench.config.profile import Settings
@@ -20,6 +20,7 @@ from generators.weights import (
     find_weights,
     resolve_weights,
 )
+from generators.weights.completeness import is_network, list_missing_files
 from generators.weights.integrity import find_damaged_files
 from generators.weights.locations import find_damaged_weights
 
@@ -40,20 +41,64 @@ def list_method_weights(name: str, settings: Settings) -> list[tuple[str, str]]:
     return list(dict.fromkeys(locations))
 
 
-def describe_damaged_weights(name: str, settings: Settings, weights_dir: str) -> Iterator[str]:
-    """Yield a message for each of a method's settings whose weights have a damaged file."""
+def is_pipeline(settings: Settings) -> bool:
+    """Return whether these are the settings of the adapter for diffusers pipelines, or of a subclass."""
+    has_parts = all(isinstance(settings.get(name), Mapping) for name in ("parts", "part_dtypes"))
+    return has_parts and {"pipeline", "weights"} <= settings.keys()
+
+
+def _list_local_weights(
+    name: str, settings: Settings, weights_dir: str
+) -> Iterator[tuple[str, str, Path, Collection[str]]]:
+    """Yield the setting, location, path and replaced components for each of a method's weights that exist."""
     for setting, location in list_method_weights(name, settings):
         if location.startswith("mini:"):
             continue
-        revision = settings.get("revision", "") if setting == f"{name}.weights" else ""
+        is_main = setting == f"{name}.weights"
+        revision = settings.get("revision", "") if is_main else ""
+        replaced = settings["parts"] if is_main and is_pipeline(settings) else ()
         try:
-            path = resolve_weights(location, weights_dir, revision)
+            path = resolve_weights(location, weights_dir, revision, replaced=replaced)
         except MissingWeightsError:
             continue  # `bench.planning.readiness` reports missing weights.
+        yield setting, location, path, replaced
+
+
+def find_incomplete_downloads(name: str, settings: Settings, weights_dir: str) -> dict[str, MissingWeightsError]:
+    """Return an error for each setting of a pipeline whose download lacks a component or a shard.
+
+    Other methods are not checked, because their settings do not tell which components they load.
+    """
+    if not is_pipeline(settings):
+        return {}
+    errors = {}
+    for setting, location, path, replaced in _list_local_weights(name, settings, weights_dir):
+        entry = find_entry(location) if location.startswith("hub:") else None
+        _, _, part = setting.partition(".parts.")
+        if entry is None or (part and not is_network(part)):  # A tokenizer may come from a network's repository.
+            continue
+        subfolders = PurePosixPath(location).parts[2:]
+        root = path.parents[len(subfolders) - 1] if subfolders else path
+        if missing := list_missing_files(root, entry, replaced, "/".join(subfolders)):
+            others = f" and {count_noun(len(missing) - 1, 'other file')}" if missing[1:] else ""
+            message = f"{entry.repository} lacks {missing[0]}{others}: {download_instructions(entry, weights_dir)}"
+            errors[setting] = MissingWeightsError(escape_text(message), entry)
+    return errors
+
+
+def describe_damaged_weights(name: str, settings: Settings, weights_dir: str) -> Iterator[str]:
+    """Yield a message for each of a method's settings whose weights are incomplete or have a damaged file."""
+    incomplete = find_incomplete_downloads(name, settings, weights_dir)
+    for setting, location, path, replaced in _list_local_weights(name, settings, weights_dir):
+        if setting in incomplete:
+            yield f"{setting}: {incomplete[setting]}"
+            continue
         entry = find_entry(location) if location.startswith("hub:") else None
         is_whole_repository = location.count("/") == 1
         damaged = find_damaged_weights(path, entry) if entry and is_whole_repository else find_damaged_files(path)
-        for problem in _describe_damage(damaged, entry, weights_dir):
+        unused_folders = {path / component for component in replaced}
+        in_use = [(file, problem) for file, problem in damaged if file.parent not in unused_folders]
+        for problem in _describe_damage(in_use, entry, weights_dir):
             yield f"{setting}: {problem}"
         for companion in companion_weights(location):
             if folder := find_weights(companion):

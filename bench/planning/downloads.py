@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from bench.config.catalog import Catalog
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.programs import program_skip_reasons
-from bench.planning.readiness import missing_weights
+from bench.planning.readiness import list_blocking_weights, missing_weights
 from generators.weights import MissingWeightsError, Weights, find_weights, required_weights
 
 
@@ -65,7 +65,7 @@ def find_downloads(grid: Grid, catalog: Catalog, methods: Collection[str], needs
     weights_dir = grid.profile.run.weights_dir
     downloads = Downloads(weights_dir)
     if needs_start:
-        downloads.add(FIRST_CHUNK, [error for _, error in missing_weights(FIRST_CHUNK, grid.first_chunk, weights_dir)])
+        downloads.add(FIRST_CHUNK, list_blocking_weights(FIRST_CHUNK, grid, catalog))
     first_chunk_problem = downloads.unavailable.pop(FIRST_CHUNK, "")
     program_problems = program_skip_reasons(grid, catalog)
     for name in methods:
@@ -75,9 +75,7 @@ def find_downloads(grid: Grid, catalog: Catalog, methods: Collection[str], needs
         if first_chunk_problem and name in needs_start:
             downloads.unavailable[name] = f"first chunk: {first_chunk_problem}"
             continue
-        optional = getattr(catalog.methods[name].cls, "optional_weights", ())
-        errors = [error for _, error in missing_weights(name, grid.methods[name], weights_dir, optional)]
-        downloads.add(name, errors, grid.get_base_name(name))
+        downloads.add(name, list_blocking_weights(name, grid, catalog), grid.get_base_name(name))
     for name, settings in grid.metrics.items():
         downloads.add(name, [error for _, error in missing_weights(name, settings, weights_dir)])
     return downloads

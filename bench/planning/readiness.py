@@ -14,11 +14,18 @@ from typing import Any, Self
 from baselines.adapters.diffusers_pipeline.load_problems import list_load_problems
 from bench._system.console import join_words
 from bench._system.devices import describe_driver_problem, describe_unsupported_gpu
+from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog
-from bench.config.damaged_weights import describe_damaged_weights, list_method_weights
+from bench.config.damaged_weights import (
+    describe_damaged_weights,
+    find_incomplete_downloads,
+    is_pipeline,
+    list_method_weights,
+)
 from bench.config.environment import OUR_PACKAGES
 from bench.config.pretrained_weights import list_hub_models, list_named_weights, resolve_weights_path
 from bench.config.profile import Settings, VideoSettings
+from bench.config.provenance import installed_version
 from bench.config.settings import OFFLOAD, list_weight_locations
 from bench.planning.estimates.pipeline_memory import (
     BYTES_PER_PARAMETER as BYTES_PER_PARAMETER,  # Earlier releases offer it here.
@@ -44,6 +51,7 @@ from generators.weights import (
 )
 from generators.weights.activations import read_activation_table
 from generators.weights.gpu_memory import MARGIN_GB, UNFUSED_GB, GpuMemory, find_gpu_memory
+from generators.weights.table import READER_VERSIONS
 from metrics.registry import BUILT_IN, metric_entry_points
 from metrics.runtime.availability import OptionalPart, is_torch_installed
 from metrics.stability.variants import DINOV2
@@ -124,8 +132,9 @@ def describe_weight_problems(name: str, settings: Settings, weights_dir: str) ->
 def describe_load_problems(methods: Collection[str], grid: Grid) -> Iterator[str]:
     """Yield a message for each setting with which the pipeline of a method, or of its first chunk, cannot load."""
     for name, settings in _select_with_first_chunk(methods, grid).items():
-        if _is_pipeline(settings):
+        if is_pipeline(settings):
             yield from (f"{name_section(name)}.{problem}" for problem in list_load_problems(settings))
+            yield from (f"{name_section(name)}: {problem}" for problem in _describe_other_versions(settings))
 
 
 def describe_missing_paths(name: str, settings: Settings, weights_dir: str) -> Iterator[str]:
@@ -221,6 +230,20 @@ def _is_built_in_network(cls: type[Any], settings: Settings) -> bool:
     return is_built_in and "device" in settings and bool(list_weight_locations({"": settings}))
 
 
+def list_blocking_weights(name: str, grid: Grid, catalog: Catalog) -> list[MissingWeightsError]:
+    """Return an error for each download without which a method, or `FIRST_CHUNK`, cannot start."""
+    weights_dir = grid.profile.run.weights_dir
+    settings = grid.first_chunk if name == FIRST_CHUNK else grid.methods[name]
+    if not settings:
+        return []
+    cls = first_chunk_class(catalog, grid.profile) if name == FIRST_CHUNK else catalog.methods[name].cls
+    optional = () if name == FIRST_CHUNK else getattr(cls, "optional_weights", ())
+    errors = [error for _, error in missing_weights(name, settings, weights_dir, optional)]
+    if _is_built_in_network(cls, settings):  # A user's subclass may supply the missing component in its code.
+        errors += find_incomplete_downloads(name, settings, weights_dir).values()
+    return errors
+
+
 def skip_reasons(grid: Grid, catalog: Catalog) -> dict[str, str]:
     """Return the reason for skipping each method that lacks weights or torch, including `FIRST_CHUNK`.
 
@@ -229,11 +252,10 @@ def skip_reasons(grid: Grid, catalog: Catalog) -> dict[str, str]:
     """
     weights_dir = grid.profile.run.weights_dir
     reasons = dict.fromkeys(methods_without_torch(grid, catalog), NO_TORCH)
-    for _, missing in missing_weights(FIRST_CHUNK, grid.first_chunk, weights_dir):
+    for missing in list_blocking_weights(FIRST_CHUNK, grid, catalog):
         reasons.setdefault(FIRST_CHUNK, f"first chunk: {missing}")
-    for name, settings in grid.methods.items():
-        optional = getattr(catalog.methods[name].cls, "optional_weights", ()) if settings else ()
-        for _, missing in missing_weights(name, settings, weights_dir, optional):
+    for name in grid.methods:
+        for missing in list_blocking_weights(name, grid, catalog):
             reasons.setdefault(name, explain_skipped_method(missing, grid.get_base_name(name), weights_dir))
     return reasons
 
@@ -274,11 +296,34 @@ def _find_missing_companions(location: str) -> Iterator[MissingWeightsError]:
     entries = companion_weights(location)
     for package in sorted({entry.read_by for entry in entries}):
         if importlib.util.find_spec(package) is None:
-            yield MissingWeightsError(f"the package {package} is not installed: run `pip install {package}`")
+            yield MissingWeightsError(
+                f"the package {package} is not installed: run `{_format_install_command(package)}`"
+            )
     for entry in entries:
         if find_weights(entry) is None:
             message = f"{entry.repository} ({entry.system}) is not in the Hub cache: {download_instructions(entry)}"
             yield MissingWeightsError(message, entry)
+
+
+def _describe_other_versions(settings: Settings) -> Iterator[str]:
+    """Yield a message if the installed version of a safety checker loads weights that `fetch` does not download.
+
+    A run still tries the method, because the user may have downloaded those weights.
+    """
+    for package in sorted({entry.read_by for entry in companion_weights(str(settings["weights"]))}):
+        major, minor = READER_VERSIONS[package]
+        installed = installed_version(package)
+        if installed and installed.split(".")[:2] != [str(major), str(minor)]:
+            yield (
+                f"{package} {installed} is installed, but `fetch` downloads only the weights for version "
+                f"{major}.{minor}: run `{_format_install_command(package)}`"
+            )
+
+
+def _format_install_command(package: str) -> str:
+    major, minor = READER_VERSIONS[package]
+    requirement = f"{package}>={major}.{minor},<{major}.{minor + 1}"
+    return f"pip install {quote_argument(requirement)}"
 
 
 def explain_skipped_method(missing: MissingWeightsError, method: str, weights_dir: str) -> str:
@@ -374,7 +419,7 @@ def _select_with_first_chunk(methods: Collection[str], grid: Grid) -> dict[str, 
 
 def find_pipeline_memory(name: str, settings: Settings, video: VideoSettings) -> PipelineMemory | None:
     """Return the memory of a diffusers pipeline on a GPU, or None for other methods and for untraced pipelines."""
-    if not _is_pipeline(settings) or settings.get("device") == "cpu" or _is_toy(settings):
+    if not is_pipeline(settings) or settings.get("device") == "cpu" or _is_toy(settings):
         return None
     entries = _list_entries(settings)
     if find_entry(settings.get("weights", "")) is None:  # A copy or a fine-tune of a preset's weights keeps their size.
@@ -445,11 +490,6 @@ def simulated_gpu_memory(name: str, settings: Settings) -> GpuMemory | None:
     """Return the simulated GPU memory of a model of Table 1, or None for other methods and for toy weights."""
     is_replaced = name == FIRST_CHUNK and not settings.get("refiner")  # The refiner needs most of its memory.
     return None if _is_toy(settings) or is_replaced else find_gpu_memory(name, settings.get("dtype", ""))
-
-
-def _is_pipeline(settings: Settings) -> bool:
-    has_parts = all(isinstance(settings.get(name), Mapping) for name in ("parts", "part_dtypes"))
-    return has_parts and {"pipeline", "weights"} <= settings.keys()
 
 
 def _is_toy(settings: Settings) -> bool:

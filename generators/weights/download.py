@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from generators.paths import exists, is_file, is_symlink
+from generators.weights.completeness import list_missing_files
 from generators.weights.large_files import count_downloaded_bytes, download_in_ranges
 from generators.weights.locations import (
     MissingWeightsError,
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
     from huggingface_hub.hf_api import ModelInfo
 
 RETRY_HINT = "wait a while and run the same command again (complete files are kept)"
+OFFLINE_HINT = "Copy it again, or fetch it without HF_HUB_OFFLINE"
 
 UNEXPECTED_RESPONSE = (
     "the response did not come from the Hugging Face Hub. A proxy or a login page may have answered instead. "
@@ -134,8 +136,11 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             return local
         if _is_fully_verified(local, entry):
             return local
-    info = repository_info(entry, weights_dir)
     destination = _download_folder(entry, weights_dir)
+    if constants.HF_HUB_OFFLINE:
+        copy = destination if weights_dir else hub_snapshot(entry.repository, entry.revision)
+        _check_components(copy, entry)
+    info = repository_info(entry, weights_dir)
     sizes = {file.rfilename: file.size for file in info.siblings or ()}
     _check_files_exist(entry, list(sizes))
     selected = entry.select_files(name for name in sizes if not name.startswith("/") and ".." not in name.split("/"))
@@ -210,10 +215,16 @@ def _download_large_files(entry: Weights, info: ModelInfo, folder: Path, names: 
     return downloaded
 
 
+def _check_components(folder: Path, entry: Weights) -> None:
+    """Raise MissingWeightsError if a repository's folder exists, but one of its components lacks a file."""
+    if exists(folder) and (missing := list_missing_files(folder, entry)):
+        raise MissingWeightsError(f"{folder} lacks {missing[0]!r}. {OFFLINE_HINT}", entry)
+
+
 def _check_files_complete(folder: Path, entry: Weights) -> None:
     """Raise MissingWeightsError if one of an entry's files is empty or truncated."""
     for file, problem in find_damaged_weights(folder, entry):
-        raise MissingWeightsError(f"{file} {problem}. Copy it again, or fetch it without HF_HUB_OFFLINE", entry)
+        raise MissingWeightsError(f"{file} {problem}. {OFFLINE_HINT}", entry)
 
 
 def _is_fully_verified(folder: Path, entry: Weights) -> bool:

@@ -23,6 +23,11 @@ WEIGHT_EXTENSIONS = (".safetensors", *PICKLE_EXTENSIONS)
 MODEL_FILES = (*(f"*{extension}" for extension in WEIGHT_EXTENSIONS), "*config.json", "*index*.json")
 """The patterns of the files that are checked in a folder whose required files are unknown."""
 
+TEXT_EXTENSIONS = ("", ".txt", ".tab", ".tsv", ".csv", ".md", ".py")
+"""File extensions of plain text, such as word lists. Such a file may be empty, unless it is a vocabulary."""
+
+VOCABULARY_FILES = ("merges.txt", "vocab.txt")
+
 MAX_HEADER_BYTES = 100_000_000
 """The limit of the safetensors format."""
 
@@ -41,10 +46,16 @@ def find_damaged_files(path: Path, patterns: Sequence[str] = MODEL_FILES) -> Ite
     if is_dir(path) and not any(path.glob("*")):
         yield path, "is an empty folder"
     for file in [path] if is_file(path) else _list_files(path, patterns):
+        if file != path and _is_empty_text(file):
+            continue
         if problem := describe_damage(file):
             yield file, problem
         elif file.name.endswith(".json") and ".index." in file.name:
             yield from ((shard, "is missing") for shard in _list_missing_shards(file))
+
+
+def _is_empty_text(file: Path) -> bool:
+    return file.suffix in TEXT_EXTENSIONS and file.name not in VOCABULARY_FILES and file.stat().st_size == 0
 
 
 def _list_files(folder: Path, patterns: Sequence[str]) -> list[Path]:
@@ -62,13 +73,23 @@ def _list_files(folder: Path, patterns: Sequence[str]) -> list[Path]:
 
 def _list_missing_shards(index: Path) -> list[Path]:
     """Return the absent shards of a checkpoint. If all are absent, the index is of a variant that was left out."""
-    content = json.loads(index.read_bytes())
-    weight_map = content.get("weight_map") if isinstance(content, dict) else None
+    shards = [index.parent / name for name in list_shards(index)]
+    missing = [shard for shard in shards if not is_file(shard)]
+    return missing if len(missing) < len(shards) else []
+
+
+def list_shards(index: Path) -> list[str]:
+    """Return the names of the files that a checkpoint's index lists."""
+    weight_map = read_index(index).get("weight_map")
     if not isinstance(weight_map, dict):
         return []
-    shards = {index.parent / Path(str(name)).name for name in weight_map.values()}
-    missing = sorted(shard for shard in shards if not is_file(shard))
-    return missing if len(missing) < len(shards) else []
+    return sorted({Path(name).name for name in set(map(str, weight_map.values()))})
+
+
+def read_index(file: Path) -> dict[str, Any]:
+    """Return the index of a checkpoint or a pipeline. It is empty for a file that `describe_damage` reports."""
+    content = None if describe_damage(file) else json.loads(file.read_bytes())
+    return content if isinstance(content, dict) else {}
 
 
 def describe_damage(file: Path) -> str:

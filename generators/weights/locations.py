@@ -10,10 +10,11 @@ import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from fnmatch import fnmatch
 from pathlib import Path, PurePosixPath
 
+from generators.weights.completeness import list_missing_files
 from generators.weights.integrity import WEIGHT_EXTENSIONS, find_damaged_files
 from generators.weights.table import Weights, weights_table
 
@@ -48,14 +49,19 @@ def find_entry(location: str) -> Weights | None:
     return next((entry for entry in weights_table() if repository in entry.names), None)
 
 
-def resolve_weights(location: str, weights_dir: str = "", revision: str = "") -> Path:
+def resolve_weights(
+    location: str, weights_dir: str = "", revision: str = "", *, replaced: Collection[str] = ()
+) -> Path:
     """Return the local folder or file for a weights location, without using the network.
+
+    A pipeline's copy that lacks a component is returned if no copy is complete, because the caller may not need it.
 
     Args:
         location: "mini:NAME", "hub:OWNER/NAME[@REVISION][/PATH]", "unreleased:WHAT" or a path.
         weights_dir: folder that contains "hub:" repositories as owner/name. It is searched before the Hub cache.
         revision: branch, tag or commit of a "hub:" location, needed if its name contains a slash. If empty, the
             revision in the location or in the table is used.
+        replaced: the components that the caller loads from elsewhere. A copy is complete without them.
 
     Raises:
         MissingWeightsError: the weights are missing or incomplete. The message explains how to get them.
@@ -64,7 +70,7 @@ def resolve_weights(location: str, weights_dir: str = "", revision: str = "") ->
     if kind == "mini":
         return _resolve_toy(name)
     if kind == "hub":
-        return _resolve_hub(name, weights_dir, revision)
+        return _resolve_hub(name, weights_dir, revision, replaced)
     if kind == "unreleased":
         raise MissingWeightsError(f"nobody has released {name}")
     path = Path(os.path.expanduser(location))  # noqa: PTH111 - Path.expanduser raises for a user without a home
@@ -108,8 +114,10 @@ def find_in_weights_dir(entry: Weights, weights_dir: str) -> Path | None:
 
 def _first_complete(entry: Weights, folders: Sequence[Path]) -> Path | None:
     """Return the first folder that has all of an entry's files. If they are not on the Hub, return the file itself."""
-    folder = next((folder for folder in folders if not missing_patterns(folder, entry.files)), None)
-    return folder / entry.files[0] if folder and entry.source != "hub" else folder
+    for folder in folders:
+        if not missing_patterns(folder, entry.files) and not list_missing_files(folder, entry):
+            return folder if entry.source == "hub" else folder / entry.files[0]
+    return None
 
 
 def missing_patterns(folder: Path, patterns: tuple[str, ...]) -> tuple[str, ...]:
@@ -230,7 +238,7 @@ def _resolve_toy(name: str) -> Path:
     return folder
 
 
-def _resolve_hub(name: str, weights_dir: str, explicit_revision: str) -> Path:
+def _resolve_hub(name: str, weights_dir: str, explicit_revision: str, replaced: Collection[str]) -> Path:
     """Return the local path of a "hub:" location; `name` is OWNER/NAME[@REVISION][/PATH]."""
     if "://" in name:
         check_repository_name(name)
@@ -244,10 +252,16 @@ def _resolve_hub(name: str, weights_dir: str, explicit_revision: str) -> Path:
         patterns = (subpath,)
     revision = explicit_revision or revision or (entry.revision if entry else "main")
     missing: tuple[str, ...] = ()
+    partial_copies = []
     for folder in _existing_folders(repository, entry, revision, weights_dir):
         missing = () if subpath and (folder / subpath).exists() else missing_patterns(folder, patterns)
-        if not missing:
+        if missing:
+            continue
+        if entry is None or not list_missing_files(folder, entry, replaced, subpath):
             return folder / subpath
+        partial_copies.append(folder / subpath)
+    if partial_copies:
+        return partial_copies[0]
     problem = f"{repository} without {', '.join(missing)}" if missing else f"no {repository}"
     if entry and subpath and not _is_fetched(subpath, entry):
         entry = None  # `fetch` would download the repository's model instead.

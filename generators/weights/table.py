@@ -15,6 +15,9 @@ from generators.weights.integrity import PICKLE_EXTENSIONS
 PIPELINE_FILES = ("model_index.json", "tokenizer*/*", "*/*.json", "*/*.safetensors")
 """File patterns of a diffusers pipeline: configurations, weights and tokenizers, whose vocabulary may be plain text."""
 
+READER_VERSIONS = {"cosmos_guardrail": (0, 3)}
+"""For each package in `Weights.read_by`, the major and minor version that loads the table's repositories."""
+
 
 class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """One repository of pretrained weights.
@@ -78,7 +81,7 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         """
         selected = [name for name in names if self._matches(name)]
         # A text encoder may be stored for both transformers and diffusers. Pipelines load it with transformers.
-        folders = {name.partition("/")[0] for name in selected if fnmatch(name, "*/model*.safetensors")}
+        folders = {name.partition("/")[0] for name in selected if fnmatch(name, "*/model*.safetensors*")}
         copies = tuple(f"{folder}/diffusion_pytorch_model" for folder in folders if folder.startswith("text_encoder"))
         return [name for name in selected if not name.startswith(copies)]
 

@@ -1,19 +1,22 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from huggingface_hub import constants
-from safetensors.numpy import save
 
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
+from bench.planning.downloads import find_downloads
 from bench.planning.grid import plan
-from bench.planning.readiness import Machine, list_obstacles
+from bench.planning.readiness import Machine, describe_load_problems, list_obstacles, skip_reasons
 from generators.weights import hub_snapshot, required_weights
+from tests.support.weight_files import SHARDS, create_files, write_network
 
+INSTALL_CHECKER = "pip install 'cosmos_guardrail>=0.3,<0.4'"
 LARGE = Machine(gpu_gb=(80.0,), free_gb=1e6)
 
 
@@ -35,18 +38,67 @@ def test_missing_requirements_are_reported(tmp_path: Path, monkeypatch: pytest.M
 
 def test_weights_of_a_safety_checker_are_required_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path))
-    assert any("pip install cosmos_guardrail" in reason for reason in reasons("cosmos2_2b", "modern", LARGE))
+    assert any(INSTALL_CHECKER in reason for reason in reasons("cosmos2_2b", "modern", LARGE))
     (tmp_path / "cosmos_guardrail.py").touch()
     monkeypatch.syspath_prepend(tmp_path)
     lacking = " ".join(reasons("cosmos2_2b", "modern", LARGE, f"run.weights_dir={tmp_path}"))
     assert "nvidia/Cosmos-1.0-Guardrail" in lacking
     for entry in required_weights("cosmos2_2b"):
         if entry.read_by:
-            folder = hub_snapshot(entry.repository, "main")
-            for name in entry.files:
-                (folder / name.replace("*", "some")).parent.mkdir(parents=True, exist_ok=True)
-                (folder / name.replace("*", "some")).write_bytes(save({}) if name.endswith(".safetensors") else b"{}")
+            create_files(hub_snapshot(entry.repository, "main"), entry)
     assert "Guard" not in " ".join(reasons("cosmos2_2b", "modern", LARGE, f"run.weights_dir={tmp_path}"))
+
+
+def download(name, tmp_path, monkeypatch):
+    monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path))
+    for entry in (*required_weights("first_chunk"), *required_weights(name)):
+        create_files(hub_snapshot(entry.repository, entry.revision), entry)
+
+
+def plan_modern(name, *overrides):
+    catalog, profile = find_plugins(), load_profile("modern", ['run.metrics=["scuts"]', *overrides])
+    return plan(catalog, profile, methods=name), catalog.with_sections(profile.methods)
+
+
+@pytest.mark.parametrize(("version", "warns"), [("0.1.0", True), ("0.3.2", False), ("0.4.0.post1", True)])
+def test_another_version_of_the_safety_checker_warns_but_is_tried(version, warns, tmp_path, monkeypatch):
+    download("cosmos2_2b", tmp_path, monkeypatch)
+    (tmp_path / "cosmos_guardrail.py").touch()
+    monkeypatch.setattr("bench.planning.readiness.installed_version", {"cosmos_guardrail": version}.get)
+    monkeypatch.syspath_prepend(tmp_path)
+    grid, catalog = plan_modern("cosmos2_2b")
+    for messages in (describe_load_problems(grid.methods, grid), list_obstacles("cosmos2_2b", grid, LARGE)):
+        assert (INSTALL_CHECKER in " ".join(messages)) == warns
+    assert skip_reasons(grid, catalog) == {}
+
+
+@pytest.mark.parametrize(
+    ("name", "repository", "subfolder", "part"),
+    [
+        ("wan22_ti2v_5b", "Wan-AI/Wan2.2-TI2V-5B-Diffusers", "transformer", "transformer"),
+        ("framepack", "lllyasviel/FramePackI2V_HY", "", "transformer"),
+        ("framepack", "lllyasviel/flux_redux_bfl", "image_encoder", "image_encoder"),
+    ],
+)
+def test_an_incomplete_component_is_needed_unless_it_is_replaced(
+    name, repository, subfolder, part, tmp_path, monkeypatch
+):
+    download(name, tmp_path, monkeypatch)
+    (hub_snapshot(repository, "main") / subfolder / SHARDS[1]).unlink()
+    grid, catalog = plan_modern(name)
+    (obstacle,) = list_obstacles(name, grid, LARGE)
+    assert SHARDS[1] in obstacle
+    assert SHARDS[1] in skip_reasons(grid, catalog)[name]
+    assert [entry.repository for entry in find_downloads(grid, catalog, [name], []).entries] == [repository]
+
+    plugin = catalog.methods[name]
+    subclass = replace(plugin, cls=type("OwnComponent", (plugin.cls,), {"__module__": "mine"}))
+    assert skip_reasons(grid, replace(catalog, methods={name: subclass})) == {}
+
+    write_network(tmp_path / "tuned")
+    grid, catalog = plan_modern(name, f"methods.{name}.parts.{part}={tmp_path / 'tuned'}")
+    assert list_obstacles(name, grid, LARGE) == []
+    assert skip_reasons(grid, catalog) == {}
 
 
 def test_a_gpu_that_is_too_small_is_named() -> None:

@@ -8,9 +8,11 @@ import tomllib
 from importlib import resources
 
 import pytest
+from click.testing import CliRunner
 from huggingface_hub import constants
 from msgspec.structs import replace
 
+from bench.cli.fetch import fetch
 from bench.config.damaged_weights import describe_damaged_weights
 from bench.config.pretrained_weights import fetch_model, find_weight_files
 from generators.weights import MissingWeightsError, find_entry, find_weights, resolve_weights, weights_table
@@ -24,6 +26,7 @@ from tests.support.hub import Hub, accept_mock_files, use_hub
 CHECKPOINT = (2).to_bytes(8, "little") + b"{}"
 HELIOS = "hub:BestWishYsh/Helios-Distilled"
 LOADED = [
+    "text_encoder/config.json", "transformer/config.json", "vae/config.json",
     "model_index.json", "scheduler/scheduler_config.json", "tokenizer/spiece.model", "text_encoder/model.safetensors",
     "transformer/diffusion_pytorch_model.safetensors", "vae/diffusion_pytorch_model.safetensors",
 ]  # fmt: skip
@@ -31,7 +34,7 @@ SPARE = [
     "transformer_ode/config.json", "transformer_ode/diffusion_pytorch_model.safetensors", "tokenizer/tokenizer.pth",
     "vae/transformer/diffusion_pytorch_model.safetensors", "text_encoder/diffusion_pytorch_model.safetensors",
 ]  # fmt: skip
-SECOND_TRANSFORMER = "transformer_2/diffusion_pytorch_model.safetensors"
+SECOND_TRANSFORMER = ["transformer_2/config.json", "transformer_2/diffusion_pytorch_model.safetensors"]
 
 
 def make_files(names):
@@ -135,11 +138,11 @@ def test_files_with_their_pinned_hashes_need_no_request(tmp_path, monkeypatch, f
 
 
 @pytest.mark.parametrize(
-    ("location", "loaded"), [(HELIOS, LOADED), ("hub:Wan-AI/Wan2.2-I2V-A14B-Diffusers", [*LOADED, SECOND_TRANSFORMER])]
+    ("location", "loaded"), [(HELIOS, LOADED), ("hub:Wan-AI/Wan2.2-I2V-A14B-Diffusers", [*LOADED, *SECOND_TRANSFORMER])]
 )
 def test_only_the_components_of_a_pipeline_are_downloaded(tmp_path, location, loaded):
     entry = find_entry(location)
-    with use_hub(Hub({entry.repository: make_files([*LOADED, *SPARE, SECOND_TRANSFORMER])}), tmp_path) as hub:
+    with use_hub(Hub({entry.repository: make_files([*LOADED, *SPARE, *SECOND_TRANSFORMER])}), tmp_path) as hub:
         assert fetch_weights(entry) == resolve_weights(location)
         assert sorted(hub.sent) == sorted(loaded)
         with pytest.raises(MissingWeightsError, match=r"hf download .*transformer_ode/\*"):
@@ -177,6 +180,31 @@ def test_a_copy_under_either_name_of_a_repository_is_kept_and_repaired(tmp_path,
         (folder / "model_index.json").resolve().unlink()
         assert fetch_weights(entry, weights_dir) == folder
         assert hub.sent == [LOADED[-1], "model_index.json"]
+
+
+@pytest.mark.parametrize("owner", ["THUDM", "zai-org"])
+def test_a_missing_component_is_named_offline_and_downloaded_online(tmp_path, monkeypatch, owner):
+    repository = f"{owner}/CogVideoX-5b-I2V"
+    entry = find_entry(repository)
+    transformer = "transformer/diffusion_pytorch_model.safetensors"
+    with use_hub(Hub(dict.fromkeys(entry.names, make_files(LOADED))), tmp_path / "home") as hub:
+        folder = fetch_weights(replace(entry, repository=repository, renamed_from=""), str(tmp_path))
+        (folder / transformer).unlink()
+        hub.sent.clear()
+        with monkeypatch.context() as patch:
+            patch.setattr(constants, "HF_HUB_OFFLINE", True)
+            with pytest.raises(MissingWeightsError, match="lacks 'transformer/"):
+                fetch_weights(entry, str(tmp_path))
+        assert fetch_weights(entry, str(tmp_path)) == folder
+        assert hub.sent == [transformer]
+
+
+@pytest.mark.parametrize(("names", "warns"), [(LOADED, False), (LOADED[:-1], True)])
+def test_fetch_warns_of_a_component_that_the_hub_lacks(tmp_path, names, warns):
+    with use_hub(Hub({find_entry(HELIOS).repository: make_files(names)}), tmp_path):
+        result = CliRunner().invoke(fetch, ["helios_distilled"])
+    assert result.exit_code == 0
+    assert ("the model cannot load" in result.output) == warns
 
 
 @pytest.mark.slow

@@ -70,6 +70,13 @@ def test_an_empty_folder_and_a_missing_shard_are_named(tmp_path):
     assert list(find_damaged_files(tmp_path)) == [(tmp_path / "2.safetensors", "is missing")]
 
 
+def test_an_empty_file_is_damaged_only_if_its_format_cannot_be_empty(tmp_path):
+    damaged = ["config.json", "merges.txt", "model.pth", "spiece.model", "wordnet.zip"]
+    for name in (*damaged, "collocations.tab", "sent_starters.txt", "whitelist"):
+        (tmp_path / name).touch()
+    assert [file.name for file, _ in find_damaged_files(tmp_path, ["*"])] == damaged
+
+
 def test_the_toy_weights_are_complete():
     for folder in resolve_weights("mini:svd").parent.iterdir():
         assert list(find_damaged_files(folder)) == []

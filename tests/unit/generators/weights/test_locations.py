@@ -33,12 +33,10 @@ from generators.weights.download import fetch_weights
 from generators.weights.locations import missing_patterns, verify_checksums
 from generators.weights.table import read_table, weights_table
 from tests.conftest import REPOSITORY
+from tests.support.weight_files import create_files
 
 TABLE = weights_table()
 SVD = "stabilityai/stable-video-diffusion-img2vid-xt"
-
-
-EMPTY_CHECKPOINT = (2).to_bytes(8, "little") + b"{}"
 
 
 @pytest.fixture(autouse=True)
@@ -47,14 +45,6 @@ def _no_hub(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "hub"))
     monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path / "torch"))
     monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
-
-
-def create_files(folder: Path, entry: Weights) -> Path:
-    for pattern in entry.files:
-        file = folder / pattern.replace("*", "some")
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_bytes(EMPTY_CHECKPOINT if file.suffix == ".safetensors" else b"{}")
-    return folder
 
 
 def create_in_cache(cache: Path, entry: Weights) -> Path:
