@@ -1,6 +1,7 @@
 """Every imported package is declared in pyproject.toml, and in requirements-light.txt unless only networks need it."""
 
 import ast
+import configparser
 import re
 import sys
 import tomllib
@@ -8,7 +9,9 @@ from functools import cache
 from importlib.metadata import packages_distributions
 
 import pytest
+from packaging.requirements import Requirement
 
+from generators.weights.table import READER_VERSIONS
 from metrics.errors import NETWORK_PACKAGES
 from tests.conftest import REPOSITORY
 
@@ -70,3 +73,20 @@ def test_the_light_installation_lacks_only_packages_for_networks():
 
 def test_the_light_installation_has_the_version_bounds_of_the_full_one():
     assert set(LIGHT) <= set(PROJECT["dependencies"])
+
+
+def test_the_guide_installs_the_safety_checker_whose_weights_are_fetched():
+    guide = (REPOSITORY / "docs/guides/other-models.md").read_text("utf-8")
+    major, minor = READER_VERSIONS["cosmos_guardrail"]
+    assert f"'cosmos_guardrail>={major}.{minor},<{major}.{minor + 1}'" in guide
+
+
+def test_the_ptlflow_extra_excludes_the_parser_that_breaks_it():
+    (parser,) = (Requirement(line) for line in EXTRAS if normalize(line) == "jsonargparse")
+    assert "5.0.0" not in parser.specifier
+
+
+def test_tox_installs_with_the_users_cache_and_certificates():
+    tox = configparser.ConfigParser(interpolation=None)
+    tox.read(REPOSITORY / "tox.ini", encoding="utf-8")
+    assert {"XDG_CACHE_HOME", "SSL_CERT_*"} <= set(tox["testenv"]["passenv"].split())
