@@ -39,6 +39,8 @@ from bench.execution.retries import RetryingMethod
 from bench.identity.comparison import is_checkpoint, strip_location
 from bench.identity.plugin import Identity
 from generators.api import Frames, InitialChunk, MethodInfo, Request
+from generators.frames import fit
+from generators.streaming_t2v.method import StreamingT2V
 from generators.weights import MissingWeightsError
 from metrics.api import Metric, MetricInfo, Score
 from metrics.runtime.standard_input import withhold_stdin
@@ -198,7 +200,8 @@ class _MethodTrial:
         if not np.array_equal(alone.frames, after_another.frames):
             raise MethodFailure(
                 "the second video differs; draw noise from a generator seeded with request.seed, "
-                "and keep no state from an earlier video, such as its prompt, its frames or a cache"
+                "and keep no state from an earlier video, such as its prompt, its frames or a cache. "
+                "A weight edit in `generate` is applied twice by the second video; make it once, in a cached_property"
             )
 
     def check_first_chunk(self) -> None:
@@ -251,7 +254,9 @@ class _MethodTrial:
             setup = Setup(name, source, settings, run.weights_dir, run.threads, tuple(list_plugin_folders()))
             return MethodProcess(setup, dict(os.environ), reads_input=True)
 
-        method = RetryingMethod(name, self.resolve_settings(), create_runner, video=self._profile.video)
+        method = RetryingMethod(
+            name, self.resolve_settings(), create_runner, video=self._profile.video, base_name=source.base_name
+        )
         try:
             with interruptible(), isolated_state(0, run.threads, []):
                 return [self._attempt(method, sample, global_seed) for global_seed, sample in enumerate(samples)]
@@ -265,10 +270,14 @@ class _MethodTrial:
         video = self._profile.video
         request = Request(sample.prompt, sample.seed, sample.num_frames, video.height, video.width, video.fps)
         num_shared = START_FRAMES if self._plugin.info.continues_start else 0
+        base = sample.start
+        if issubclass(self._plugin.cls, StreamingT2V):  # It accepts only the base model's resolution.
+            settings = _resolve_section(self._plugin, self._profile)
+            base = fit(base, settings.get("base_height", video.height), settings.get("base_width", video.width))
 
         def generate(runner: MethodRunner) -> _Video:
             chunks: list[Frames] = []
-            attempt = Attempt(request, global_seed, InitialChunk(sample.start.copy(), sample.start.copy()), num_shared)
+            attempt = Attempt(request, global_seed, InitialChunk(sample.start.copy(), base.copy()), num_shared)
             generation = runner.generate(attempt, lambda frames: chunks.append(frames.copy()))
             return _Video(np.concatenate(chunks), generation)
 

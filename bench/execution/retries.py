@@ -36,6 +36,7 @@ class RetryingMethod:
         create_runner: Returns a runner for some settings.
         create_retry_runner: Replaces `create_runner` for a reload, if that must happen in another process.
         video: The format of the videos, for estimates of the memory.
+        base_name: The name under which the method's memory is listed, if it is based on another method.
 
     Attributes:
         memory: The offloading that was enabled and why, or "" if the method runs as it was configured.
@@ -51,11 +52,13 @@ class RetryingMethod:
         *,
         create_retry_runner: Callable[[Settings], MethodRunner] | None = None,
         video: VideoSettings = SMALLEST_VIDEO,
+        base_name: str = "",
     ) -> None:
         self.memory = ""
         self.may_count_flops = True
         self.warnings: list[str] = []
         self._name = name
+        self._base_name = base_name or name
         self._video = video
         self._settings = settings
         self._create_runner = create_runner
@@ -142,7 +145,7 @@ class RetryingMethod:
         device = str(self._settings.get("device", ""))
         if self._settings.get(OFFLOAD) != "none" or not device.startswith("cuda"):
             return
-        needed_gb = estimate_gpu_gb(self._name, self._settings, self._video, offload=False)
+        needed_gb = estimate_gpu_gb(self._base_name, self._settings, self._video, offload=False)
         if not needed_gb or describe_device_problem(device):  # The method itself reports a missing GPU.
             return
         import torch

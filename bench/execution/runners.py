@@ -56,6 +56,7 @@ class Runners:
                 partial(create_runner, name),
                 create_retry_runner=partial(self._leave_caller, name) if name in placement.retried_apart else None,
                 video=self._grid.profile.video,
+                base_name=self._grid.get_base_name(name),
             )
         return self._methods[name]
 

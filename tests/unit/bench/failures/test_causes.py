@@ -26,7 +26,7 @@ from bench.config.prompt import Prompt
 from bench.errors import BenchError, ConfigError
 from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
-from bench.execution.retries import RetryingMethod
+from bench.execution.runners import Runners
 from bench.execution.worker import Worker
 from bench.failures.causes import ERRNOS, MESSAGES, explain_exit, find_cause
 from bench.failures.policy import POLICY, decide, needs_new_process, revise_cause
@@ -302,14 +302,26 @@ def test_a_broken_gpu_in_the_calling_process_ends_the_call_and_the_next_one_fini
     assert [record.scores["exposure"].status for record in Store("out").records()] == 4 * ["ok"]
 
 
+VARIANT = """
+from baselines.freenoise.method import FreeNoise
+from generators.api import method
+
+@method(name="variant", title="Variant", paper="", licence="", continues_start=False, based_on="freenoise")
+class Variant(FreeNoise):
+    pass
+"""
+
+
+@pytest.mark.parametrize("name", ["freenoise", "variant"])
 @pytest.mark.parametrize(("card_gb", "offload"), [(24, "model"), (80, "none")])
-def test_a_model_that_exceeds_the_card_starts_with_offloading(card_gb, offload, monkeypatch):
+def test_a_model_that_exceeds_the_card_starts_with_offloading(name, card_gb, offload, monkeypatch, tmp_path):
+    (tmp_path / "variant.py").write_text(VARIANT)
+    catalog = find_plugins([str(tmp_path / "variant.py")])
     report_gpus(monkeypatch, [card_gb])
     properties = SimpleNamespace(**{**vars(torch.cuda.get_device_properties()), "total_memory": card_gb * 1e9})
     monkeypatch.setattr("torch.cuda.get_device_properties", lambda index=0: properties)
-    settings = plan(find_plugins(), load_profile("paper"), methods="freenoise", prompts="1").methods["freenoise"]
-    method = RetryingMethod("freenoise", settings, lambda settings: settings)
-    assert method.runner["offload"] == offload
+    method = Runners(plan(catalog, load_profile("paper"), methods=name, prompts="1"), catalog).get(name)
+    assert method.runner.settings["offload"] == offload
     assert ("an estimated 33 GB" in method.memory) == (offload == "model")
 
 
