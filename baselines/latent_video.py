@@ -7,13 +7,15 @@ the denoiser's inputs. Official checkpoints are converted on first use.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from generators.api import Frames
+from generators.attention_processors import watch_processors
 from generators.frames import to_frames
 from generators.load_times import loading_weights, timed_imports
 from generators.offloading import expose_weights
@@ -65,7 +67,7 @@ class LatentVideoModel(PipelineSettings, ABC):
 
     def get_denoiser(self) -> torch.nn.Module:
         """Return the denoising U-Net, loading it if necessary."""
-        return expose_weights(self.parts.unet)
+        return watch_processors(expose_weights(self.parts.unet))
 
     def load_component(self, network_class: Any, folder: Path, variant: str = "") -> Any:
         """Load a model from a folder, in evaluation mode. `variant` selects a weights file variant, such as "fp16"."""
@@ -117,14 +119,16 @@ class LatentVideoModel(PipelineSettings, ABC):
     def predict_branches(self, *inputs: Tensor) -> Tensor:
         """Run the denoiser on a batch of guidance branches, and return its predictions in float32.
 
-        With offloading, the branches run in turn, which halves the memory of the activations.
+        With offloading, the branches run in turn, which halves the memory of the activations. Hooks on the denoiser
+        still see the whole batch.
         """
         import torch
 
-        size = len(inputs[0]) if self.offload == "none" else 1
-        batches = zip(*(torch.split(tensor, size) for tensor in inputs), strict=True)
-        with torch.no_grad():
-            return torch.cat([self.parts.unet(*batch) for batch in batches]).float()
+        unet = self.parts.unet
+        splitting = nullcontext() if self.offload == "none" else _run_branches_in_turn(unet)
+        with torch.no_grad(), splitting:
+            predicted: Tensor = unet(*inputs)
+        return predicted.float()
 
     @property
     def codec(self) -> LatentCodec:
@@ -143,6 +147,41 @@ class LatentVideoModel(PipelineSettings, ABC):
         frames = to_frames((self.codec.decode(latents[0].transpose(0, 1)) + 1) / 2)
         self.parts.maybe_free_model_hooks()
         return frames
+
+
+@contextmanager
+def _run_branches_in_turn(unet: Any) -> Iterator[None]:
+    """Make the U-Net's `forward` process one row of its batch at a time, inside the block.
+
+    A hook may have changed the batch size, passed an argument by keyword, or given all rows one value.
+    """
+    import torch
+
+    forward = unet.forward
+
+    @wraps(forward)
+    def forward_in_turn(*arguments: Any, **options: Any) -> Tensor:
+        size = max(map(_count_rows, (*arguments, *options.values())))
+        predictions = []
+        for row in range(size):
+            row_arguments = [_select_row(value, row) for value in arguments]
+            row_options = {name: _select_row(value, row) for name, value in options.items()}
+            predictions.append(forward(*row_arguments, **row_options))
+        return torch.cat(predictions)
+
+    unet.forward = forward_in_turn
+    try:
+        yield
+    finally:
+        unet.forward = forward
+
+
+def _count_rows(value: Any) -> int:
+    return len(value) if getattr(value, "ndim", 0) else 1
+
+
+def _select_row(value: Any, row: int) -> Any:
+    return value[row : row + 1] if _count_rows(value) > 1 else value
 
 
 @dataclass(kw_only=True)

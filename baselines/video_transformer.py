@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from baselines.autoregressive import ChunkModel
+from generators.attention_processors import watch_processors
 from generators.load_times import loading_weights
 from generators.pipelines import DTYPES, check_offload, check_option, check_sides, quiet_libraries
 from generators.weights import resolve_weights
@@ -68,7 +69,7 @@ class VideoTransformer(ChunkModel):
     def get_denoiser(self) -> torch.nn.Module:
         """Return the denoising transformer, loading it if necessary."""
         transformer: torch.nn.Module = self.networks[0]
-        return transformer
+        return watch_processors(transformer)
 
     def embed(self, *texts: str) -> list[TextEmbedding]:
         """Return the embedding of each text. The encoder is loaded only if an embedding is not cached."""

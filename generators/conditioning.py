@@ -47,8 +47,9 @@ class ConditioningMixin:
         Args:
             frames: A copy of the conditioning frames, oldest first, which may be changed in place. They have the
                 model's own scale, without padding. The result must have the same shape.
-            start: The shared first chunk, whose resolution may differ from that of `frames`. All calls for one video
-                get the same copy of it.
+            start: The shared first chunk. The parameter must have this name. StreamingT2V continues the unrefined
+                `start.base`. The other models continue `start.frames`, whose resolution may differ from that of
+                `frames`. All calls for one video get the same copy.
         """
         return frames
 

@@ -32,7 +32,7 @@ from bench.store.records import ChunkTime, Failure, Stage
 from generators.api import Frames, InitialChunk, Request, UnsupportedRequestError
 from generators.native_format import NativeFormat, find_native_format
 from generators.pipelines import OFFLOADS
-from generators.supervision.video_context import ProgramCall, video_context
+from generators.supervision.video_context import ProgramCall, VideoContext, video_context
 from generators.weights import MissingWeightsError
 from metrics.runtime.cpu_memory import trim_heap
 
@@ -153,6 +153,7 @@ class LoadedMethod:
         if self._instance is None:
             self.warnings += self._identity.start()
         stage: Stage = "first chunk" if attempt.start is None else "generating"
+        context = VideoContext()
         try:
             with (
                 seeded_generators(attempt.global_seed),
@@ -169,9 +170,10 @@ class LoadedMethod:
             failure = Failure(stage, "unsupported", str(refusal))
         except MethodFailure as error:
             self._has_failed_attempt = True
-            failure = self._describe_error("loading" if self._instance is None else stage, error)
+            failure = self._describe_error("loading" if self._instance is None else stage, error, context)
         finally:
-            self.warnings += [f"{self._name}: {warning}" for warning in self._identity.check_new_imports()]
+            warnings = [*self._identity.check_new_imports(), *context.list_warnings()]
+            self.warnings += [f"{self._name}: {warning}" for warning in warnings]
         raise AttemptFailed(failure)  # Inside the handler, it would keep the failed attempt's tensors alive.
 
     def _generate_video(self, attempt: Attempt, start: InitialChunk, write: Callable[[Frames], None]) -> Generation:
@@ -228,12 +230,14 @@ class LoadedMethod:
         self._meter.begin(counts=counts and self._countable)
         return self._meter
 
-    def _describe_error(self, stage: Stage, error: BenchError) -> Failure:
+    def _describe_error(self, stage: Stage, error: BenchError, context: VideoContext) -> Failure:
         cause = find_cause(error.__cause__)
         is_counting = stage != "loading" and self._meter is not None and self._meter.counting
         if is_counting and cause in ("error", "out of memory"):
             cause = "counting"
         sentences = [str(error), describe_first_error(error), self._identity.explain_error(error.__cause__)]
+        if cause == "error":
+            sentences += [f"Before this error, {warning}" for warning in context.list_warnings()]
         if number := find_killing_signal(error.__cause__):
             sentences.append(f"It was {describe_exit(-number)}")
         return Failure(stage, cause, ". ".join(filter(None, sentences)), format_traceback(error))

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, ClassVar, Literal
 import numpy as np
 
 from generators.api import Frames, InitialChunk, Request, method
+from generators.attention_processors import watch_processors
 from generators.conditioning import ConditioningEditor, ConditioningMixin, build_editor
 from generators.frames import fit, to_frames, to_tensor
 from generators.load_times import loading_weights
@@ -165,7 +166,7 @@ class StreamingT2V(ConditioningMixin, PipelineSettings):
         Its `unet` runs in two halves, so register hooks on this network or on the U-Net's layers. The refiner is a
         separate network.
         """
-        return self._stage.network
+        return watch_processors(self._stage.network)
 
     def _refined_size(self, request: Request) -> tuple[int, int] | None:
         """Return the refiner's output size (height, width), or None if the video is not refined."""

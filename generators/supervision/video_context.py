@@ -1,4 +1,4 @@
-"""Tell an external program's adapter which video it works on, and collect the calls that it makes.
+"""Tell a method which video it works on, and collect its warnings and its calls of external programs.
 
 A method's `generate` knows nothing of the results folder, and may be wrapped by another method. The harness therefore
 passes this information around the method, as `generators.load_times` does.
@@ -12,7 +12,7 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
@@ -48,12 +48,18 @@ class VideoContext:
         log_path: The local file that keeps the output of child processes, or None outside a run.
         settings: The method's settings. A method that calls a program itself may not offer that program's.
         calls: The calls of external programs so far.
+        diagnostics: Functions that return a warning or "", once the video has ended or failed.
     """
 
     method: str = ""
     log_path: Path | None = None
     settings: Mapping[str, Any] = field(default_factory=dict)
     calls: list[ProgramCall] = field(default_factory=list)
+    diagnostics: set[Callable[[], str]] = field(default_factory=set)
+
+    def list_warnings(self) -> list[str]:
+        """Run the diagnostics, and return their distinct warnings."""
+        return sorted({diagnose() for diagnose in self.diagnostics} - {""})
 
 
 _current: ContextVar[VideoContext | None] = ContextVar("_current", default=None)
