@@ -124,13 +124,15 @@ def test_add_a_method(run_command) -> None:
         Path(f"baselines/{name}.py").write_text(header.replace("color_match", name) + indent(override, "    "))
     names = ("color_match", "anchor", "hook")
     run, compare = re.findall(r"^python .*results/color.*", text, re.MULTILINE)
-    run = run.replace("color_match --prompts 6", ",".join(names))
+    run = run.replace("color_match --prompts 12", ",".join(names))
     run += "".join(f" --plugin baselines/{name}.py" for name in names)
-    run += " --prompts 1 --frames 18 --metrics scuts --executor serial"
+    run += " --prompts 1 --frames 18 --metrics mawe,scuts,clip --executor serial"
     run += " --set methods.streaming_t2v.num_inference_steps=2 --set first_chunk.num_inference_steps=1"
     run_command(*split_command(run))
     assert len({record.video_sha256 for record in Store("results/color").records_without_series()}) == 4
-    assert run_command(*split_command(compare)).out.startswith("color_match ")
+    comparison = run_command(*split_command(compare)).out
+    assert "corrected for 3 tests" in comparison
+    assert "MAWE (appendix)" in comparison
 
 
 def test_score_your_videos() -> None:
