@@ -51,6 +51,11 @@ def escape_lines(text: str) -> str:
     return "\n".join(map(escape_text, text.split("\n")))
 
 
+def escape_surrogates(text: str) -> str:
+    """Escape the bytes of a file name that the locale could not decode. DataFrames and UTF-8 files reject them."""
+    return text.encode(errors="backslashreplace").decode()
+
+
 def to_one_line(text: str) -> str:
     r"""Format a name for tables, figures and files: collapse whitespace and escape unprintable characters.
 

@@ -17,12 +17,13 @@ import re
 import shlex
 import sys
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from io import TextIOWrapper
 from pathlib import Path, PurePath, PurePosixPath, PureWindowsPath
 from typing import TypeVar
 
-from bench.errors import ConfigError
+from bench.errors import ConfigError, sanitize
 
 T = TypeVar("T")
 
@@ -37,6 +38,7 @@ _IMPOSSIBLE_PATH_ERRORS = (21, 123)
 
 _DEVICE_NAME = re.compile(r"con|prn|aux|nul|(com|lpt)\d", re.IGNORECASE)
 _ABSOLUTE_WINDOWS_PATH = re.compile(r"[A-Za-z]:[\\/]|\\\\")
+_UNDECODED_NAME = re.compile(r'[^\s"]{0,200}[\udc80-\udcff][^\s"]*')
 _PLAIN_WINDOWS_ARGUMENT = re.compile(r"[\w\\/:.,=+*-]+")
 
 
@@ -132,6 +134,32 @@ def localize_stored_path(text: str) -> str:
     if not _ABSOLUTE_WINDOWS_PATH.match(text):
         return text
     return text.replace("/", "\\") if is_windows() else text.replace("\\", "/")
+
+
+def describe_unencodable_path(path: str) -> str:
+    """Return why this process cannot pass a path to the operating system, and what to set. Return "" if it can."""
+    try:
+        os.fsencode(path)
+    except UnicodeEncodeError:
+        return f"the locale's encoding ({sys.getfilesystemencoding()}) cannot represent this name. Set PYTHONUTF8=1"
+    return ""
+
+
+@contextmanager
+def path_encoding_errors() -> Iterator[None]:
+    """Raise ConfigError for a path that the locale cannot encode or decode, wherever a command fails on it."""
+    try:
+        yield
+    except UnicodeEncodeError as error:
+        if undecoded := _UNDECODED_NAME.search(error.object):  # The text may be much more than the path.
+            encoding = sys.getfilesystemencoding()
+            advice = "Rename it" if encoding == "utf-8" else "Set PYTHONUTF8=1"
+            raise ConfigError(
+                f"{sanitize(undecoded[0])}: this name is invalid in the locale's encoding ({encoding}). {advice}"
+            ) from error
+        if problem := describe_unencodable_path(error.object):
+            raise ConfigError(f"{sanitize(error.object)}: {problem}") from error
+        raise
 
 
 def make_relative(path: str | Path, start: str | Path = os.curdir) -> str:

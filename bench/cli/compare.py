@@ -96,7 +96,7 @@ def compare(
     from bench.reporting.tables import comparison as comparison_tables
     from bench.reporting.terminal.comparison import format_comparison_text
     from bench.reporting.terminal.screen import detect_screen
-    from bench.store.files import atomic_write, check_output
+    from bench.store.files import check_output, write_text
 
     screen = detect_screen(details=details)
     margins = parse_margins(margin)
@@ -134,8 +134,7 @@ def compare(
             click.echo(formatter(result), nl=False)  # The formatter has escaped it.
             used_stdout = True
         elif name is not None:
-            with atomic_write(Path(name)) as temporary:
-                temporary.write_text(formatter(result), encoding="utf-8", newline="\n")
+            write_text(Path(name), formatter(result))
     print_table = log_message if used_stdout else print_output  # Keep machine-readable output free of the table.
     print_table(format_comparison_text(result, is_gate, screen))
     if is_gate and not result.passed:

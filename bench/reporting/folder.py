@@ -10,6 +10,7 @@ from pathlib import Path
 
 from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
+from bench.store.files import encode_text
 from bench.store.json_files import read_json, write_json
 from bench.store.mounts import atomic_seekable_write
 from bench.store.store import Store
@@ -58,7 +59,7 @@ class ReportFolder:
     def write_text(self, name: str, text: str) -> None:
         """Write a UTF-8 text file."""
         with self.replacing(name) as temporary:
-            temporary.write_text(text, encoding="utf-8", newline="\n")
+            temporary.write_bytes(encode_text(text))
 
     def keep_existing(self, name: str) -> bool:
         """Keep a file from an earlier report as part of this one. Return False if the file does not exist."""

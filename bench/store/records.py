@@ -25,6 +25,7 @@ from typing import Annotated, Any, Literal, Self, get_args
 import msgspec
 from msgspec import Meta
 
+from bench._system.console import escape_surrogates
 from bench._system.portability import localize_stored_path
 from bench.config.prompt import Prompt
 from bench.store.cell import Positional
@@ -402,7 +403,9 @@ def _decode_with_checks(path: Path, text: bytes, series: bool) -> Record:
     scores = {name: _migrate_package_version(name, score) for name, score in record.scores.items()}
     if not series:
         scores = {name: replace(score, series={}) for name, score in scores.items()}
-    return replace(record, scores=scores)
+    # Errors may quote a path with surrogates. `_decode_fast` rejects such records, so they all come here.
+    scores = {name: replace(score, reason=escape_surrogates(score.reason)) for name, score in scores.items()}
+    return replace(record, scores=scores, reason=escape_surrogates(record.reason))
 
 
 def _replace_later_failures(raw: Mapping[str, Any]) -> dict[str, Any]:

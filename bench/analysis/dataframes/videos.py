@@ -20,7 +20,7 @@ from typing import Any, Literal
 
 import pandas as pd
 
-from bench._system.console import escape_text
+from bench._system.console import escape_surrogates, escape_text
 from bench.analysis.dataframes.costs import COSTS, video_costs
 from bench.analysis.hardware import hardware_name, includes_loading
 from bench.analysis.records.sources import Sources
@@ -96,7 +96,7 @@ def _video_row(record: Record, store: Store, stored: Record) -> dict[str, Any]:
         "release": record.release,
         "video": video,
         "file": file,
-        "record": str(store.record_path(stored).absolute()),
+        "record": escape_surrogates(str(store.record_path(stored).absolute())),
         "score_prompt": record.prompt.score_prompt,
         "broken": record.broken or "",
         **{EXTRA_PREFIX + name: text for name, text in record.extra.items()},

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from bench._system.console import to_one_line
+from bench._system.console import escape_surrogates, to_one_line
 from bench.analysis.protocols.suites import (
     I2V_CAMERA_MOTION,
     I2V_CONSISTENCIES,
@@ -80,6 +80,7 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
     Raises:
         ConfigError: The content has none of these formats.
     """
+    file = escape_surrogates(file)
     if isinstance(content.get("summary"), dict):
         return ResultsFile(file, MAX_RATING, {"": _read_ratings(content["summary"])})
     if isinstance(content.get("models"), dict):

@@ -15,6 +15,7 @@ from dataclasses import replace
 from operator import eq
 from typing import Any, NamedTuple
 
+from bench._system.console import escape_surrogates
 from bench.analysis.metric_names import DURATION_METRICS
 from bench.analysis.protocols.suites import OTHER_SUITES, VBENCH, get_suite
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
@@ -164,7 +165,7 @@ def settings_label(score: StoredScore) -> str:
 
 def settings_labels(records: Sequence[Record], metric: str) -> list[str]:
     """Return the distinct `settings_label` values of a metric's scores."""
-    return sorted({settings_label(score) for _, score in _list_scores(records, metric)})
+    return sorted({escape_surrogates(settings_label(score)) for _, score in _list_scores(records, metric)})
 
 
 def _list_scores(records: Sequence[Record], metric: str) -> list[tuple[Record, StoredScore]]:

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from bench._compat.imported_suites import with_proven_suites
 from bench._compat.moviegen_format import with_moviegen_format
 from bench._compat.native_formats import with_stated_formats
-from bench._system.console import pluralize, to_one_line
+from bench._system.console import escape_surrogates, pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.imports import name_suites
 from bench.analysis.protocols.table_1 import upgrade_table_1
@@ -72,6 +72,8 @@ def read_results_folder(store: Store, *, all_runs: bool = False, hidden_rows: Co
     records, outdated_notes = _clean_records(selection.records, store, stored_info)
     shown = _move_to_rows(records, selection.included)
     info = name_suites(_describe_run(stored_info, selection, shown), shown)
+    # These are named after a folder and a file.
+    info = replace(info, name=escape_surrogates(info.name), prompt_set=escape_surrogates(info.prompt_set))
 
     places = {record.key: (store, record) for record in records}
     notes = (*selection.corruption_notes, *outdated_notes, *_describe_hidden_videos(selection.hidden))

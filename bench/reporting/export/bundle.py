@@ -32,6 +32,7 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.html.failures import PUBLIC_URL
 from bench.store.bundles import BUNDLE_FORMAT
 from bench.store.external_videos import NONFINITE_MARK
+from bench.store.files import encode_text
 from bench.store.json_files import nan_to_none
 from bench.store.mounts import atomic_seekable_write
 from bench.store.records import Record
@@ -117,7 +118,7 @@ def _quote_names(names: Iterable[str]) -> str:
 
 
 def _collect_report(report: ReportFolder, page: str, redactor: PathRedactor) -> dict[str, bytes]:
-    files = {"report/index.html": redactor.redact_text(page).encode()}
+    files = {"report/index.html": encode_text(redactor.redact_text(page))}
     for name in sorted(report.written - {"index.html", REVIEW_ARCHIVE, COMPARISON_ARCHIVE}):
         files[f"report/{name}"] = redactor.redact_file(name, (report.path / name).read_bytes())
     files["index.html"] = REDIRECT_PAGE.encode()

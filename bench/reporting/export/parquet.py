@@ -11,6 +11,7 @@ from pathlib import Path
 import pyarrow as pa
 import pyarrow.parquet as pq
 
+from bench._system.console import escape_surrogates
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.costs import video_costs
 from bench.analysis.leaderboard.report import Report
@@ -55,7 +56,8 @@ def write_parquet(report: Report, path: Path) -> None:
         }
     )
     videos = list(zip(report.results.sources.records, list_video_files(report.results), strict=True))
-    with pq.ParquetWriter(path, schema) as file:
+    # Arrow would encode the path as UTF-8, whatever the locale.
+    with path.open("wb") as stream, pq.ParquetWriter(stream, schema) as file:
         for first in range(0, max(1, len(videos)), PARQUET_BATCH_VIDEOS):  # A run without videos has one empty batch.
             rows: list[dict[str, object]] = []
             for record, video_path in videos[first : first + PARQUET_BATCH_VIDEOS]:
@@ -89,7 +91,7 @@ def _iter_video_rows(report: Report, record: Record, video_path: str) -> Iterato
             **video_fields,
             "metric": name,
             "version": score.version,
-            "settings": json.dumps(score.settings, sort_keys=True, ensure_ascii=False),
+            "settings": escape_surrogates(json.dumps(score.settings, sort_keys=True, ensure_ascii=False)),
             "settings_hash": settings_hash(score),
             "reason": score.reason,
         }

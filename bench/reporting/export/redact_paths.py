@@ -144,7 +144,7 @@ def _compile_prefix_pattern(folders: Iterable[str | PurePath]) -> re.Pattern[str
     for prefix in _list_prefixes(folders):
         spellings.add(prefix)
         for escape in (escape_text, html.escape, escape_markdown, escape_latex, _double_backslashes, _escape_json):
-            spellings.add(escape(prefix))
+            spellings.update((escape(prefix), escape(escape_text(prefix))))
     if not spellings:
         return re.compile(r"(?!)")  # matches nothing
     longest_first = sorted(spellings, key=len, reverse=True)

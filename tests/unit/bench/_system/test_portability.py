@@ -215,3 +215,11 @@ def test_pipes_carry_utf8_unless_the_user_chose_an_encoding(variable, expected, 
     for pipe in pipes:
         pipe.write("≥ 视频")
         assert pipe.buffer.getvalue() == expected
+
+
+def test_only_encoding_errors_of_the_locale_get_advice(monkeypatch):
+    monkeypatch.setattr("sys.getfilesystemencoding", lambda: "ascii")
+    with pytest.raises(ConfigError, match=r"^w\\udce4.pt: .*PYTHONUTF8=1"), portability.path_encoding_errors():
+        '{"weights":"w\udce4.pt"}'.encode()
+    with pytest.raises(UnicodeEncodeError), portability.path_encoding_errors():
+        "ä".encode("ascii")
