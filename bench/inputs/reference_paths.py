@@ -35,4 +35,5 @@ def _names_files(reference: str) -> bool:
 
 def _resolve_folders(path: Path) -> Path:
     """Resolve links to folders only. A link to a video belongs to the folder that holds the link."""
-    return path.resolve() if path.is_dir() else path.parent.resolve() / path.name
+    is_folder = os.path.isdir(path)  # noqa: PTH112 - Path.is_dir raises for a stored video in a private folder.
+    return path.resolve() if is_folder else path.parent.resolve() / path.name

@@ -13,7 +13,7 @@ from bench._system.containers import group_by
 from bench.planning.grid import external_key
 from bench.store.cell import Cell
 from bench.store.cell_names import format_cell_name, get_method
-from bench.store.external_videos import video_exists
+from bench.store.external_videos import video_may_exist
 from bench.store.moves import translate
 from bench.store.records import Record
 from bench.store.store import Store
@@ -75,7 +75,7 @@ def find_unfinished_models(
         if stored_folder in folders.values() or finished.issuperset(planned.get(method, ())):
             continue
         candidates = [name for name, folder in new_models.items() if folder.name == Path(stored_folder).name]
-        if is_shard and not video_exists(stored_folder):  # On another machine, the folder may have any name.
+        if is_shard and not video_may_exist(stored_folder):  # On another machine, the folder may have any name.
             candidates += new_models
         for name in candidates:
             if videos := _match_planned([cell for cell in cells if cell.method == name], method, planned[method]):

@@ -11,7 +11,7 @@ from bench._system.containers import group_by
 from bench._system.portability import make_relative
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
-from bench.errors import ConfigError, CorruptFileError, raise_if_transient
+from bench.errors import ConfigError, CorruptFileError, StoreError, raise_if_transient
 from bench.inputs.assignment import Assignment, assign_standalone, assign_to_run, reject_duplicates
 from bench.inputs.known_lists import identify_known_list
 from bench.inputs.manifest import VideoEntry
@@ -28,6 +28,7 @@ from bench.planning.reuse.replacements import note_replacements
 from bench.planning.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.cell_names import get_method
+from bench.store.external_videos import describe_inaccessible
 from bench.store.moves import translate
 from bench.store.run_info import generated_methods
 from bench.store.store import Store
@@ -109,6 +110,7 @@ def plan_external(
         names = name_models(videos, options, store, originals | unfinished)
         assignments, notes = _assign_videos(videos, names, store)
         cells, duplicate_notes = _build_cells(assignments, options, store)
+    _refuse_to_replace_inaccessible(cells, store)
     prompts = {assignment.prompt.text_hash: assignment.prompt for assignment in assignments if assignment.prompt.text}
     moved, copy_notes = find_moved_models(store, cells, names)
     metrics, flow_note = without_unrequested_flow(metric_settings(catalog, profile), profile, options, store)
@@ -153,6 +155,18 @@ def _assign_videos(
     )
     reject_duplicates(assignments)
     return assignments, notes
+
+
+def _refuse_to_replace_inaccessible(cells: Sequence[Cell], store: Store) -> None:
+    """Raise StoreError if a failure would take the place of a scored video that this user may not read."""
+    unread = {(cell.method, cell.external.path) for cell in cells if cell.external and not cell.external.sha256}
+    if not unread or not store.exists():
+        return
+    for record in store.records_without_series():
+        is_at_risk = record.status == "ok" and (record.method, record.source) in unread
+        if is_at_risk and (problem := describe_inaccessible(record.source)):
+            advice = f"or leave {record.title} out of this command. Its scores are kept"
+            raise StoreError(escape_text(f"{record.source}: {problem}, {advice}"))
 
 
 def _note_unproven_moves(names: ModelNames, store: Store) -> Iterator[str]:

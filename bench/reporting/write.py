@@ -1,5 +1,6 @@
 """Write all files of a report."""
 
+import os
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -51,6 +52,7 @@ from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_ta
 from bench.reporting.tables.tex_characters import find_rejected_characters
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
+from bench.store.external_videos import describe_inaccessible
 from bench.store.files import path_exists
 from bench.store.findings.hidden_videos import describe_hidden_videos
 from bench.store.records import Record
@@ -273,9 +275,9 @@ def build_video_links(sources: Sources, folder: Path) -> dict[str, str]:
     """
     urls = {}
     for key, path in sources.videos.items():
-        if not path_exists(path):
+        if describe_inaccessible(path) or not path_exists(path):
             continue
         _, record = sources.places[key]
         target = path.absolute() if record.source else Path(make_relative(path.absolute(), folder.absolute()))
-        urls[key] = target.as_uri() if target.is_absolute() else quote(target.as_posix())
+        urls[key] = target.as_uri() if target.is_absolute() else quote(os.fsencode(target.as_posix()))
     return urls

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import os
+import stat
 from dataclasses import dataclass
 from pathlib import Path
 
 from bench._system.console import escape_text
 from bench._system.file_state import FileState, is_settled
+from bench._system.portability import describe_unencodable_path
 from bench.errors import CorruptFileError, StoreError, raise_if_transient
 from bench.store.files import file_digest, find_file
 from bench.store.records import Record
@@ -48,7 +50,7 @@ def has_stored_size(path: str, record: Record) -> bool:
     """Return whether a video is readable, and is as large as the video whose hash a record has."""
     try:
         return bool(record.video_sha256) and size_on_disk(Path(path)) == record.video_bytes
-    except (VideoError, OSError) as error:
+    except (VideoError, OSError, UnicodeEncodeError) as error:
         raise_if_transient(error)
         return False
 
@@ -65,6 +67,27 @@ def video_exists(path: str) -> bool:
     """Return whether a video or folder exists. The parent of a video is a file if an array holds several videos."""
     # Unlike pathlib, os.path takes a path without permission, such as another user's original, for a missing one.
     return os.path.exists(path) or os.path.isfile(Path(path).parent)  # noqa: PTH110, PTH113
+
+
+def describe_inaccessible(path: str | Path) -> str:
+    """Return why this user or this locale has no access to a video, or "". A missing video also gives "".
+
+    An inaccessible video, such as one in a colleague's home folder, never counts as moved, deleted or replaced.
+    """
+    if problem := describe_unencodable_path(str(path)):
+        return problem
+    try:
+        file = stored_file(Path(path))
+        needed = os.R_OK | os.X_OK if stat.S_ISDIR(file.stat().st_mode) else os.R_OK
+        is_denied = not os.access(file, needed)
+    except OSError as error:  # Reading the video reports any other error.
+        is_denied = isinstance(error, PermissionError)
+    return "you have no permission to read this video. Ask its owner for access" if is_denied else ""
+
+
+def video_may_exist(path: str) -> bool:
+    """Return whether a video or folder exists or is inaccessible."""
+    return video_exists(path) or bool(describe_inaccessible(path))
 
 
 def _list_files(path: Path) -> list[Path]:
@@ -104,10 +127,12 @@ def outdated_reason(record: Record, path: Path) -> str | None:
     """Return a clause that explains why the frames that a record scored differ from those that are decoded now.
 
     Returns:
-        The clause, "" if the frames are the same, or None if the scored video is no longer at `path`.
+        The clause, "" if the frames are the same, or None if the scored video is not available at `path`.
     """
     if not may_be_outdated(record):
         return ""
+    if describe_inaccessible(path):
+        return None
     try:
         if size_on_disk(path) != record.video_bytes:
             return None
@@ -161,6 +186,8 @@ def verify_external_video(record: Record) -> Path:
     """Check an external video against the SHA-256 in its record, and return its path."""
     path = Path(record.source)
     name = escape_text(record.source)
+    if problem := describe_inaccessible(path):
+        raise StoreError(f"{name}: {problem}.")
     if find_file(stored_file(path)) is None:
         raise CorruptFileError(f"{name}: the video was moved or deleted. Pass its new path to `score`.")
     if not record.video_sha256:  # The release that scored it did not store a hash.

@@ -26,7 +26,13 @@ from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
 from bench.store.cell_names import format_cell_name
 from bench.store.coordination import Coordination
-from bench.store.external_videos import HashedFiles, may_be_uncompressed, size_on_disk, verify_external_video
+from bench.store.external_videos import (
+    HashedFiles,
+    describe_inaccessible,
+    may_be_uncompressed,
+    size_on_disk,
+    verify_external_video,
+)
 from bench.store.ffv1 import read_verified_video
 from bench.store.files import (
     CREATE_RUN_HINT,
@@ -450,10 +456,11 @@ class Store:
         return self.path / (record.source or _file_name(record, ".mkv"))
 
     def has_video_file(self, record: Record) -> bool:
-        """Return whether the file of a video is on this machine or in the run's bucket. A bundle has none."""
+        """Return whether the file of a video is accessible on this machine or in the bucket. A bundle has none."""
         if self.is_remote and not record.source:
             return self._files.stat(_file_name(record, ".mkv")) is not None
-        return path_exists(stored_file(self.video_path(record)))
+        path = self.video_path(record)
+        return not describe_inaccessible(path) and path_exists(stored_file(path))
 
     def prepare_video_path(self, cell: Cell) -> Path:
         """Create the folder for a cell's video, and return the path to write the video to."""
@@ -487,6 +494,8 @@ class Store:
         """Return whether the path of an external video now has other content. A missing video is not overwritten."""
         path = Path(record.source)
         if not path.is_absolute() or not record.video_sha256:  # A bundle stores only file names.
+            return False
+        if describe_inaccessible(path):
             return False
         try:
             if size_on_disk(path) != record.video_bytes:

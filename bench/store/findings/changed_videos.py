@@ -68,5 +68,5 @@ def _find_changed_files(store: Store, records: Sequence[Record]) -> Iterator[tup
 def _get_modification_time(path: str | Path) -> float:
     try:
         return Path(path).stat().st_mtime
-    except OSError:  # A missing video has not changed.
+    except (OSError, UnicodeEncodeError):  # A missing or inaccessible video has not changed.
         return 0.0

@@ -10,18 +10,17 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from bench._compat.earlier_titles import title_hidden_row
 from bench._compat.shared_folders import may_be_displaced
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, to_one_line
 from bench._system.portability import join_arguments
+from bench.store.external_videos import video_may_exist
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, VideoSet, generated_methods, list_video_sets
 from bench.store.setting_labels import find_differing_settings, label_settings
 from bench.store.store import Store
-from metrics.decoding.sources import stored_file
 
 MAX_NAMED = 3
 """The number of models, reasons or settings that a sentence or a title names."""
@@ -132,7 +131,7 @@ def _drop_rescored_files(
     for record in reversed(earlier):
         if not record.source or (record.video_sha256 not in shown_hashes and may_be_displaced(record, info)):
             kept.append(record)
-        elif seen.isdisjoint((record.source, record.video_sha256)) and stored_file(Path(record.source)).exists():
+        elif seen.isdisjoint((record.source, record.video_sha256)) and video_may_exist(record.source):
             seen.update(filter(None, (record.source, record.video_sha256)))
             kept.append(record)
     return kept[::-1]
