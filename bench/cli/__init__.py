@@ -13,7 +13,7 @@ import click
 
 from bench._system.console import print_stderr
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
-from bench._system.portability import configure_output_streams, expand_arguments, join_arguments
+from bench._system.portability import configure_output_streams, expand_arguments, join_arguments, path_encoding_errors
 from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, report, run, score, validate, verify
 from bench.cli import list as list_
 from bench.cli.advice import LateInterrupt
@@ -26,7 +26,14 @@ from bench.config.environment import (
     stop_busy_waiting,
     use_file_backend,
 )
-from bench.errors import BenchError, ConfigError, TerminationHandler, require_supported_platform, storage_errors
+from bench.errors import (
+    BenchError,
+    ConfigError,
+    StoreError,
+    TerminationHandler,
+    require_supported_platform,
+    storage_errors,
+)
 from bench.execution.thread_pools import choose_command_limit
 
 COMMANDS_BY_PURPOSE = {
@@ -81,6 +88,9 @@ def main(arguments: Sequence[str] | None = None) -> None:
     sys.stdout = sys.stdout or Path(os.devnull).open("w")  # noqa: SIM115 - stdout is None after `>&-`
     configure_output_streams()
     prefer_our_packages()
+    from generators.supervision.lost_readers import ignore_lost_readers  # Until now, a user's module could shadow it.
+
+    ignore_lost_readers()
     stop_busy_waiting()
     use_file_backend()
     collect_less_often()
@@ -90,7 +100,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     try:
         # `score` expands wildcards itself, because a pattern also says which videos form a model.
         words = expand_arguments(words, wildcards=words[:1] != ["score"])
-        with storage_errors(), plain_arguments(), termination:
+        with storage_errors(), path_encoding_errors(), plain_arguments(), termination:
             cli.main(args=words, prog_name=_get_program_name(), standalone_mode=False, obj=COMMAND_LINE)
     except click.exceptions.Abort as abort:
         if isinstance(abort.__cause__, EOFError):  # Click takes it for Ctrl-D at a prompt, but no command prompts.
@@ -109,6 +119,11 @@ def main(arguments: Sequence[str] | None = None) -> None:
     except BenchError as error:
         print_stderr(f"error: {error}")
         sys.exit(error.exit_code)
+    except PermissionError as error:
+        if not error.filename:
+            raise
+        print_stderr(f"error: {error.filename}: {error.strerror}. Ask its owner for access, or use another path")
+        sys.exit(StoreError.exit_code)
     except _import_metric_error() as error:
         print_stderr(f"error: {error}")
         sys.exit(ConfigError.exit_code)

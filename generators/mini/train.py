@@ -21,6 +21,7 @@ from types import ModuleType
 import torch
 
 import generators.mini.tasks
+from generators.supervision.lost_readers import ignore_lost_readers
 from generators.training import TrainingTask, train
 
 PACKAGE_DIR = Path(__file__).parent
@@ -56,6 +57,7 @@ def build_parser(program: str, description: str) -> argparse.ArgumentParser:
 
 def train_with_options(make_task: Callable[[], TrainingTask], options: argparse.Namespace) -> None:
     """Create a task on the selected device and train it with the options of `build_parser`, printing the loss."""
+    ignore_lost_readers()
     torch.set_num_threads(options.threads)
     torch.set_default_device(options.device)
     torch.set_float32_matmul_precision("high")  # use TF32 on GPUs that support it

@@ -50,6 +50,7 @@ from generators.streaming_t2v.denoising import (
 from generators.streaming_t2v.network import NetworkConfig, ShortTerm, StreamingNetwork
 from generators.streaming_t2v.training_samples import ClipDataset, EncodedClips, Sample, SampleSource, size_multiple
 from generators.streaming_t2v.training_setup import Clips
+from generators.supervision.lost_readers import ignore_lost_readers
 from generators.training import Recipe, Schedule, StepRandom, check_run_settings, latest_checkpoint, train
 from generators.video_files import VideoFileError
 from generators.weights import MissingWeightsError
@@ -323,6 +324,7 @@ def main(arguments: list[str]) -> None:
 
 
 if __name__ == "__main__":
+    ignore_lost_readers()
     try:
         main(sys.argv[1:])
     except KeyboardInterrupt:

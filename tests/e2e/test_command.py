@@ -1,8 +1,11 @@
-"""Run the command from a user's directory: files that shadow our packages, and shell completion."""
+"""Run the command from a user's directory: shadowed packages, completion, pipes, locales and permissions."""
 
 from __future__ import annotations
 
+import ctypes
+import json
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -11,11 +14,20 @@ import numpy as np
 import pytest
 
 from bench.config.environment import OUR_PACKAGES
+from bench.store.store import Store
 from tests.support.commands import read_counts
 from tests.support.tiny_grid import BRIGHTNESS
+from tests.support.video_files import write_gray_videos
 
 ROOT = Path(__file__).resolve().parents[2]
 SCRIPT = "import sys; sys.argv[0] = 'longvideo-bench'; from bench.cli import main; main()"
+SCORE = "score --metrics flickering --executor serial --no-cache"
+
+SEVERAL_COMMANDS = """
+import sys
+from tests.support.commands import call
+print([call(*line.split()) for line in sys.argv[1:]])
+"""
 
 
 def run(folder: Path, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
@@ -109,3 +121,98 @@ def test_the_shell_completes_commands_and_options(words: str, expected: str, tmp
 def test_completion_script_uses_the_installed_name(tmp_path: Path) -> None:
     output = run(tmp_path, "-c", SCRIPT, _LONGVIDEO_BENCH_COMPLETE="zsh_source")
     assert "#compdef longvideo-bench" in output.stdout
+
+
+def run_commands(*lines, **options):
+    """Run commands in one new process. Return their exit codes and their output."""
+    environment = {**os.environ, "PYTHONPATH": str(ROOT), **options.pop("env", {})}
+    command = [sys.executable, "-c", SEVERAL_COMMANDS, *lines]
+    done = subprocess.run(command, env=environment, capture_output=True, check=False, **options)
+    output = (done.stderr + done.stdout).decode(errors="replace")
+    assert done.returncode == 0, output
+    return json.loads(output.splitlines()[-1]), output
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize(
+    ("line", "unbuffered"),
+    [
+        (f"{SCORE} ours --out out --plugin noisy.py --json all.json", ""),
+        ("compare out out --json - --markdown a.md", "1"),
+    ],
+)
+def test_files_are_written_after_the_reader_of_the_output_is_gone(line, unbuffered, run_command):
+    Path("noisy.py").write_text(f"{BRIGHTNESS}\nprint('loading', flush=True)")
+    run_command(f"{SCORE} --out out", write_gray_videos("ours", [10, 20]))
+    environment = {**os.environ, "PYTHONPATH": str(ROOT), "PYTHONUNBUFFERED": unbuffered}
+    reader, writer = os.pipe()
+    os.close(reader)
+    with os.fdopen(writer, "wb") as pipe:
+        code = subprocess.call([sys.executable, "-c", SCRIPT, *line.split()], stdout=pipe, stderr=pipe, env=environment)
+    assert code == 0
+    assert "flicker" in Path(line.split()[-1]).read_text().lower()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs /dev/full")
+def test_output_that_cannot_be_stored_is_still_an_error():
+    with Path("/dev/full").open("wb") as full:
+        assert subprocess.call([sys.executable, "-c", SCRIPT, "--help"], cwd=ROOT, stdout=full) != 0
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="elsewhere, paths do not depend on the locale")
+@pytest.mark.usefixtures("workdir")
+def test_paths_outside_the_locale_work_or_are_refused_before_any_work():
+    write_gray_videos("modèle", [10, 20])
+    Path("modèle/2.mkv").write_text("Its error quotes the path.")
+    Path("videos.csv").write_text("path\nmodèle/0.mkv\n", encoding="utf-8")
+    codes, output = run_commands(
+        f"{SCORE} modèle --out läufe",
+        "report läufe --out r-ä --bundle ä.zip",
+        "compare läufe läufe --markdown ä.md",
+        f"{SCORE} --manifest videos.csv --out refused",
+        env={"LC_ALL": "C", "PYTHONUTF8": "0"},
+    )
+    assert codes == [1, 0, 0, 2], output
+    assert all(Path(name).is_file() for name in ("r-ä/scores.parquet", "ä.zip", "ä.md"))
+    assert output.count("Set PYTHONUTF8=1") == 1
+    assert not Path("refused/cells").exists()
+
+
+def obey_permissions():
+    """Make the programs that root starts subject to file permissions."""
+    if sys.platform == "linux":
+        drop_from_bounding_set, dac_override, dac_read_search = 24, 1, 2
+        for capability in (dac_override, dac_read_search):
+            ctypes.CDLL(None).prctl(drop_from_bounding_set, capability, 0, 0, 0)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize("private", ["home", "home/theirs/0.mkv"])
+def test_private_videos_keep_their_scores_and_block_nobody(private, run_command):
+    run_command(f"{SCORE} --out team", write_gray_videos("home/theirs", [10, 20]))
+    stored = list(Store("team").records())
+    shutil.copytree("home/theirs", "copy")  # If the private videos counted as deleted, this would be a move.
+    Path("videos.csv").write_text("path,method\nhome/theirs/0.mkv,theirs\nhome/theirs/1.mkv,theirs\n")
+    expected = {
+        f"{SCORE} copy --out team": 0,
+        f"{SCORE} --out team": 0,
+        f"{SCORE} --manifest videos.csv --out team": 4,
+        "report team": 0,
+        "verify team": 4,
+    }
+    Path(private).chmod(0)
+    try:
+        if subprocess.call(["cp", "home/theirs/0.mkv", "probe"], preexec_fn=obey_permissions) == 0:
+            pytest.skip("this user can read every file")
+        codes, output = run_commands(*expected, preexec_fn=obey_permissions)
+    finally:
+        Path(private).chmod(0o700)
+    assert codes == list(expected.values()), output
+    assert "no permission" in output
+    assert "moved" not in output
+    assert list(Store("team").info().methods) == ["theirs", "copy"]
+    assert [record for record in Store("team").records() if record.method == "theirs"] == stored
+    assert "permission" not in run_command("verify team").text

@@ -1,7 +1,6 @@
 """Print the summary of a report at once, and then show the progress of its files on standard error."""
 
 from collections.abc import Collection
-from contextlib import suppress
 
 from rich.console import Console
 
@@ -42,8 +41,7 @@ class TerminalProgress(ReportProgress):
             return
         self.has_summary = True
         self._spinner.stop()  # While it runs, it redirects standard output.
-        with suppress(BrokenPipeError):  # `report | head` must still write the files.
-            print_output(text)
+        print_output(text)
         self._spinner.start()
 
     def show_step(self, name: str, done: int = 0, total: int = 0) -> None:

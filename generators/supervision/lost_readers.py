@@ -1,0 +1,58 @@
+"""Let a command finish its work after the reader of its output is gone, as with `| head` or a closed terminal."""
+
+from __future__ import annotations
+
+import errno
+import io
+import os
+import stat
+import sys
+from typing import TYPE_CHECKING, TextIO
+
+if TYPE_CHECKING:
+    from _typeshed import ReadableBuffer
+
+LOST_READER_ERRNOS = (errno.EPIPE, errno.ECONNRESET, errno.EIO, errno.EINVAL)
+"""The errors of a closed pipe, socket and terminal, and of a closed pipe on Windows."""
+
+
+class _DiscardingOutput(io.FileIO):
+    def write(self, data: ReadableBuffer, /) -> int:
+        try:
+            return super().write(data)
+        except OSError as error:
+            if error.errno not in LOST_READER_ERRNOS:
+                raise
+            return memoryview(data).nbytes
+
+
+def ignore_lost_readers() -> None:
+    """Make standard output and standard error discard what nobody can read. Only a command may call this function.
+
+    It also covers libraries and plugins. A stream that the calling program has replaced stays as it is.
+    """
+    if sys.stdout is sys.__stdout__:
+        sys.stdout = _reopen(sys.stdout)
+    if sys.stderr is sys.__stderr__:
+        sys.stderr = _reopen(sys.stderr)
+
+
+def _reopen(stream: TextIO) -> TextIO:
+    """Return a stream with the same descriptor, encoding and buffering. Files and Windows consoles are left alone."""
+    if not isinstance(stream, io.TextIOWrapper):
+        return stream
+    raw = getattr(stream.buffer, "raw", stream.buffer)  # `python -u` has no buffer in between.
+    if not isinstance(raw, io.FileIO) or stat.S_ISREG(os.fstat(raw.fileno()).st_mode):
+        return stream
+    stream.flush()
+    output = _DiscardingOutput(raw.fileno(), "w", closefd=False)
+    output.name = raw.name
+    reopened = io.TextIOWrapper(
+        output if stream.write_through else io.BufferedWriter(output),
+        encoding=stream.encoding,
+        errors=stream.errors,
+        line_buffering=stream.line_buffering,
+        write_through=stream.write_through,
+    )
+    vars(reopened).update(vars(stream))  # Python adds the attribute `mode`.
+    return reopened
