@@ -175,9 +175,14 @@ def drop_added_defaults(cls: type[Any], settings: Settings) -> Settings:
         >>> drop_added_defaults(Hold, {"chunk": 8, "fade": True})
         {'chunk': 8, 'fade': True}
     """
-    ignored = {field.name for field in dataclasses.fields(cls) if not field.metadata.get(AFFECTS_FRAMES_KEY, True)}
+    ignored = set(list_unkeyed_names(cls))
     ignored |= {name for name, default in get_added_defaults(cls).items() if settings.get(name) == default}
     return {name: value for name, value in settings.items() if name not in ignored}
+
+
+def list_unkeyed_names(cls: type[Any]) -> tuple[str, ...]:
+    """Return the settings that a class marks as unable to change a frame."""
+    return tuple(field.name for field in dataclasses.fields(cls) if not field.metadata.get(AFFECTS_FRAMES_KEY, True))
 
 
 def get_added_defaults(cls: type[Any]) -> dict[str, Any]:

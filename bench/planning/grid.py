@@ -32,7 +32,14 @@ from bench.config.prompt import Prompt, PromptSet
 from bench.config.protocol import get_requirements
 from bench.config.provenance import collect_provenance, current_release
 from bench.config.sections import as_section
-from bench.config.settings import cache_key_settings, construct, drop_added_defaults, resolve_settings, shared_settings
+from bench.config.settings import (
+    cache_key_settings,
+    construct,
+    drop_added_defaults,
+    list_unkeyed_names,
+    resolve_settings,
+    shared_settings,
+)
 from bench.errors import ConfigError
 from bench.failures.policy import decide
 from bench.inputs.prompt_lists import load_prompts
@@ -473,6 +480,7 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         named_metrics=grid.named_metrics,
         folders=grid.folders,
         history=tuple(history),
+        unkeyed_names={method: list_unkeyed_names(methods[method].cls) for method in grid.versions},
         stated_rates={video.path: (video.sha256, video.fps) for video in videos if video.fps and video.sha256},
         unused_sections={
             metric: UnusedSection(msgspec.to_builtins(section), msgspec.to_builtins(as_section(section).own))

@@ -120,6 +120,7 @@ class RunInfo:
         stated_rates: The SHA-256 and the frame rate of each external video whose rate the user has stated, by path.
         locations: The absolute paths that a folder of external videos has had, the latest last.
         unused_sections: The profile's sections for the metrics that `settings` lacks. It is None up to 0.14.0.
+        unkeyed_names: The settings that each method marks as unable to change a frame. It is empty up to 0.19.0.
     """
 
     schema: int
@@ -152,6 +153,7 @@ class RunInfo:
     stated_rates: Mapping[str, tuple[str, Annotated[float, Meta(gt=0)]]] = field(default_factory=dict)
     locations: tuple[Annotated[str, Meta(pattern=r"\A[^\x00]+\Z")], ...] = ()
     unused_sections: Mapping[str, UnusedSection] | None = None
+    unkeyed_names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     @property
     def run_names(self) -> tuple[str, ...]:
@@ -315,6 +317,7 @@ def _merge_models(base: RunInfo, old: RunInfo, new: RunInfo) -> RunInfo:
         former_names={**old.former_names, **new.former_names},
         former_models={**old.former_models, **new.former_models},
         history=_merge_histories(old, new),
+        unkeyed_names={**old.unkeyed_names, **new.unkeyed_names},
     )
 
 

@@ -283,6 +283,14 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
         """Raise ValueError if the pipeline cannot generate a video of this resolution. Planning calls this."""
         check_size(self.pipeline, self.height or height, self.width or width, self.facts)
 
+    def count_clip_frames(self) -> int:
+        """Return the new frames of a call without conditioning, or 0 if one call generates the whole video."""
+        spec = self.facts
+        argument = self.arguments.get(spec.names.get("frames", "num_frames"))
+        num_frames = argument if isinstance(argument, int) else self.num_frames or spec.most_frames
+        drop = spec.drop if isinstance(spec.drop, int) else 0
+        return num_frames - drop if num_frames else 0
+
     def get_native_format(self, height: int, width: int) -> NativeFormat:
         """Return the pipeline's own format in a video of this resolution."""
         argument = self.arguments.get(self.facts.names.get("fps", ""))

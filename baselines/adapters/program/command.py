@@ -282,6 +282,13 @@ class Command:
             num_context = min(segment.first, self._count_context_frames(num_shared))
             self._round_length(segment.stop - segment.first + self.repeated(num_context))
 
+    def count_clip_frames(self) -> int:
+        """Return the new frames of a call without conditioning, or 0 if one call generates the whole video."""
+        if not self.num_frames:
+            return 0
+        num_frames, _ = self._round_length(self.num_frames)
+        return num_frames - self.repeated(0)
+
     def get_native_format(self, height: int, width: int) -> NativeFormat:
         """Return the program's own format in a video of this resolution. Its latest output overrides its settings."""
         output = self._output_format
@@ -340,11 +347,20 @@ class Command:
                 if reader.length == 1:
                     reject_image_sequence(work, fill_placeholders(self.result, values))
                 dropped = f", of which the first {drop} are dropped as repeats" if drop else ""
-                drop_hint = ", or set drop = 0 if all frames are new" if drop else ""
                 raise ValueError(
                     f"{self.argv[0]} generated {reader.length} frames{dropped}, but {num_requested} new frames "
-                    f"were requested: set num_frames or frame_step to match the program{drop_hint}"
+                    f"were requested: {self._advise_on_short_output(drop)}"
                 )
+
+    def _advise_on_short_output(self, drop: int) -> str:
+        drop_hint = ", or set drop = 0 if all frames are new" if drop else ""
+        if self.needs_start or self.num_frames:
+            return f"set num_frames or frame_step to match the program{drop_hint}"
+        length = "the request's num_frames on to the model" if self.serve else "{num_frames} on to the program"
+        return (
+            f"pass {length}, or request a shorter video with --frames{drop_hint}. If the program rounds the length "
+            "down, set frame_step. Setting num_frames to its fixed length joins independent clips"
+        )
 
     def _round_length(self, num_requested: int) -> tuple[int, int]:
         """Return the length of a call that yields at least this many frames, in frames and in latents."""

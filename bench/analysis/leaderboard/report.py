@@ -75,6 +75,8 @@ from bench.analysis.sentences.footnotes import (
 )
 from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.identical_videos import describe_identical_models
+from bench.analysis.sentences.inherited_settings import describe_inherited_settings
+from bench.analysis.sentences.joined_clips import describe_joined_clips
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list
 from bench.analysis.sentences.scope import describe_shortening
@@ -114,7 +116,7 @@ class Report:
         title: The heading of the page. Empty for the name of the run.
         highlight: The method that the figures emphasize, or empty.
         duration_note: The caveat that the videos were cut to their common duration, or empty.
-        warnings: The caveats on identical videos, the protocol and outdated scores, which the scorecard repeats.
+        warnings: The caveats on identical videos, settings, the protocol and outdated scores, also in the scorecard.
         uncut_results: The results before that cut, or None if there was no cut.
         review: The result of the blind review, or None if there are no answers.
         variants: The built-in variants of the paper's models. See `set_variants_apart`.
@@ -571,7 +573,8 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
     if protocol is not None:
         published = protocol_table(protocol, whole_results, report.rows, column_titles)
         warnings = (*published.caveats, *warnings)
-    warnings = (*describe_identical_models(sources), *sources.hidden_notes, *warnings)
+    setting_notes = (*describe_inherited_settings(sources), *describe_joined_clips(common.sources))
+    warnings = (*describe_identical_models(sources), *setting_notes, *sources.hidden_notes, *warnings)
     remarks = [
         *_as_notes([*common.sources.notes, *missing]),
         *_as_notes(describe_detector_agreement(results.records), CUT_DETECTORS),

@@ -265,6 +265,7 @@ def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) ->
         plugins=tuple(dict.fromkeys((*first.plugins, *other.plugins))),
         cells=(*first.cells, *new_cells),
         method_infos={**renamed_infos, **first.method_infos},
+        unkeyed_names={**other.unkeyed_names, **first.unkeyed_names},
         columns=column_order([first.columns, other.columns]),
         former_models={**former_models, **first.former_models},
     )

@@ -13,7 +13,7 @@ from bench._system.containers import group_by
 from bench.config.catalog import CLASS_KEY
 from bench.store.findings.hidden_videos import MAX_NAMED, HiddenVideo, compare_formats, read_format
 from bench.store.records import Record
-from bench.store.run_info import RunInfo, select_video_settings
+from bench.store.run_info import RunInfo, select_video_settings, settings_of_runs
 from bench.store.setting_labels import label_settings
 
 
@@ -27,6 +27,7 @@ class RowDefinition(NamedTuple):
         video_format: The length, resolution and frame rate of the videos.
         is_titled: Whether a report has already added labels to `title`, as in a bundle.
         earlier_titles: The titles that earlier releases gave to a row of hidden videos.
+        stored_name: The model's name in the stored records. The rows of a sweep share it.
     """
 
     method: str
@@ -35,6 +36,7 @@ class RowDefinition(NamedTuple):
     video_format: Mapping[str, float]
     is_titled: bool
     earlier_titles: tuple[str, ...]
+    stored_name: str
 
 
 def define_rows(info: RunInfo, records: Sequence[Record], earlier: Sequence[HiddenVideo]) -> dict[str, RowDefinition]:
@@ -53,9 +55,18 @@ def define_rows(info: RunInfo, records: Sequence[Record], earlier: Sequence[Hidd
             is_titled = method_info is not None and stored.title.startswith(f"{method_info.title} (")
             earlier_titles = video.earlier_titles if video else ()
             definitions[row] = RowDefinition(
-                method, stored.title, settings, formats.get(row, {}), is_titled, earlier_titles
+                method, stored.title, settings, formats.get(row, {}), is_titled, earlier_titles, stored.method
             )
     return definitions
+
+
+def define_merged_rows(info: RunInfo, records: Sequence[Record]) -> dict[str, RowDefinition]:
+    """Define the rows of a bundle of several folders, except those whose name has different settings in two of them."""
+    if not info.merged_runs:
+        return {}
+    by_run = [define_rows(replace(info, settings=settings), records, ()) for settings in settings_of_runs(info)]
+    rows = {name: row for definitions in by_run for name, row in definitions.items()}
+    return {name: row for name, row in rows.items() if all(other.get(name, row) == row for other in by_run)}
 
 
 def add_settings_to_titles(records: Sequence[Record], rows: Mapping[str, RowDefinition]) -> tuple[Record, ...]:
@@ -130,12 +141,17 @@ def _append_labels(title: str, row: RowDefinition, labels: Mapping[str, str], na
     """Append the labels of the named settings to a title, and count the others. No label is repeated."""
     missing = {name: label for name, label in labels.items() if not _has_label(title, label)}
     if row.is_titled:  # A bundle's settings lack the folders that its titles show.
-        missing = {name: label for name, label in missing.items() if not re.search(rf"[( ]{re.escape(name)}=", title)}
+        missing = {name: label for name, label in missing.items() if not shows_setting(title, name)}
     shown = [label for name, label in missing.items() if name in named]
     if not shown:
         return title
     others = [label for name, label in missing.items() if name not in named]
     return f"{title} ({abbreviate([*shown, *others], len(shown))})"
+
+
+def shows_setting(title: str, name: str) -> bool:
+    """Return whether a title contains a value of a setting."""
+    return re.search(rf"[( ]{re.escape(name)}=", title) is not None
 
 
 def _has_label(title: str, label: str) -> bool:

@@ -10,6 +10,7 @@ from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.analysis.sentences.caveats import Scoring, write_warnings
 from bench.analysis.sentences.footnotes import explain_flags
+from bench.analysis.sentences.joined_clips import predict_joined_clips
 from bench.analysis.sentences.scope import describe_toy_weights
 from bench.config.settings import resolve_key_settings
 from bench.planning.grid import empty_record, run_info
@@ -33,6 +34,7 @@ def predict_warnings(work: PreparedWork) -> Iterator[str]:
     if any(row.is_toy and row.ok for row in rows):
         yield describe_toy_weights(rows, planned.metrics, scoring.attempted)
     yield from write_warnings(rows, planned.metrics, results.records, scoring, advise=True)
+    yield from predict_joined_clips(work.grid, work.catalog)
     rows = [replace(row, flags=tuple(flag for flag in row.flags if flag.kind in METHOD_FLAGS)) for row in rows]
     # The note of a baseline or of the ground truth only explains its row in the table.
     flagged = [row for row in rows if row.method in work.grid.methods and not row.reference_note]

@@ -5,14 +5,13 @@ import shutil
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import fields
 from pathlib import Path
 from typing import Any
 
 from baselines.adapters.program.installation import select_interpreter
 from bench._system.console import count_noun, escape_text
 from bench.config.profile import Settings
-from bench.config.settings import AFFECTS_FRAMES_KEY, OFFLOAD
+from bench.config.settings import OFFLOAD, list_unkeyed_names
 from bench.errors import CorruptFileError
 from bench.planning.grid import Grid
 from bench.store.records import Record
@@ -29,8 +28,8 @@ IGNORED_SETTINGS = re.compile(
 
 def select_unkeyed_settings(cls: type[Any], settings: Settings) -> dict[str, str]:
     """Return the value of `Record.unkeyed_settings` for a method's new videos. Secrets are hidden."""
-    names = [field.name for field in fields(cls) if not field.metadata.get(AFFECTS_FRAMES_KEY, True)]
-    names = [name for name in (*names, OFFLOAD, "weights_dir") if not IGNORED_SETTINGS.fullmatch(name)]
+    unkeyed = (*list_unkeyed_names(cls), OFFLOAD, "weights_dir")
+    names = [name for name in unkeyed if not IGNORED_SETTINGS.fullmatch(name)]
     return {name: str(value) for name, value in redact_settings(settings).items() if name in names}
 
 

@@ -34,6 +34,7 @@ from bench.analysis.sentences.footnotes import (
     select_notes,
 )
 from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations
+from bench.analysis.sentences.joined_clips import describe_joined_clips
 from bench.analysis.temporal.windows import column_metric
 from bench.reporting.tables.display import (
     arrange_for_display,
@@ -352,6 +353,7 @@ def _list_caveats(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     if report.shortening_note:
         sentences += [report.shortening_note, *report.describe_uncut(layout.columns)]
     sentences += explain_excused_degradation(report.rows, layout.columns)
+    sentences += describe_joined_clips(report.results.sources)
     sentences += write_caveats(report.rows, layout.columns, report.results.records, advise=False)
     for sentence in sentences:
         if sentence[:1].islower():  # It starts with a model's name, which must keep its spelling.

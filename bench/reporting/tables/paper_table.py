@@ -22,6 +22,7 @@ from bench.analysis.sentences.footnotes import (
     explain_excused_degradation,
 )
 from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations
+from bench.analysis.sentences.joined_clips import describe_joined_clips
 from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.outcomes import count_first_failures
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
@@ -294,6 +295,7 @@ def _list_caveats(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
         describe_toys(report.rows, columns, report.results.records),
         describe_mawe_deviations(columns, report.results.records),
         report.shortening_note,
+        *describe_joined_clips(report.results.sources),
         *list_skipped_checks(report.rows, columns, report.results.records),
         *warn_of_unreadable_prompts(columns, report.results.records, advise=False),
         *report.describe_uncut(columns),

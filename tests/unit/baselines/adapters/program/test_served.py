@@ -133,7 +133,7 @@ def test_loading_counts_toward_the_first_video_without_a_ready_message(tmp_path:
         ("spam", 'timed out after 1 s without printing {"done": true}', 1),
         ("odd", "sent \"frames\": 'many'", 1),
         ("refuse", r"reported an error \(no such word\)", 1),
-        ("short", "generated 19 frames, but 20 new frames were requested: set num_frames", 3),
+        ("short", "generated 19 frames, but 20 new frames were requested: pass the request's num_frames", 3),
         ("more", "reported 20 frames, but its output has 21", 3),
     ],
 )

@@ -1,0 +1,72 @@
+"""Name the programs and pipelines that are called several times per video, although they take no frames.
+
+Each call starts from the prompt alone, so the cuts between the clips come from the setup and not from the model.
+"""
+
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+
+from baselines.adapters.diffusers_pipeline.method import DiffusersVideo, continues_start
+from baselines.adapters.program.command import Command
+from bench._system.console import join_words
+from bench.analysis.inline_code import without_backticks
+from bench.analysis.records.sources import Sources
+from bench.analysis.sentences.names import format_range
+from bench.config.catalog import Catalog
+from bench.config.profile import Settings
+from bench.config.settings import construct
+from bench.planning.grid import Grid
+from bench.store.records import Record
+from bench.store.run_info import is_program
+
+
+def predict_joined_clips(grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield the sentences of `describe_joined_clips` for the planned videos."""
+    counts = {}
+    for name, settings in grid.methods.items():
+        cls = catalog.methods[name].cls
+        if not issubclass(cls, Command | DiffusersVideo) or name in grid.unsupported_sizes:
+            continue
+        adapter = construct(cls, settings, name)
+        if not adapter.needs_start and (clip_frames := adapter.count_clip_frames()) > 0:
+            counts[grid.titles[name]] = [math.ceil(grid.profile.video.num_frames / clip_frames)]
+    return _describe_counts(counts)
+
+
+def describe_joined_clips(run: Sources) -> Iterator[str]:
+    """Yield a sentence for each number of independent clips that the finished videos of some models consist of."""
+    counts = defaultdict(list)
+    methods = {method for method in run.definitions if _is_unconditioned_adapter(run.definitions[method].settings)}
+    for record in run.records:
+        if record.method in methods and record.status == "ok":
+            counts[record.title].append(_count_clips(record, run.definitions[record.method].settings))
+    return _describe_counts(counts)
+
+
+def _is_unconditioned_adapter(settings: Settings) -> bool:
+    is_pipeline = settings.keys() >= {"pipeline", "takes", "frame_step"}
+    return (is_pipeline or is_program(settings)) and not continues_start(settings)
+
+
+def _count_clips(record: Record, settings: Settings) -> int:
+    """Count the calls behind a video's frames. A report may have shortened the video."""
+    if not settings.get("serve"):
+        return len(record.seams) + 1
+    # A served program also reports the seams within a call.
+    clip_frames = record.calls[0].request.get("new_frames") if record.calls else None
+    if record.has_unscored_frames and isinstance(clip_frames, int) and clip_frames > 0:
+        return min(len(record.calls), math.ceil(record.num_frames / clip_frames))
+    return max(1, len(record.calls))
+
+
+def _describe_counts(counts_by_title: Mapping[str, Sequence[int]]) -> Iterator[str]:
+    titles_by_count = defaultdict(list)
+    for title, counts in counts_by_title.items():
+        if max(counts) > 1:
+            titles_by_count[format_range(str(min(counts)), str(max(counts)))].append(without_backticks(title))
+    for count, titles in titles_by_count.items():
+        yield (
+            f"Each video of {join_words(titles)} joins {count} independent clips, generated without conditioning "
+            "frames. The joins can count as cuts."
+        )
