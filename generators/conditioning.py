@@ -12,13 +12,13 @@ Example:
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable
 from copy import deepcopy
 from dataclasses import dataclass
 
 import numpy as np
 
+from generators._compat.conditioning import accepts_frames_and_start, prefer_later_base
 from generators.api import Frames, InitialChunk
 from generators.native_format import content_box
 
@@ -28,14 +28,6 @@ ConditioningEditor = Callable[[Frames], Frames]
 
 class ConditioningMixin:
     """The base class of the models that condition each chunk on the last frames of the video."""
-
-    def __init_subclass__(cls, **options: object) -> None:
-        """Keep the default `prepare_conditioning` from hiding that of a later base, as in `class A(Svd, Helpers)`."""
-        super().__init_subclass__(**options)
-        name = "prepare_conditioning"
-        owners = [base for base in cls.__mro__ if name in vars(base)]
-        if owners[0] is ConditioningMixin and len(owners) > 1:
-            setattr(cls, name, vars(owners[1])[name])
 
     def prepare_conditioning(self, frames: Frames, start: InitialChunk) -> Frames:
         """Change the frames that condition the next chunk, and return them as uint8 [T, H, W, 3].
@@ -53,34 +45,16 @@ class ConditioningMixin:
         """
         return frames
 
+    def __init_subclass__(cls, **options: object) -> None:
+        super().__init_subclass__(**options)
+        prefer_later_base(cls, default_owner=ConditioningMixin)
+
 
 @dataclass(frozen=True)
 class LengthenedChunk(InitialChunk):
     """A first chunk that a model has lengthened to fill its conditioning. An override gets the `original`."""
 
     original: InitialChunk
-
-
-def accepts_frames_and_start(function: Callable[..., object]) -> bool:
-    """Return whether a bound method has the parameters of `prepare_conditioning`.
-
-    Models written before 0.19.0 may have an unrelated helper of that name, which must not be called. The name of the
-    second parameter tells them apart. An unused one may be written `_start` or `_`. A default such as 0 shows that
-    `start` is not the first chunk.
-
-    Example:
-        >>> accepts_frames_and_start(lambda clip, start: clip), accepts_frames_and_start(lambda frames, seed: frames)
-        (True, False)
-        >>> accepts_frames_and_start(lambda frames, start=0: frames[start:])
-        False
-    """
-    try:
-        signature = inspect.signature(function)
-        *_, name = signature.bind(None, None).arguments
-    except TypeError:
-        return False
-    default = signature.parameters[name].default
-    return name in ("start", "_start", "_") and (default is None or default is inspect.Parameter.empty)
 
 
 def build_editor(model: object, start: InitialChunk, height: int, width: int) -> ConditioningEditor | None:

@@ -22,8 +22,9 @@ from bench.config.profile import Profile
 from bench.config.sections import Settings, inherit_section
 from bench.config.settings import construct, shared_settings
 from bench.config.typed_values import get_defaults, read_section
+from generators._compat.conditioning import accepts_frames_and_start
 from generators.api import list_parent_methods
-from generators.conditioning import ConditioningMixin, accepts_frames_and_start
+from generators.conditioning import ConditioningMixin
 from generators.supervision.redaction import redact_settings
 
 
