@@ -109,7 +109,9 @@ def _score_by_shared_rules(records: Sequence[Record], load: Callable[[Record], R
     failures = {}
     for index, record in enumerate(records):
         if record.status == "ok" and stated_rate(record):
-            failures[index] = find_failures(to_scored_video(load(record)))
+            video = to_scored_video(load(record))
+            if any(FAILURE_KINDS[check].can_check(video) for check in MAIN_CHECKS):  # No other video gets a value.
+                failures[index] = find_failures(video)
     own_failures = _select_by_main_check(failures)
 
     intact = {index: found for index, found in own_failures.items() if BROKEN not in found.first_frames}

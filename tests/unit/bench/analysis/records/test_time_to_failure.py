@@ -1,6 +1,7 @@
 """The scorecard follows the first failure of any kind, and names its cause."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -26,7 +27,8 @@ from metrics.stability import accuracy
 from metrics.stability.degradation import Degradation
 from metrics.stability.severity import build_series
 from tests.support.reports import make_report, make_sources
-from tests.support.sample_run import FPS, NUM_FRAMES, write_video
+from tests.support.sample_run import FPS, NUM_FRAMES, PROMPTS, write_video
+from tests.support.sample_run import record as make_record
 from tests.support.series.stillness import stillness
 from tests.support.stable_runs import stability_report, stability_run, stability_scores
 
@@ -68,6 +70,15 @@ def test_coarse_keyframes_are_not_recurring_cuts(correlation, expected):
     scores = stillness(900, cuts=(250, 500, 750))
     scores["stillness"].series["correlation"] = [correlation] * 899
     assert find_failures(ScoredVideo(scores, 900, fps=25.0)).first_frames == expected
+
+
+@pytest.mark.parametrize(("scores", "num_searches"), [(CLEAN, 1), (stillness(), 0)], ids=["column", "no column"])
+def test_a_video_is_searched_for_failures_at_most_once(scores, num_searches, monkeypatch):
+    search = Mock(wraps=find_failures)
+    monkeypatch.setattr("bench.analysis.records.time_to_failure.find_failures", search)
+    metrics, records = add_time_to_failure((), [make_record("ours", PROMPTS[0], 0.0, scores=scores)])
+    add_time_to_failure(metrics, records)
+    assert search.call_count == len(metrics) == num_searches
 
 
 def test_recurring_cuts_are_dated_alike_wherever_the_video_ends():
