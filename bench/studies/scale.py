@@ -4,10 +4,12 @@ The runs consist of copies of the published records of five models, whose videos
 files, so reports have no previews. To measure another release in the same sitting, pass its tree with `--source`.
 
 `--resumed` measures a `score` command that has nothing left to do. It needs video files, so it uses copies of ten tiny
-videos. `--planned` measures a dry run.
+videos. `--planned` measures a dry run. `--models` measures each plot of a sweep, whose values are copies of the
+published toy models. It always uses this source tree.
 
 Example:
     $ python -m bench.studies.scale --videos 65 650 4730 --resumed 10000 --planned 100000
+    $ python -m bench.studies.scale --models 9 90
 """
 
 from __future__ import annotations
@@ -15,22 +17,34 @@ from __future__ import annotations
 import argparse
 import shutil
 import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
-from itertools import cycle
+from itertools import cycle, pairwise
+from operator import attrgetter
 from pathlib import Path
 
 import pandas as pd
 
+from bench._system.containers import group_by
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.report import Report, build_full_report
+from bench.analysis.leaderboard.timelines import summarize_time_windows
+from bench.analysis.records.sources import Sources
 from bench.config.prompt import Prompt, serialize_prompt
 from bench.inputs.collection import collect
 from bench.planning.grid import run_info
 from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
+from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
+from bench.reporting.folder import ReportFolder
+from bench.reporting.write import draw_plots
 from bench.store.bundles import open_records
 from bench.store.external_videos import video_digest
 from bench.store.files import make_folders
 from bench.store.json_files import nan_to_none
-from bench.store.records import Record, append_checksum, serialize_record, write_record
+from bench.store.records import ChunkTime, Record, append_checksum, serialize_record, write_record
 from bench.store.store import Store
 from bench.studies.report_speed import SOURCE_TREE, Usage, measure_command, measure_megabytes
 from bench.studies.speed import moving_texture
@@ -38,6 +52,7 @@ from bench.validation.invariances import write_h264
 from bench.validation.markdown import markdown_table
 
 FIVE_MODELS = SOURCE_TREE / "results" / "published" / "five-models.zip"
+TOY_MODELS = FIVE_MODELS.with_name("mini-50.zip")
 
 PLACEHOLDER = "NUMBER_OF_THE_COPY"
 
@@ -45,6 +60,9 @@ NUM_TINY_MODELS = 10
 NUM_SEEDS = 5
 TINY_FRAMES = 64
 TINY_SIDE = 64
+
+SWEEP_METHODS = ("streaming_t2v", "svd", "seine")
+NUM_SWEEP_PROMPTS = 3
 
 
 def replicate_run(original: Store, run: Path, videos: int) -> Store:
@@ -147,6 +165,64 @@ def measure_planning(folder: Path, videos: int, source: Path) -> Usage:
     return measure_command(["-m", "bench", "run", *options, "--dry-run"], source)
 
 
+def build_sweep(original: Store, num_models: int) -> Report:
+    """Return a report on copies of `SWEEP_METHODS`. Each chunk gets a time, so that the speed is plotted too."""
+    info = original.info()
+    prompts = info.prompts[:NUM_SWEEP_PROMPTS]
+    templates = group_by([record for record in original.records() if record.prompt in prompts], attrgetter("method"))
+    records, method_infos = [], {}
+    for value, method in zip(range(num_models), cycle(SWEEP_METHODS)):
+        name, title = f"sweep_{value}", f"Sweep (x={value})"
+        method_infos[name] = replace(info.method_infos[method], name=name, title=title)
+        for record in templates[method]:
+            key = f"{name}-{record.key}"
+            chunks = tuple(ChunkTime(frames=stop - start, seconds=stop / 10) for start, stop in pairwise(record.seams))
+            records.append(replace(record, key=key, method=name, title=title, video_sha256=key, chunks=chunks))
+    cells = tuple(f"{record.method}/{record.key}" for record in records)
+    info = replace(info, methods=tuple(method_infos), method_infos=method_infos, prompts=prompts, cells=cells)
+    places = {record.key: (original, record) for record in records}
+    return build_full_report(Sources(info, tuple(records), places), ReportOptions())
+
+
+class TimedFolder(ReportFolder):
+    """A report folder that records each file's size, and the CPU time since the previous file."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(path)
+        self.costs: list[dict[str, object]] = []
+        self._previous_time = time.process_time()
+
+    @contextmanager
+    def replacing(self, name: str) -> Iterator[Path]:
+        with super().replacing(name) as temporary:
+            yield temporary
+        path, now = self.path / name, time.process_time()
+        self.costs.append({"plot": path.stem, "kB": path.stat().st_size / 1000, "s": now - self._previous_time})
+        self._previous_time = now
+
+
+def measure_plots(report: Report, path: Path) -> pd.DataFrame:
+    """Return the size and the drawing time of each plot, summed over its file formats."""
+    windows = summarize_time_windows(report.results)
+    _ = report.summary, report.scorecard, report.model_events  # These are computed on first use, which is not drawing.
+    if report.table_1 is not None:
+        _ = report.table_1.curves.points
+    folder = TimedFolder(path)
+    draw_plots(report, {TIME_WINDOWS_FILE: windows}, folder)
+    costs = pd.DataFrame(folder.costs).groupby("plot").sum()
+    costs.loc["all"] = costs.sum()
+    return costs
+
+
+def compare_sweeps(folder: Path, few: int, many: int) -> pd.DataFrame:
+    """Return the costs of each plot for two numbers of models, and their ratios."""
+    original = open_records(str(TOY_MODELS))
+    measure_plots(build_sweep(original, 1), folder / "warm-up")  # loads Matplotlib and its fonts
+    small, large = (measure_plots(build_sweep(original, count), folder / f"sweep-{count}") for count in (few, many))
+    ratios = (large / small).add_suffix(", ratio")
+    return pd.concat([small.add_suffix(f", {few}"), large.add_suffix(f", {many}"), ratios], axis=1).round(1)
+
+
 def main() -> None:
     """Print the measurements as a Markdown table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -155,7 +231,12 @@ def main() -> None:
     parser.add_argument("--source", type=Path, default=SOURCE_TREE, help="default: this source tree")
     parser.add_argument("--resumed", type=int, help="number of videos in the repeated `score`")
     parser.add_argument("--planned", type=int, help="number of videos in the dry run")
+    parser.add_argument("--models", type=int, nargs=2, help="measure only the plots, for two numbers of models")
     options = parser.parse_args()
+    if options.models:
+        with tempfile.TemporaryDirectory() as scratch:
+            print(markdown_table(compare_sweeps(Path(scratch), *options.models)))
+        return
     original = open_records(options.records)
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch)

@@ -38,7 +38,8 @@ def _lay_out(labels: Mapping[str, str], width: float, label_width: float, highli
         entry_widths.append(SAMPLE_WIDTH + measure_text(wrapped[method], is_bold=is_bold))
 
     num_columns = 1
-    for count in range(2, len(labels) + 1):
+    max_columns = min(len(labels), int(width / SAMPLE_WIDTH))
+    for count in range(2, max_columns + 1):
         if sum(column.max() for column in np.array_split(entry_widths, count)) <= width:
             num_columns = count
     entry_heights = [LINE_HEIGHT * count_lines(label) + ENTRY_GAP for label in wrapped.values()]

@@ -58,7 +58,7 @@ class ModelPlot:
     Attributes:
         figure: The Matplotlib figure.
         panels: The axes of each model, by method. Overlaid models have the same axes.
-        axes: The axes whose scales, limits, ticks and x label apply to all models.
+        axes: The axes whose y scale, limits, ticks and x label apply to all models.
         styles: The style of each model's line, by method.
     """
 
@@ -105,6 +105,7 @@ class ModelPlot:
             marked = list(range(np.size(y)))
         drawstyle = "steps-post" if is_stepped else "default"
         self._lines += self.panels[method].plot(x, y, drawstyle=drawstyle, markevery=marked, **self.styles[method])
+        self.axes.autoscale(enable=None)  # Refit the limits, also if the line is in another panel.
 
     def draw_band(
         self, method: str, x: ArrayLike, low: ArrayLike, high: ArrayLike, *, is_stepped: bool = False
@@ -118,6 +119,7 @@ class ModelPlot:
         opacity = 0.06 if is_beside_highlight else 0.14
         color = self.styles[method]["color"]
         self.panels[method].fill_between(x, low, high, step=step, color=color, alpha=opacity, linewidth=0)
+        self.axes.autoscale(enable=None)
 
     def save(self, stem: str, text: str, data: str, folder: ReportFolder) -> SavedFigure:
         """Save the plot as SVG and PDF. See `save_figure` for the arguments."""

@@ -1,6 +1,7 @@
 """Plot many models as small multiples: a panel per model, with the other models in gray, on shared axes.
 
-The margins are computed from the font size. Matplotlib's layout engines would take longer than the drawing.
+The margins are computed from the font size. Matplotlib's layout engines would take longer than the drawing. Its
+`sharex` and `sharey` are not used either, because each change to one panel would update all pairs of panels.
 """
 
 from __future__ import annotations
@@ -8,6 +9,8 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
+
+import numpy as np
 
 from bench.reporting.figures.labels import count_lines, measure_widest_word, wrap_label
 from bench.reporting.figures.style import (
@@ -26,6 +29,9 @@ if TYPE_CHECKING:
     from matplotlib.lines import Line2D
 
 OTHERS_COLOR = "#c3cad4"
+
+MAX_GRAY_MODELS, GRAY_SAMPLE_SIZE = 20, 8
+"""With more models than the maximum, only a sample is drawn in gray, so that the figure grows linearly."""
 
 PANELS_PER_COLUMN_WIDTH = (3, 2, 1)
 """The first of these counts applies at which no word of a title has to break."""
@@ -49,7 +55,7 @@ class SmallMultiples:
 
     Attributes:
         panels: The axes by method.
-        shared_axes: The first panel. Its scales, limits, ticks and x label apply to all panels.
+        shared_axes: The first panel. Its y scale, limits, ticks and x label apply to all panels after `finish`.
     """
 
     def __init__(self, labels: Mapping[str, str], title: str, unit: str, highlight: str) -> None:
@@ -63,11 +69,14 @@ class SmallMultiples:
 
         heading = wrap_label(title, width - 0.05, size=TITLE_SIZE, is_bold=True)
         heading_height = TITLE_LINE_HEIGHT * count_lines(heading)
-        top_margin = heading_height + (LINE_HEIGHT if unit else 0) + ROW_GAP
+        notes = [escape_label(unit)] if unit else []
+        if len(labels) > MAX_GRAY_MODELS:
+            notes.append("gray: a sample of the other models")
+        top_margin = heading_height + LINE_HEIGHT * len(notes) + ROW_GAP
         height = top_margin + num_rows * (titles_height + PANEL_HEIGHT + ROW_GAP) - ROW_GAP + BOTTOM_MARGIN
         self.figure = create_figure(width, height)
         self.figure.text(0.01, 1 - 0.02 / height, heading, size=TITLE_SIZE, weight="bold", va="top")
-        self.figure.text(0.01, 1 - (0.02 + heading_height) / height, escape_label(unit), color=NOTE_COLOR, va="top")
+        self.figure.text(0.01, 1 - (0.02 + heading_height) / height, "\n".join(notes), color=NOTE_COLOR, va="top")
         grid = self.figure.add_gridspec(
             num_rows,
             num_columns,
@@ -79,21 +88,24 @@ class SmallMultiples:
         )
         self.panels: dict[str, Axes] = {}
         for index, (method, text) in enumerate(titles.items()):
-            first = next(iter(self.panels.values()), None)
-            axes = self.figure.add_subplot(grid[index], sharex=first, sharey=first)
+            axes = self.figure.add_subplot(grid[index])
             axes.set_title(text, size=FONT_SIZE, weight="bold" if method == highlight else "normal", pad=2.5)
             # Ticks take most of the drawing time, so only the outer panels have them.
             axes.yaxis.set_visible(index % num_columns == 0)
             axes.xaxis.set_visible(index + num_columns >= len(titles))
             self.panels[method] = axes
         self.shared_axes = self.figure.axes[0]
+        for axes in self.panels.values():  # The data of every panel extends the same bounding box.
+            axes.dataLim = self.shared_axes.dataLim
+            axes.ignore_existing_data_limits = False
         self.shared_axes.locator_params(axis="x", nbins=3)
         self.shared_axes.locator_params(axis="y", nbins=4, min_n_ticks=3)
 
     def finish(self, lines: Sequence[Line2D]) -> None:
         """Fit the axes, and add the other models to each panel. `lines` has each model's line."""
         self._fit_y_axis()
-        self._draw_others(lines)
+        self._copy_shared_axes()
+        self._draw_others(lines if len(self.panels) <= MAX_GRAY_MODELS else self._sample_models(lines))
         self.shared_axes.xaxis.label.set_visible(False)
         self.figure.supxlabel(self.shared_axes.get_xlabel(), y=0.04 / self.figure.get_figheight())
 
@@ -101,15 +113,33 @@ class SmallMultiples:
         """Fit the y axis to the lines, because one wide confidence band would flatten them all. Then fit the margin."""
         from matplotlib.transforms import Bbox
 
+        self.shared_axes.dataLim.set_points(Bbox.null().get_points())
         for axes in self.panels.values():
-            axes.dataLim.set_points(Bbox.null().get_points())
             for line in axes.lines:
                 if line.get_transform() is axes.transData:
                     axes.update_datalim(line.get_xydata())
-            axes.set_ymargin(0.1)
+        self.shared_axes.set_ymargin(0.1)
         labels = self.shared_axes.get_yticklabels()
         label_width = max((label.get_window_extent().width for label in labels), default=0.0) / self.figure.dpi
         self.figure.subplots_adjust(left=(label_width + 0.08) / self.figure.get_figwidth())
+
+    def _copy_shared_axes(self) -> None:
+        """Give every panel the y scale, the limits and the ticks of the first one."""
+        first, *others = self.panels.values()
+        for axes in others:
+            axes.set_xlim(first.get_xlim())
+            axes.set_ylim(first.get_ylim())
+            axes.set_yscale(first.get_yscale())
+            for axis, original in ((axes.xaxis, first.xaxis), (axes.yaxis, first.yaxis)):
+                axis.major, axis.minor = original.major, original.minor
+
+    def _sample_models(self, lines: Sequence[Line2D]) -> list[Line2D]:
+        """Return the lines of `GRAY_SAMPLE_SIZE` models, evenly spaced from the first panel with values to the last."""
+        with_values = {line.axes for line in lines if np.isfinite(line.get_ydata(orig=False)).any()}
+        panels = [axes for axes in self.panels.values() if axes in with_values]
+        positions = np.linspace(0, len(panels) - 1, min(GRAY_SAMPLE_SIZE, len(panels)))
+        sampled = {panels[round(position)] for position in positions}
+        return [line for line in lines if line.axes in sampled]
 
     def _draw_others(self, lines: Sequence[Line2D]) -> None:
         """Copy each line into the background of all other panels."""

@@ -21,6 +21,7 @@ from bench.config.catalog import find_plugins
 from bench.reporting import write_report
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.saving import save_figure
+from bench.reporting.figures.small_multiples import SmallMultiples
 from bench.reporting.figures.style import COLORS, create_figure, report_style
 from bench.reporting.figures.timelines import draw_timelines
 from bench.reporting.folder import ReportFolder
@@ -75,6 +76,35 @@ def test_markers_are_placed_on_points_that_have_a_value(data: Report, tmp_path: 
     plot.draw_line("beta", range(60), [math.nan] * 60)
     plot.save("curves", "", "", ReportFolder(tmp_path))
     assert [line.get_markevery() for line in plot.axes.get_lines()] == [[7, 8, 13], []]
+
+
+@pytest.mark.parametrize(
+    ("num_models", "gray_levels", "note"),
+    [(20, range(1, 20), "px"), (23, range(1, 23, 3), "px\ngray: a sample of the other models")],
+)
+def test_more_than_twenty_models_get_only_a_sample_in_gray(num_models: int, gray_levels: range, note: str) -> None:
+    grid = SmallMultiples({f"m{index}": "M" for index in range(num_models)}, "Title", "px", "")
+    levels = [math.nan, *range(1, num_models)]
+    panels = dict(zip(levels, grid.panels.values(), strict=True))
+    grid.finish([axes.plot([level, level])[0] for level, axes in panels.items()])
+    assert note in [text.get_text() for text in grid.figure.texts]
+    for level, axes in panels.items():
+        (others,) = axes.collections
+        assert {line[0, 1] for line in others.get_segments() if len(line)} == set(gray_levels) - {level}
+
+
+def test_all_panels_fit_the_data_of_all_models(data: Report, tmp_path: Path, blank_figures: None) -> None:
+    plot = ModelPlot(data, {"alpha": "Alpha", "beta": "Beta"}, "", "", "", needs_panels=True)
+    plot.draw_line("alpha", [0, 10], [1, 10])
+    plot.draw_band("alpha", [0, 10], [1, 10], [1, 1e20])
+    assert plot.axes.get_xlim() == (-0.5, 10.5)
+    plot.draw_line("beta", [0, 100], [10, 1e10])
+    plot.axes.set_xlim(left=0)
+    plot.axes.set(xticks=[0, 70], yscale="log")
+    plot.save("curves", "", "", ReportFolder(tmp_path))
+    for axes in plot.panels.values():
+        assert (axes.get_xlim(), list(axes.get_xticks()), axes.get_yscale()) == ((0, 105), [0, 70], "log")
+        assert axes.get_ylim() == pytest.approx((0.1, 1e11))
 
 
 def test_blank_figures_still_raise_the_errors_of_drawing(tmp_path: Path, blank_figures: None) -> None:
