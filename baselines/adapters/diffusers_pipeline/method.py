@@ -51,6 +51,7 @@ from baselines.adapters.output_size import SizeRestorer
 from baselines.autoregressive import continue_video
 from baselines.padding import unletterbox
 from generators.api import Frames, InitialChunk, Request, method_class
+from generators.attention_processors import watch_processors
 from generators.conditioning import ConditioningEditor, ConditioningMixin, build_editor
 from generators.frames import to_frames
 from generators.load_times import loading_weights
@@ -241,7 +242,7 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
         components = self._pipeline.components
         for name in ("unet", "transformer", "transformer_2"):
             if components.get(name) is not None:
-                return expose_weights(components[name])
+                return watch_processors(expose_weights(components[name]))
         raise ValueError(f"{self.pipeline} has no unet or transformer. Its components are {', '.join(components)}")
 
     def draw(self, request: Request) -> InitialChunk:
@@ -368,7 +369,7 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
     @loading_weights()
     def _pipeline(self) -> Any:
         cls = find_pipeline_class(self.pipeline)
-        folder = resolve_weights(self.weights, self.weights_dir, self.revision)
+        folder = resolve_weights(self.weights, self.weights_dir, self.revision, replaced=self.parts)
         part_folders = {name: resolve_weights(location, self.weights_dir) for name, location in self.parts.items()}
         for name, path in part_folders.items():
             check_part_folder(name, path)
