@@ -34,7 +34,7 @@ def list_row_formulas(results: Results, rows: Sequence[MetricComparison]) -> dic
     return formulas
 
 
-def keep_only_loss(added: MetricComparison, rows: Sequence[MetricComparison]) -> MetricComparison:
+def fail_only_on_significant_loss(added: MetricComparison, rows: Sequence[MetricComparison]) -> MetricComparison:
     """Return the added row, which fails only for a significant loss. The row `mawe` answers for missing scores.
 
     A margin on `mawe` accepts the same fraction of the old mean in the added row, whose unit is another one.

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -42,8 +42,8 @@ from bench.analysis.regression.broken_videos import (
 )
 from bench.analysis.regression.formulas import (
     describe_formulas,
+    fail_only_on_significant_loss,
     find_other_formula,
-    keep_only_loss,
     list_row_formulas,
 )
 from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
@@ -191,44 +191,99 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     Raises:
         ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
-    whole_videos = with_time_to_failure(versions, paired=True)
-    versions = runs.cut_to_common_duration(whole_videos)
-    results = Results(add_derived_metrics(with_formula_scores(versions, is_requested=True)))
+    aligned = _align_versions(versions)
+    tests = _test_versions(aligned, options)
+    notes = _collect_notes(aligned, tests, options)
+
+    results = aligned.results
+    return replace(
+        assemble_comparison(results, tests.rows, notes),
+        checks_prompt_following=_checks_prompt_following(tests.rows, options),
+        overview=build_overview(results),
+        length_note=aligned.length_note,
+        rules_notes=aligned.rules_notes,
+        formula_notes=tests.formula_notes,
+        formulas=list_row_formulas(results, tests.rows),
+        added_formula=tests.added_formula,
+    )
+
+
+class _AlignedVersions(NamedTuple):
+    """Two versions whose paired videos have the same duration and the same checks for failures.
+
+    `truncated` is the result of `_describe_truncated_videos`. `VersionComparison` documents the notes.
+    """
+
+    results: Results
+    rules_notes: tuple[str, ...]
+    length_note: str = ""
+    truncated: tuple[str, ...] = ()
+
+
+class _TestResults(NamedTuple):
+    """The rows of a comparison, and the notes that explain which were tested and how."""
+
+    rows: Sequence[MetricComparison]
+    added_formula: str
+    omission_notes: Sequence[str]
+    no_gain_note: str
+    formula_notes: tuple[str, ...]
+
+
+def _align_versions(versions: Sources) -> _AlignedVersions:
+    """Cut each pair of videos to its common duration, and add the scores that are derived from the stored ones."""
+    whole = with_time_to_failure(versions, paired=True)
+    cut = runs.cut_to_common_duration(whole)
+    results = Results(add_derived_metrics(with_formula_scores(cut, is_requested=True)))
     runs.pair_videos(results)  # raises if the versions have no video in common
-    selected, notes = drop_unusable(results, choose_metrics(results, options), options.named)
+    rules_notes = tuple(list_limiting_scores(results.sources))
+    if cut is whole:
+        return _AlignedVersions(results, rules_notes)
+    truncated = _describe_truncated_videos(Results(whole))
+    return _AlignedVersions(results, rules_notes, length_note=cut.notes[0], truncated=truncated)
+
+
+def _test_versions(aligned: _AlignedVersions, options: CompareOptions) -> _TestResults:
+    """Test the selected metrics, then the other formula of MAWE, and then each kind of failure."""
+    results = aligned.results
+    selected, omission_notes = drop_unusable(results, choose_metrics(results, options), options.named)
     if not selected:
-        raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *notes)))
+        raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *omission_notes)))
     no_gain_note = _explain_no_gain(results)
-    truncated = () if versions is whole_videos else _describe_truncated_videos(Results(whole_videos))
-    comparisons = _compare_metrics(results, selected, options, truncated, gains_count=not no_gain_note)
+    rows = _compare_metrics(results, selected, options, aligned.truncated, gains_count=not no_gain_note)
+
     other_formula = _compare_other_formula(results, selected, options, gains_count=not no_gain_note)
-    formula_notes = describe_formulas(results, comparisons, other_formula)
+    formula_notes = describe_formulas(results, rows, other_formula)
     added_formula = ""
     if other_formula is not None and not options.metrics and other_formula.metric not in selected:
         added_formula = other_formula.metric.name
-        comparisons.append(keep_only_loss(other_formula, comparisons))
-    if not options.metrics or TIME_TO_FAILURE.name in options.named:
-        comparisons = [*_compare_failure_kinds(results, options), *comparisons]
+        rows.append(fail_only_on_significant_loss(other_formula, rows))
+
+    if _includes_failure_kinds(options):
+        rows = [*_compare_failure_kinds(results, options), *rows]
+    return _TestResults(rows, added_formula, omission_notes, no_gain_note, formula_notes)
+
+
+def _collect_notes(aligned: _AlignedVersions, tests: _TestResults, options: CompareOptions) -> list[str]:
+    """Return the notes on omitted metrics and checks, on broken videos, and on how the scores count."""
+    results = aligned.results
+    notes = list(tests.omission_notes)
+    if _includes_failure_kinds(options):
         notes += describe_omitted_checks(results)
+
     paired_videos = [video for pair in runs.pair_finished_videos(results) for video in pair]
     notes += describe_broken_videos(paired_videos)
     if find_broken_pairs(results):
         notes.append(HOW_BROKEN_PAIRS_COUNT)
     notes += describe_suspect_videos(results.records)
-    if no_gain_note:
-        notes.append(no_gain_note)
-    rules_notes = tuple(list_limiting_scores(results.sources))
-    notes += [*rules_notes, *formula_notes]
-    return replace(
-        assemble_comparison(results, comparisons, notes),
-        checks_prompt_following=_checks_prompt_following(comparisons, options),
-        overview=build_overview(results),
-        length_note="" if versions is whole_videos else versions.notes[0],
-        rules_notes=rules_notes,
-        formula_notes=formula_notes,
-        formulas=list_row_formulas(results, comparisons),
-        added_formula=added_formula,
-    )
+
+    if tests.no_gain_note:
+        notes.append(tests.no_gain_note)
+    return [*notes, *aligned.rules_notes, *tests.formula_notes]
+
+
+def _includes_failure_kinds(options: CompareOptions) -> bool:
+    return not options.metrics or TIME_TO_FAILURE.name in options.named
 
 
 def _compare_other_formula(
