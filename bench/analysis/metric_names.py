@@ -8,6 +8,9 @@ from metrics.stability import ONSET_METRICS, STABLE_TIME
 
 MAWE, MAWE_APPENDIX, MAWE_SCRIPT = "mawe", APPENDIX.metric, SCRIPT.metric
 
+METRICS_WITH_MODE = (MAWE, "mawe_fast", "mawe_within_shots")
+"""The metrics whose setting `mode` selects the formula of MAWE."""
+
 STILLNESS = "stillness"
 """The metric whose detail `flag` is "frozen", "loop" or empty."""
 
@@ -40,6 +43,11 @@ The survival times are not among them, because their paired test covers only the
 def is_time_to_failure(column: MetricInfo) -> bool:
     """Return whether a column is the derived time to failure, rather than a plugin of that name."""
     return column.name == TIME_TO_FAILURE.name and column.is_built_in
+
+
+def is_mawe(column: MetricInfo) -> bool:
+    """Return whether a column is a built-in version of MAWE with either formula, rather than its drift or a plugin."""
+    return column.name in (*METRICS_WITH_MODE, MAWE_APPENDIX, MAWE_SCRIPT) and column.is_built_in
 
 
 def is_derived_formula(column: MetricInfo) -> bool:

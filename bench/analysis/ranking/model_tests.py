@@ -18,24 +18,17 @@ from metrics.api import MetricInfo
 
 
 def compare_models(results: Results, rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> pd.DataFrame:
-    """Return the `comparisons` DataFrame. Pass all columns, even those that are not displayed.
-
-    A derived formula of MAWE is tested on its own, so that it changes no p-value of another metric.
-    """
+    """Return the `comparisons` DataFrame. Pass all columns, even those that are not displayed."""
     has_plain_scores = all(column_reading(column.name) == VIDEO for column in columns)
     methods = ranked_methods(rows, columns)
     scores = results.scores_with({column_reading(column.name) for column in columns})
-    formulas = [column for column in columns if is_derived_formula(column)]
-    tests = compare_pairs(
+    return compare_pairs(
         methods,
-        [column for column in columns if column not in formulas],
+        sorted(columns, key=is_derived_formula),  # comparisons.csv ends with the derived formulas.
         scores,
         durations=results.durations,
         derive_scores=partial(_derive_scores, results) if has_plain_scores else None,
     )
-    if tests.empty or not formulas:
-        return tests
-    return pd.concat([tests, compare_pairs(methods, formulas, scores, over_metrics=False)], ignore_index=True)
 
 
 def _derive_scores(results: Results, methods: Sequence[str]) -> list[PairedScores]:

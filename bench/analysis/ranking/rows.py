@@ -9,13 +9,14 @@ from bench._system.console import count_noun
 from bench.analysis.dataframes.breaks import are_most_cuts_from_encoding
 from bench.analysis.dataframes.costs import summarize_costs
 from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
+from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, MAWE_SCRIPT, is_mawe
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.ranking.flags import Flag, FlagKind, collect_flags
 from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
 from bench.analysis.ranking.precision import choose_decimals, get_usual_decimals
 from bench.analysis.results import Results
-from bench.analysis.stats.intervals import NO_SUMMARY, Summary
-from bench.analysis.temporal.windows import column_metric, column_reading
+from bench.analysis.stats.intervals import NO_SUMMARY, Summary, has_heavy_tail
+from bench.analysis.temporal.windows import VIDEO, column_metric, column_reading
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, settings_of_runs
 from metrics.api import MetricInfo
@@ -69,6 +70,7 @@ class TableRow:
         is_in_table_1: True if the report opens with StreamingT2V's Table 1.
         is_variant_below_rule: True for a variant that Table 1 shows below its horizontal rule. It has no `marks`.
         has_encoding_cuts: True if most of the cuts that SCuts counts are keyframes or repeated frames.
+        has_heavy_tailed_mawe: True if its MAWE varies so much between prompts that its interval is too narrow.
     """
 
     method: str
@@ -102,6 +104,7 @@ class TableRow:
     is_in_table_1: bool = False
     is_variant_below_rule: bool = False
     has_encoding_cuts: bool = False
+    has_heavy_tailed_mawe: bool = False
 
     @property
     def is_model(self) -> bool:
@@ -188,6 +191,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     readings = {column_reading(column.name) for column in columns}
     means = index_summaries(results.summary_with(readings), readings) if columns else {}
     other_duration = find_mismatched_models(records, "duration")
+    heavy_tailed = _find_heavy_tailed_models(results, columns)
     has_shared_start = any(record.start for record in records)
     rows = []
     for name in info.methods:
@@ -223,6 +227,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
                 broken=tuple(record.broken for record in finished_records if record.broken),
                 has_other_duration=name in other_duration,
                 has_encoding_cuts=are_most_cuts_from_encoding(finished_records),
+                has_heavy_tailed_mawe=name in heavy_tailed,
                 lower_bounds=frozenset(column.name for column in columns if is_lower_bound(column, finished_records)),
             )
         )
@@ -232,6 +237,21 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     decimals |= {column.name: _choose_column_decimals(rows, column) for column in columns}
     rows = [replace(row, usual_count=usual_count, largest_count=largest_count, decimals=decimals) for row in rows]
     return sorted(rows, key=lambda row: (BLOCKS.index(row.block), find_published_row(row.method).position))
+
+
+def _find_heavy_tailed_models(results: Results, columns: Sequence[MetricInfo]) -> set[str]:
+    """Return the methods whose MAWE has a heavy tail. Of two formulas, the one that Table 1 ranks decides."""
+    metrics = {column.name for column in columns if is_mawe(column)}
+    if MAWE_APPENDIX in metrics:
+        metrics -= {MAWE, MAWE_SCRIPT}
+    methods = set()
+    for metric in metrics:
+        scores = results.scores_with([VIDEO])
+        mawe = scores[(scores["metric"] == metric) & (scores["reading"] == VIDEO)]
+        for method, videos in mawe.groupby("method", observed=True):
+            if has_heavy_tail(videos.groupby("prompt")["value"].mean().to_numpy()):
+                methods.add(str(method))
+    return methods
 
 
 def _choose_column_decimals(rows: Sequence[TableRow], column: MetricInfo) -> int:

@@ -1,8 +1,7 @@
 """Compare two versions on both formulas of MAWE.
 
 The metric `mawe` follows the authors' script by default, but Table 1 ranks the appendix's formula. The gate therefore
-adds a row for the other formula. That formula takes the place of `mawe` in a second joint test, of which only its own
-result is kept. Its p-value is thus corrected for the other metrics, but changes none of theirs.
+adds a row for the other formula. See `bench.analysis.dataframes.comparisons.substitute_formula` for its test.
 """
 
 from collections.abc import Sequence
@@ -47,6 +46,16 @@ def fail_only_on_significant_loss(added: MetricComparison, rows: Sequence[Metric
         if (added.loss or 0.0) < accepted_loss:
             return replace(added, failures=())
     return added
+
+
+def advise_own_margin(row: MetricComparison) -> MetricComparison:
+    """For a gate with a margin on `mawe`, add advice to the loss of a derived formula that has no margin."""
+    fails_on_loss = row.verdict == "worse" and row.margin is None and bool(row.failures)
+    if not is_derived_formula(row.metric) or not fails_on_loss:
+        return row
+    *missing_scores, loss = row.failures
+    advice = f"To accept it, give this formula its own margin: `--margin {row.metric.name}=…,{MAWE}=…`"
+    return replace(row, failures=(*missing_scores, f"{loss}. {advice}"))
 
 
 def describe_formulas(

@@ -17,7 +17,7 @@ import pandas as pd
 
 from bench._system.console import abbreviate, split_commas
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, name_video
-from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes
+from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes, substitute_formula
 from bench.analysis.metric_names import (
     MAWE,
     TIME_TO_FAILURE,
@@ -41,6 +41,7 @@ from bench.analysis.regression.broken_videos import (
     tie_broken_pairs,
 )
 from bench.analysis.regression.formulas import (
+    advise_own_margin,
     describe_formulas,
     fail_only_on_significant_loss,
     find_other_formula,
@@ -258,6 +259,8 @@ def _test_versions(aligned: _AlignedVersions, options: CompareOptions) -> _TestR
     if other_formula is not None and not options.metrics and other_formula.metric not in selected:
         added_formula = other_formula.metric.name
         rows.append(fail_only_on_significant_loss(other_formula, rows))
+    if MAWE in options.margins:
+        rows = [advise_own_margin(row) for row in rows]
 
     if _includes_failure_kinds(options):
         rows = [*_compare_failure_kinds(results, options), *rows]
@@ -293,7 +296,7 @@ def _compare_other_formula(
     other = find_other_formula(results)
     if other is None or find_excused_metrics([other], results.records):
         return None
-    family = [other, *(metric for metric in selected if metric.name not in (MAWE, other.name))]
+    family = substitute_formula(other, selected)
     compared, *_ = _compare_metrics(results, family, replace(options, allow_missing=True), (), gains_count=gains_count)
     return compared if compared.videos else None
 

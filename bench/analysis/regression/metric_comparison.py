@@ -11,7 +11,7 @@ Example:
     ('worse by 2, p = 0.004', ('scuts', 'worse', 0.5, 2.5, 2.0))
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
 from bench.analysis.stats.sample_size import PromptEstimate
@@ -142,6 +142,7 @@ class MetricComparison:
         lower_bounds: Whether the old and the new mean are only lower bounds.
         inconclusive: Whether the loss is large, but not significant.
         cause: For the time to failure, why new videos fail earlier than the old ones.
+        is_small_gain: Whether the verdict is "better", although a loss of the same size would not count as worse.
     """
 
     metric: MetricInfo
@@ -160,6 +161,7 @@ class MetricComparison:
     lower_bounds: tuple[bool, bool] = (False, False)
     inconclusive: bool = False
     cause: str = ""
+    is_small_gain: bool = field(default=False, repr=False)
 
     @property
     def loss(self) -> float | None:

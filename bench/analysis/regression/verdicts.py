@@ -11,12 +11,13 @@ Example: seven of eight videos burn out.
 """
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from types import MappingProxyType
 
 import numpy as np
 
 from bench._system.console import count_noun
-from bench.analysis.metric_names import is_survival_time
+from bench.analysis.metric_names import is_mawe, is_survival_time
 from bench.analysis.regression.margins import check_margin
 from bench.analysis.regression.measurements import Measurement, measure_differences
 from bench.analysis.regression.metric_comparison import Margin, MetricComparison, Verdict, format_loss
@@ -30,8 +31,11 @@ LARGE_TIME_LOSS = Margin(20.0, relative=True)
 LARGE_EFFECT = 0.8
 """Without a declared `large_loss`, a loss is large from this many standard deviations between prompts (Cohen's d)."""
 
+LARGE_MAWE_LOSS = Margin(50.0, relative=True)
+"""This rise of MAWE is also large. Real MAWE has such a heavy tail that a tenfold rise can have a small Cohen's d."""
+
 LARGE_EFFECT_LEVEL = 0.1
-"""The uncorrected p-value of such a loss must also be below this level. With few prompts, d alone is too noisy."""
+"""Both rules also need an uncorrected p-value below this level, because the size of a loss alone is too noisy."""
 
 COLLAPSE_VIDEOS = 7
 COLLAPSE_FRACTION = 2 / 3
@@ -93,8 +97,19 @@ def _is_large_loss(measured: Measurement) -> bool:
         return measured.loss >= metric.large_loss
     if is_survival_time(metric):
         return measured.loss >= LARGE_TIME_LOSS.of(measured.old_mean or 0.0)
-    is_likely = measured.test.p is not None and measured.test.p < LARGE_EFFECT_LEVEL
-    return is_likely and measured.loss >= LARGE_EFFECT * measured.std_between_prompts
+    if measured.test.p is None or measured.test.p >= LARGE_EFFECT_LEVEL:
+        return False
+    if is_mawe(metric) and measured.loss >= LARGE_MAWE_LOSS.of(measured.old_mean or 0.0):
+        return True
+    return measured.loss >= LARGE_EFFECT * measured.std_between_prompts
+
+
+def _is_small_gain(measured: Measurement) -> bool:
+    """Return whether a significant gain would be too small to count as a loss if the versions were swapped."""
+    scores = replace(measured.scores, old=measured.scores.new, new=measured.scores.old)
+    test = replace(measured.test, difference=-(measured.test.difference or 0.0))
+    swapped = replace(measured, scores=scores, test=test)
+    return decide_verdict(swapped, gains_count=True) == "not worse"
 
 
 def _explain_failure(measured: Measurement, verdict: Verdict) -> str:
@@ -152,4 +167,5 @@ def _judge(measured: Measurement, margin: Margin | None, *, gains_count: bool) -
         verdict=verdict,
         prompts_needed=measured.estimate_prompts() if is_undecided else None,
         inconclusive=passes_for_lack_of_evidence and _is_large_loss(measured),
+        is_small_gain=verdict == "better" and _is_small_gain(measured),
     )

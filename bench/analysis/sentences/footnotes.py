@@ -10,7 +10,7 @@ import pandas as pd
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts, name_test
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import TIME_TO_FAILURE, is_survival_time
+from bench.analysis.metric_names import TIME_TO_FAILURE, is_mawe, is_survival_time
 from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
@@ -99,8 +99,8 @@ class Note:
         return f"{self.text} {self.advice}".rstrip()
 
 
-def describe_intervals(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
-    """Describe the table's confidence intervals, with a warning if there are few prompts. Empty if it has none."""
+def describe_intervals(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
+    """Describe the table's confidence intervals, with a warning if they are too narrow. Empty if it has none."""
     prompt_counts = []
     for row in rows:
         if any(score.low is not None for score in row.scores.values()):
@@ -108,10 +108,25 @@ def describe_intervals(rows: Sequence[TableRow], records: Sequence[Record]) -> s
             prompt_counts.append(len(prompts))
     if not prompt_counts:
         return ""
-    description = "95% bootstrap confidence intervals over prompts"
+    reasons = []
     if min(prompt_counts) < ENOUGH_CLUSTERS:
-        description += f", too narrow with {min(prompt_counts)} prompts"
-    return description
+        reasons.append(f"with {min(prompt_counts)} prompts")
+    if shows_heavy_tailed_mawe(rows, columns):
+        reasons.append("for MAWE, which varies widely between prompts")
+    description = "95% bootstrap confidence intervals over prompts"
+    return f"{description}, too narrow {join_words(reasons)}" if reasons else description
+
+
+def shows_heavy_tailed_mawe(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> bool:
+    """Return whether a table has a column of MAWE, and a ranked model whose MAWE has a heavy tail."""
+    return any(map(is_mawe, columns)) and any(row.ranked and row.has_heavy_tailed_mawe for row in rows)
+
+
+def explain_intervals(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> Note:
+    """Return the note on a table's confidence intervals, or on why it has none."""
+    if intervals := describe_intervals(rows, columns, records):
+        return Note(NoteKind.INTERVALS, f"Brackets: {intervals}.")
+    return Note(NoteKind.NO_INTERVALS, f"Confidence intervals need {MIN_CLUSTERS} prompts with different values.")
 
 
 def write_footnotes(
@@ -120,7 +135,7 @@ def write_footnotes(
     """Yield the notes under the table, in reading order."""
     rows = [replace(row, title=without_backticks(row.title)) for row in rows]
     scored = [column for column in columns if any(row.scores[column.name].n for row in rows)]
-    yield from _explain_marks(rows, records)
+    yield from _explain_marks(rows, columns, records)
     if len(comparisons):
         yield describe_tests(comparisons)
     yield from _warn_of_frozen_winners(scored)
@@ -138,15 +153,13 @@ def select_notes(notes: Iterable[Note], columns: Sequence[MetricInfo]) -> Iterat
             yield note
 
 
-def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Iterator[Note]:
+def _explain_marks(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
+) -> Iterator[Note]:
     if any(row.own_start for row in rows):
         yield Note(NoteKind.OWN_START, LEGEND[OWN_START])
 
-    intervals = describe_intervals(rows, records)
-    if intervals:
-        yield Note(NoteKind.INTERVALS, f"Brackets: {intervals}.")
-    else:
-        yield Note(NoteKind.NO_INTERVALS, f"Confidence intervals need {MIN_CLUSTERS} prompts with different values.")
+    yield explain_intervals(rows, columns, records)
 
     if any(score.is_skewed for row in rows for score in row.scores.values()):
         advice = "The two then differ by more than half of the mean."

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import join_words, pluralize
-from bench.analysis.metric_names import MAWE, is_derived_formula
+from bench.analysis.metric_names import MAWE, METRICS_WITH_MODE, is_derived_formula
 from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import column_metric
@@ -15,9 +15,6 @@ from metrics.api import MetricInfo
 from metrics.motion.mawe import Mawe
 from metrics.motion.mawe_formulas import APPENDIX, SCRIPT, Formula, get_formula_by_metric, name_formula
 from metrics.vbench.dynamic_degree import DynamicDegree
-
-METRICS_WITH_MODE = (MAWE, "mawe_fast", "mawe_within_shots")
-"""The metrics whose setting `mode` selects the formula."""
 
 CITATIONS = {
     APPENDIX: "the StreamingT2V paper's appendix (arXiv:2403.14773)",

@@ -35,6 +35,12 @@ MIN_CLUSTERS = 3
 ENOUGH_CLUSTERS = 10
 """With fewer prompts, intervals are too narrow. With four prompts, their coverage is about 75 %."""
 
+HEAVY_TAIL_LOG_STD = 1.0
+"""Scores are heavy-tailed if the standard deviation of their natural logarithms exceeds this.
+
+Most samples then lack the largest values, so intervals are too narrow. `python -m bench.studies.calibration` shows it.
+"""
+
 DECIBELS = "dB"
 """The unit of logarithmic metrics. An increase of 10 dB means a tenth of the mean squared error."""
 
@@ -88,6 +94,12 @@ NO_SUMMARY = Summary(None, None, None, None, None, 0, 0)
 def is_defined(value: float | None) -> TypeGuard[float]:
     """Return whether a value is a finite number."""
     return value is not None and math.isfinite(value)
+
+
+def has_heavy_tail(values: Array) -> bool:
+    """Return whether one value per prompt spreads beyond `HEAVY_TAIL_LOG_STD`. Only positive values are considered."""
+    logarithms = np.log(values[np.isfinite(values) & (values > 0)])
+    return len(logarithms) >= MIN_CLUSTERS and bool(logarithms.std(ddof=1) > HEAVY_TAIL_LOG_STD)
 
 
 def summarize(values: Sequence[float | None], clusters: Sequence[Hashable], *, seed: int = 0) -> Summary:

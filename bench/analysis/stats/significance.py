@@ -96,7 +96,8 @@ class Correction(NamedTuple):
 
     Attributes:
         p_values: The corrected p-value of each test, or None for a test without data.
-        levels: The level below which each test's uncorrected p-value is significant.
+        levels: The level below which each test's uncorrected p-value is significant. It never exceeds
+            `SIGNIFICANCE_LEVEL`, so a correction cannot narrow an interval.
     """
 
     p_values: list[float | None]
@@ -329,7 +330,7 @@ def holm(p_values: Sequence[float | None]) -> list[float | None]:
 def _holm_levels(p_values: Sequence[float | None]) -> Array:
     """Return the level that Holm's procedure applies to each p-value. It is constant after the first non-rejection."""
     order = sorted((p, index) for index, p in enumerate(p_values) if p is not None)
-    levels = np.ones(len(p_values))
+    levels = np.full(len(p_values), SIGNIFICANCE_LEVEL)
     level = 0.0
     has_stopped = False
     for rank, (p, index) in enumerate(order):

@@ -38,7 +38,7 @@ def correct_jointly(losses: Array, primary: int | None = None) -> Correction:
     """
     is_tested = np.asarray(np.isfinite(losses).any(axis=1))
     if not is_tested.any():
-        return Correction([None] * len(losses), np.ones(len(losses)))
+        return Correction([None] * len(losses), np.full(len(losses), SIGNIFICANCE_LEVEL))
     statistics = _flip_signs(losses)
     num_patterns = statistics.shape[1]
     ranks = np.array([_count_as_extreme(row) for row in np.abs(statistics)])  # uncorrected p = rank / num_patterns
@@ -58,9 +58,11 @@ def correct_jointly(losses: Array, primary: int | None = None) -> Correction:
         significant_ranks[primary] = max(significant_ranks[primary], primary_budget)
 
     p_values = np.clip(counts, ranks[:, 0], num_patterns) / num_patterns
+    # If the scores differ on few prompts, no pattern gives a small p-value, and the critical one can be close to 1.
+    levels = np.minimum((significant_ranks + 0.5) / num_patterns, SIGNIFICANCE_LEVEL)
     return Correction(
         [p if tested else None for p, tested in zip(p_values.tolist(), is_tested.tolist(), strict=True)],
-        (significant_ranks + 0.5) / num_patterns,
+        levels,
     )
 
 

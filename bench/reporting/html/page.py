@@ -196,7 +196,7 @@ def _describe_score_tables(report: Report) -> dict[str, object]:
 
 def write_score_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
     """Return the caption of a score table, which explains the signs that occur in the table."""
-    intervals = describe_intervals(report.rows, report.results.records)
+    intervals = describe_intervals(report.rows, columns, report.results.records)
     sentences = [f"Means over videos [{intervals}]." if intervals else "Means over videos."]
     cells = [formatting.format_score(row, column) for row in report.rows for column in columns]
     has_bold = any(cell.mark == "best" for cell in cells)

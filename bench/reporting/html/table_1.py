@@ -39,7 +39,7 @@ def describe_table_1(report: Report) -> dict[str, object]:
         "table_1_signs": signs,
         "table_1_legend": [table.drift_legend, *table.finding_legend],
         "table_1_flags": _select_flags(report.rows),
-        "table_1_intervals": describe_intervals(report.rows, report.results.records),
+        "table_1_intervals": describe_intervals(report.rows, table.columns, report.results.records),
         "format_unranked_sign": format_unranked_sign,
         "split_header": split_header,
         "drift_header": DRIFT_HEADER,

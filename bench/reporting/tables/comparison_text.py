@@ -6,10 +6,17 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import abbreviate, count_noun, join_words
-from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, STABILITY_METRICS, TIME_TO_FAILURE
+from bench.analysis.metric_names import (
+    MAWE,
+    MAWE_APPENDIX,
+    MAWE_SCRIPT,
+    METRICS_WITH_MODE,
+    STABILITY_METRICS,
+    TIME_TO_FAILURE,
+)
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
-from bench.analysis.sentences.formulas import METRICS_WITH_MODE, explain_formula
+from bench.analysis.sentences.formulas import explain_formula
 from bench.analysis.stats.joint_test import MIN_PROMPTS
 from bench.analysis.stats.sample_size import format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
@@ -104,7 +111,8 @@ def _state_verdict(comparison: VersionComparison, gate: bool) -> str:
     old, new = name_versions(comparison)
     ranked_mawe = find_ranked_mawe(comparison)
     rows = _sort_for_sentence(comparison.rows, ranked_mawe)
-    better = _select(rows, "better")
+    small_gains = _find_small_gains(comparison)
+    better = [row for row in _select(rows, "better") if row.metric not in small_gains]
     unconfirmed = []  # A gain in MAWE counts only if the ranked formula shows it.
     if ranked_mawe is not None and ranked_mawe.verdict != "better":
         unconfirmed = [row for row in better if row.metric in comparison.formulas]
@@ -145,6 +153,10 @@ def _select(rows: Sequence[Any], verdict: str) -> list[Any]:
     return [row for row in rows if row.verdict == verdict]
 
 
+def _find_small_gains(comparison: VersionComparison) -> set[str]:
+    return {compared.metric.name for compared in comparison.metrics if compared.is_small_gain}
+
+
 def _sort_for_sentence(rows: Sequence[Any], ranked_mawe: Any | None = None) -> list[Any]:
     return sorted(rows, key=lambda row: (row != ranked_mawe, row.metric != TIME_TO_FAILURE.name))
 
@@ -182,6 +194,8 @@ def list_comparison_notes(
     shown_rows = [row for row in rows if shown is None or row.metric in shown]
     # The table explains a significant loss. Any other problem needs its note.
     significant = [row for row in rows if _is_significant_loss(row) and row.margin is None and not row.lacks]
+    if any(row.metric == MAWE and row.margin is not None for row in rows):  # The other formula's note has advice.
+        significant = [row for row in significant if row.metric not in (MAWE_APPENDIX, MAWE_SCRIPT)]
     others = [row for row in rows if row not in significant]
     times = [row for row in rows if row.metric == TIME_TO_FAILURE.name]
     prompts_needed = _describe_prompts_needed(comparison, shown_rows)
@@ -194,7 +208,7 @@ def list_comparison_notes(
         prompts_needed if comparison.inconclusive else "",
         *_describe_blind_spots(comparison, gate),
         *comparison.notes,
-        *_describe_uncounted_changes(shown_rows),
+        *_describe_uncounted_changes(shown_rows, _find_small_gains(comparison)),
         *(f"Fails earlier than before: {row.cause}." for row in times if row.cause),
         prompts_needed,
         *_describe_problems(significant if gate else [], gate, brief=brief),
@@ -261,8 +275,8 @@ def _describe_blind_spots(comparison: VersionComparison, gate: bool) -> Iterator
         yield "Prompt following was not checked; the metric `clip` does that."
 
 
-def _describe_uncounted_changes(rows: Sequence[Any]) -> Iterator[str]:
-    """Yield the significant changes that count as neither worse nor better."""
+def _describe_uncounted_changes(rows: Sequence[Any], small_gains: Collection[str]) -> Iterator[str]:
+    """Yield the significant changes that the first sentence calls neither worse nor better."""
     rows = _sort_for_sentence(rows)
     tested = [row for row in _select(rows, "not worse") if row.difference is not None]  # `--reference` has no test.
     losses = [row for row in tested if (row.difference > 0) == (row.better == "lower")]
@@ -271,6 +285,8 @@ def _describe_uncounted_changes(rows: Sequence[Any]) -> Iterator[str]:
         yield f"The loss on {_name_metrics(losses)} is significant, but too small to count as worse."
     if gains:
         yield f"The gain on {_name_metrics(gains)} is significant, but does not count as better."
+    if small := [row for row in rows if row.metric in small_gains]:
+        yield f"The gain on {_name_metrics(small)} is significant, but a loss of this size would be too small to count."
 
 
 def _describe_sample(comparison: VersionComparison) -> str:

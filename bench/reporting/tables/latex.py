@@ -30,6 +30,7 @@ from bench.analysis.sentences.footnotes import (
     Note,
     NoteKind,
     explain_excused_degradation,
+    explain_intervals,
     name_encoding_cuts,
     select_notes,
 )
@@ -228,6 +229,8 @@ def _select_notes(report: Report, columns: Sequence[MetricInfo], cells: Sequence
         NoteKind.NOT_COMPARED: any(NOT_COMPARED in cell.sign for cell in cells),
     }
     notes = [note for note in select_notes(report.footnotes, columns) if occurs.get(note.kind, True)]
+    intervals = explain_intervals(report.rows, columns, report.results.records)
+    notes = [intervals if note.kind is NoteKind.INTERVALS else note for note in notes]
     return [*notes, *(Note(NoteKind.OTHER, error) for error in report.results.series_errors)]
 
 

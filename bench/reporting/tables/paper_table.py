@@ -20,6 +20,8 @@ from bench.analysis.sentences.footnotes import (
     OWN_START,
     UNRANKED_SIGN,
     explain_excused_degradation,
+    explain_intervals,
+    shows_heavy_tailed_mawe,
 )
 from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations
 from bench.analysis.sentences.joined_clips import describe_joined_clips
@@ -105,6 +107,8 @@ def format_table_1_latex(table: Table1, report: Report) -> str:
     marks = explain_marks(rows, columns, best=r"\textbf{{{}}}", second=r"\underline{{{}}}")
     formulas = cite_formulas(columns, report.results.records)
     intervals = [list_means(table, column) for column in table.formulas.values()]
+    if intervals and shows_heavy_tailed_mawe(rows, columns):
+        intervals.append(explain_intervals(rows, columns, report.results.records).text)
     source = TexTable(
         caption=_join_caption([_describe_means(report), table.answer, table.baseline_note], "", ()),
         headers=["\n".join(filter(None, split_header(table, column))) for column in columns],

@@ -4,6 +4,11 @@ from __future__ import annotations
 
 import json
 from collections import Counter
+from dataclasses import replace
+from itertools import product
+
+import numpy as np
+import pytest
 
 from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.ranking.marks import rank_models
@@ -11,10 +16,12 @@ from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from bench.analysis.stats.significance import smallest_p
 from bench.config.catalog import find_plugins
+from bench.studies.calibration.simulation import DISTRIBUTIONS
 from bench.validation.metrics_under_test import MEASUREMENTS
 from tests.conftest import REPOSITORY
 from tests.support.rankings import FAR, GROUPS, find_row, with_metrics
 from tests.support.reports import MAWE, report_from_scores
+from tests.support.table_1 import build_from_videos, make_scored_video
 
 
 def test_statistical_ties_with_the_best_model_are_marked() -> None:
@@ -75,3 +82,31 @@ def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
     columns = ["p", "p_holm", "p_adjusted"]
     assert two.comparisons[columns].equals(compare_versions(sides, CompareOptions()).table[columns])
     assert "Westfall-Young-corrected over the 2 tested metrics" in " ".join(two.notes)
+
+
+@pytest.mark.parametrize("kind", DISTRIBUTIONS)
+@pytest.mark.parametrize(("num_prompts", "mode"), [(7, "official"), (12, "paper"), (20, "official")])
+def test_a_report_of_two_models_has_the_p_values_of_compare(kind, num_prompts, mode) -> None:
+    """Rounding gives ties, and omitted or failed videos give missing prompts and unequal numbers of seeds."""
+    rng = np.random.default_rng(num_prompts)
+    videos = []
+    for model, number, seed in product("ab", range(num_prompts), range(3)):
+        values = DISTRIBUTIONS[kind].draw(rng, (4,)).round()
+        if model == "b":
+            values += rng.integers(0, 2, 4)
+        video = make_scored_video(model, number, values.tolist(), seed=seed)
+        mawe = video.scores["mawe"]
+        video.scores["mawe"] = replace(mawe, value=mawe.parts[mode], settings={"mode": mode})
+        if rng.random() < 0.1:
+            video = replace(video, status="failed", reason="out of memory", scores={})
+        if rng.random() < 0.8:
+            videos.append(video)
+    report = build_from_videos(videos)
+    reported = report.comparisons.set_index("metric")
+    assert set(reported["correction"]) == {"Westfall-Young"}
+    for order in ("ab", "ba"):
+        sides = combine_versions(*((report.results.sources, method, method) for method in order))
+        compared = compare_versions(sides, CompareOptions()).table.set_index("metric")
+        assert len(compared) == 4
+        for column in ("p", "p_adjusted"):
+            assert reported.loc[compared.index, column].tolist() == compared[column].tolist()

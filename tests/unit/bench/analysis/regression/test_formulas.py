@@ -99,3 +99,35 @@ def test_a_baseline_without_the_other_formula_passes_as_before(tmp_path):
     comparison = compare_models(tmp_path, [70], -4, old_has_parts=False)
     assert comparison.passed
     assert comparison.table["metric"].tolist() == ["mawe", "scuts", "clip"]
+
+
+@pytest.mark.parametrize(
+    ("options", "advises"),
+    [
+        ({"margin": "mawe=20%"}, True),
+        ({"margin": "mawe=20%", "metrics": "mawe_appendix"}, True),
+        ({"margin": "mawe=20%,mawe_appendix=20%"}, False),
+        ({}, False),
+    ],
+)
+def test_a_loss_beside_a_margin_on_mawe_names_the_margin_that_accepts_it(tmp_path, options, advises):
+    comparison = compare_models(tmp_path, [70], 0.1, fail_if_worse=True, **options)
+    assert "mawe_appendix" in comparison.failures
+    for text in (format_comparison_text(comparison, True, TERMINAL), format_comparison_junit(comparison)):
+        assert ("--margin mawe_appendix=" in " ".join(text.split())) == advises
+
+
+@pytest.mark.parametrize(
+    ("factors", "is_large"),
+    [([0.9, 1, 2, 2, 2, 2, 2, 2], True), ([0.9, 1, *[1.4] * 6], False), ([*[0.9] * 7, 10], False)],
+)
+def test_mawe_that_probably_rises_by_half_is_inconclusive(tmp_path, factors, is_large):
+    """SCuts has the same values, whose heavy tail keeps the loss below 0.8 standard deviations."""
+    videos = []
+    for number, (old, factor) in enumerate(zip([120, 7, 4, 9, 20, 30, 60, 700], factors, strict=True)):
+        videos.append(make_scored_video("old", number, (old, old, old, 30.0)))
+        videos.append(make_scored_video("new", number, (old * factor, old * factor, old * factor, 30.0)))
+    save_run(tmp_path, videos)
+    comparison = compare(f"{tmp_path}:old", f"{tmp_path}:new")
+    assert comparison.passed
+    assert [row.metric for row in comparison.rows if row.inconclusive] == ["mawe", "mawe_appendix"] * is_large

@@ -10,13 +10,17 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import numpy as np
+import pandas as pd
 import pytest
 
 from bench import compare
 from bench.analysis.records.comparison_scores import NO_BREAKS_NOTE, NO_MOTION_NOTE
-from bench.analysis.regression.gate import CompareOptions
+from bench.analysis.regression.gate import CompareOptions, VersionComparison
 from bench.analysis.regression.power import DEFAULT_LOSSES, analyze_power
 from bench.analysis.regression.runs import open_versions
+from bench.analysis.regression.shared_folder import ALL_PAIRS_NOTE, describe_report_correction
+from bench.analysis.regression.verdicts import compare_scores
+from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.stats.significance import detectable_difference, paired_tests, prompts_needed
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
@@ -25,9 +29,11 @@ from bench.reporting.tables.comparison_text import list_comparison_notes, summar
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.studies.regression_gate import NO_FAULT, VideoSpec, compare_videos, render_and_score
+from metrics.api import MetricInfo
 from tests.support.commands import call
 from tests.support.reports import make_report
 from tests.support.stores import info, record
+from tests.support.table_1 import build_from_videos, make_scored_videos
 
 pytestmark = pytest.mark.usefixtures("blank_figures", "shared_image_features")
 
@@ -416,3 +422,35 @@ def test_the_detectable_difference_has_80_percent_power() -> None:
     found = paired_tests(noise + size, np.zeros_like(noise), range(prompts))
     assert 0.72 < np.mean([test.p is not None and test.p < 0.05 / tests for test in found]) < 0.88
     assert detectable_difference(1.0, 7, tests) is None
+
+
+@pytest.mark.parametrize(
+    ("low", "high", "counts"), [(0.1, 0.22, False), (0.1, 0.32, False), (1.4, 1.62, True), (0.1, 0.4, True)]
+)
+def test_the_first_sentence_names_a_gain_only_if_the_same_loss_counts(low, high, counts) -> None:
+    degradation = MetricInfo("degradation", "Degradation", "0 to 3", "lower", "2")
+    (loss,) = compare_scores([PairedScores(degradation, np.full(6, low), np.full(6, high))], range(6))
+    (gain,) = compare_scores([PairedScores(degradation, np.full(6, high), np.full(6, low))], range(6))
+    comparison = VersionComparison("old", "new", pd.DataFrame([gain.to_row()]), 6, 6, 0, 0, metrics=(gain,))
+    assert gain.verdict == "better"
+    assert (loss.verdict == "worse") == counts
+    assert ("better on Degradation" in summarize_comparison(comparison)) == counts
+    assert ("too small to count" in " ".join(list_comparison_notes(comparison))) != counts
+
+
+def test_two_of_three_models_in_one_folder_get_a_note_on_its_report(tmp_path: Path, old: Path) -> None:
+    run = write_scored_run(tmp_path / "run", {name: (ord(name) + SPREAD).tolist() for name in "abc"})
+    assert ALL_PAIRS_NOTE in repr(compare(f"{run}:a", f"{run}/../run:b"))
+    assert ALL_PAIRS_NOTE not in repr(compare(f"{run}:a", old))
+
+
+@pytest.mark.parametrize(
+    ("third", "changes", "is_ranked"),
+    [("c", {}, True), ("pan", {}, False), ("c", {"flag": "frozen"}, False), ("c", {"status": "failed"}, False)],
+)
+def test_only_a_third_ranked_model_changes_the_correction_of_the_report(third, changes, is_ranked) -> None:
+    values = (9.0, 3.0, 0.0, 30.0)
+    videos = [*make_scored_videos("a", values), *make_scored_videos("b", values)]
+    report = build_from_videos([*videos, *make_scored_videos(third, values, **changes)])
+    assert ("Holm" in set(report.comparisons["correction"])) == is_ranked
+    assert bool(describe_report_correction(report.results.sources, ["run", "run"])) == is_ranked

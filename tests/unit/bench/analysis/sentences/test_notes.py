@@ -11,21 +11,48 @@ from bench.analysis.records.selection import select_models
 from bench.analysis.sentences.caveats import write_caveats
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.config.prompt import Prompt
-from bench.reporting.tables.latex import format_results_latex
+from bench.reporting.tables.latex import build_score_table, format_results_latex
 from bench.reporting.tables.paper_table import format_paper_table
 from bench.reporting.templates import format_results_markdown
 from bench.reporting.terminal.summary import format_summary
+from bench.reporting.write import build_text_files
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo
 from tests.support.rankings import FAR, GROUPS, find_row
 from tests.support.reports import CLIP, make_report, report_from_scores
-from tests.support.table_1 import build_from_videos, make_scored_videos, write_formats
+from tests.support.table_1 import build_from_videos, make_scored_video, make_scored_videos, write_formats
 
 
 def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
     scores = {"a": [*map(float, range(12))], "b": [*map(float, range(12))]}
     assert "too narrow" not in " ".join(report_from_scores(scores).notes)
     assert "too narrow with 4 prompts" in " ".join(report_from_scores(scores, without=("b", range(4, 12))).notes)
+
+
+@pytest.mark.parametrize(
+    ("model", "appendix_ratio", "script_ratio", "warns"),
+    [("svd", 7, 2, True), ("svd", 6.5, 2, False), ("svd", 2, 50, False), ("pan", 50, 50, False)],
+)
+def test_intervals_of_a_ranked_heavy_tailed_mawe_are_called_too_narrow(model, appendix_ratio, script_ratio, warns):
+    """Two values with a ratio of 6.8, on six prompts each, have logarithms with a standard deviation of 1."""
+    videos = [
+        *make_scored_videos("seine", (5.0, 5.0, 0.0, 30.0)),
+        *make_scored_videos(model, (1.0, 1.0, 1.0, 20.0), range(6)),
+        *make_scored_videos(model, (appendix_ratio, script_ratio, 90.0, 25.0), range(6, 12)),
+    ]
+    report = build_from_videos(videos)
+    texts = write_formats(report) | build_text_files(report)
+    for name in ("page", "scores.tex", "table1.tex", "mawe-scuts-clip.tex"):
+        assert ("too narrow for MAWE" in texts[name]) == warns, name
+    without_mawe = build_score_table(replace(report, columns=report.columns[1:]), "scores")
+    assert "intervals over prompts." in without_mawe.caption
+
+
+def test_mawe_that_varies_only_between_seeds_or_is_zero_has_no_heavy_tail():
+    videos = make_scored_videos("seine", (0.0, 0.0, 0.0, 30.0))
+    for number in range(12):
+        videos += [make_scored_video("svd", number, (number + 500.0**seed,) * 4, seed=seed) for seed in (0, 1)]
+    assert "Brackets: 95% bootstrap confidence intervals over prompts." in build_from_videos(videos).notes
 
 
 @pytest.mark.parametrize("flow", ["dis", "raft_large"])
