@@ -123,6 +123,6 @@ def _list_entries(folder: Path, pattern: str, result: Verification) -> list[Path
     entries: list[Path] = []
     with result.collect_errors():
         if (is_symlink(folder) or path_exists(folder)) and not is_dir(folder):
-            raise CorruptFileError(f"{folder}: not a folder; remove it, and `run` recreates the folder")
+            raise CorruptFileError(f"{folder}: not a folder; remove it, and repeat the `score` or `run` command")
         entries += list_visible(folder, pattern)
     return entries
