@@ -7,17 +7,14 @@ import io
 import os
 import stat
 import sys
-from typing import TYPE_CHECKING, TextIO
-
-if TYPE_CHECKING:
-    from _typeshed import ReadableBuffer
+from typing import Any, TextIO
 
 LOST_READER_ERRNOS = (errno.EPIPE, errno.ECONNRESET, errno.EIO, errno.EINVAL)
 """The errors of a closed pipe, socket and terminal, and of a closed pipe on Windows."""
 
 
 class _DiscardingOutput(io.FileIO):
-    def write(self, data: ReadableBuffer, /) -> int:
+    def write(self, data: Any, /) -> int:
         try:
             return super().write(data)
         except OSError as error:
@@ -31,9 +28,9 @@ def ignore_lost_readers() -> None:
 
     It also covers libraries and plugins. A stream that the calling program has replaced stays as it is.
     """
-    if sys.stdout is sys.__stdout__:
+    if sys.stdout is sys.__stdout__ and sys.stdout is not None:
         sys.stdout = _reopen(sys.stdout)
-    if sys.stderr is sys.__stderr__:
+    if sys.stderr is sys.__stderr__ and sys.stderr is not None:
         sys.stderr = _reopen(sys.stderr)
 
 
