@@ -105,7 +105,7 @@ class ModelPlot:
             marked = list(range(np.size(y)))
         drawstyle = "steps-post" if is_stepped else "default"
         self._lines += self.panels[method].plot(x, y, drawstyle=drawstyle, markevery=marked, **self.styles[method])
-        self.axes.autoscale(enable=None)  # Refit the limits, also if the line is in another panel.
+        self._refit_limits()
 
     def draw_band(
         self, method: str, x: ArrayLike, low: ArrayLike, high: ArrayLike, *, is_stepped: bool = False
@@ -119,7 +119,11 @@ class ModelPlot:
         opacity = 0.06 if is_beside_highlight else 0.14
         color = self.styles[method]["color"]
         self.panels[method].fill_between(x, low, high, step=step, color=color, alpha=opacity, linewidth=0)
-        self.axes.autoscale(enable=None)
+        self._refit_limits()
+
+    def _refit_limits(self) -> None:
+        """Fit the automatic limits to the data, also if it is in another panel."""
+        self.axes.autoscale(enable=None)  # type: ignore[arg-type]  # Matplotlib's stubs omit the documented None.
 
     def save(self, stem: str, text: str, data: str, folder: ReportFolder) -> SavedFigure:
         """Save the plot as SVG and PDF. See `save_figure` for the arguments."""
