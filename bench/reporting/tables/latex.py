@@ -229,8 +229,9 @@ def _select_notes(report: Report, columns: Sequence[MetricInfo], cells: Sequence
         NoteKind.NOT_COMPARED: any(NOT_COMPARED in cell.sign for cell in cells),
     }
     notes = [note for note in select_notes(report.footnotes, columns) if occurs.get(note.kind, True)]
-    intervals = explain_intervals(report.rows, columns, report.results.records)
-    notes = [intervals if note.kind is NoteKind.INTERVALS else note for note in notes]
+    if any(row.has_heavy_tailed_mawe for row in report.rows):  # Only a table that shows MAWE warns of its intervals.
+        intervals = explain_intervals(report.rows, columns, report.results.records)
+        notes = [intervals if note.kind is NoteKind.INTERVALS else note for note in notes]
     return [*notes, *(Note(NoteKind.OTHER, error) for error in report.results.series_errors)]
 
 
