@@ -219,7 +219,7 @@ def test_protocol_is_listed_with_its_requirements(capsys: pytest.CaptureFixture[
 def test_models_defined_in_profiles_are_listed(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     own = tmp_path / "own.toml"
     own.write_text(
-        'extends = "mini"\nname = "own"\n[methods.own]\nclass = "diffusers_video"\ntitle = "Mine, at last"\n'
+        'extends = "mini"\nname = "own"\n[methods.mine]\nclass = "diffusers_video"\ntitle = "Mine, at last"\n'
         'pipeline = "WanPipeline"\nweights = "here"\n'
     )
     rows = {line.split()[0]: line for line in lines(capsys, "list", "methods", "--profile", str(own))}
@@ -236,7 +236,7 @@ def test_model_with_a_missing_weights_directory_is_not_ready(
 ) -> None:
     own, folder = tmp_path / "own.toml", tmp_path / "weights"
     own.write_text(
-        'extends = "mini"\nname = "own"\n[methods.own]\nclass = "diffusers_video"\npipeline = "WanPipeline"\n'
+        'extends = "mini"\nname = "own"\n[methods.mine]\nclass = "diffusers_video"\npipeline = "WanPipeline"\n'
         f'weights = "{folder.as_posix()}"\n'
     )
     for listed, examined in (("weights missing", "cannot run here"), ("ready", "can run here")):
@@ -252,7 +252,7 @@ def test_method_is_ready_once_its_weights_exist(capsys: pytest.CaptureFixture[st
     own = tmp_path / "own.toml"
     own.write_text(
         f'extends = "mini"\nname = "own"\n[run]\nweights_dir = "{tmp_path.as_posix()}"\n'
-        '[methods.own]\nclass = "diffusers_video"\npipeline = "WanPipeline"\nweights = "hub:nobody/nothing"\n'
+        '[methods.mine]\nclass = "diffusers_video"\npipeline = "WanPipeline"\nweights = "hub:nobody/nothing"\n'
     )
     for state in ("weights missing", "ready"):
         rows = {
