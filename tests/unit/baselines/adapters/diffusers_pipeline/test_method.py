@@ -13,11 +13,13 @@ import diffusers
 import numpy as np
 import pytest
 import transformers
+from diffusers.models.attention_processor import AttnProcessor2_0
 from safetensors.torch import load_file, save_file
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from baselines.adapters.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS
 from generators.api import Frames, Request, TextChange
+from generators.supervision.video_context import video_context
 from generators.weights import MissingWeightsError
 from tests.support import tiny_modern
 from tests.support.models.adapter_requests import SIZE, make_request, moving_chunk, run_adapter
@@ -325,6 +327,15 @@ def test_text_to_video_pipeline_generates_a_first_chunk(folder: Folder) -> None:
 def test_text_to_video_pipeline_generates_every_frame(folder: Folder) -> None:
     adapter = text_to_video(folder)
     assert len(run_adapter(adapter, make_request(20))) == 20
+
+
+def test_replacing_the_transformers_own_processors_gets_a_warning(folder: Folder) -> None:
+    with video_context("variant", None, {}) as context:
+        denoiser = build_adapter(folder, "wan22_a14b_i2v", num_frames=17).get_denoiser()
+    assert context.list_warnings() == []
+    denoiser.set_attn_processor(AttnProcessor2_0())
+    (warning,) = context.list_warnings()
+    assert "were replaced (WanAttnProcessor)" in warning
 
 
 def test_components_scheduler_and_precision_are_applied(folder: Folder) -> None:

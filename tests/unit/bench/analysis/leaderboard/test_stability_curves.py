@@ -17,6 +17,7 @@ from bench.config.prompt import Prompt
 from bench.reporting.export.data_files import tabulate_segments, tabulate_summaries, tabulate_worst_windows
 from bench.reporting.figures.style import create_figure
 from bench.reporting.tables.drift import format_drift
+from bench.reporting.templates import format_drift_markdown
 from bench.store.store import Store
 from metrics.curves import compute_curve
 from tests.support.curve_runs import FPS, METRICS, NUM_FRAMES, build_report, describe_run, make_video
@@ -170,6 +171,13 @@ def test_the_shared_first_chunk_is_a_window_of_its_own_and_no_part_of_the_drift(
     assert select_curve(report, "steady", "clip")["mean"].tolist() == pytest.approx([90] + [50] * 6)
     drifts = {method: format_drift(curve) for method, curve in report.table_1.curves.drifts.items()}
     assert drifts == {"steady": "0.0", "falling": "-23"}
+
+    # The other drifts include the chunk, which fills 16 of the first 50 frames.
+    clip = report.summary.query("method == 'steady' and metric == 'clip'").set_index("reading")["mean"]
+    assert clip["last"] - clip["first"] == pytest.approx((50 - 90) * 16 / 50)
+    text = format_drift_markdown(report)
+    assert "includes any shared first chunk" in text
+    assert "Table 1's CLIP drift starts after any shared first chunk" in text
 
 
 @pytest.mark.slow
