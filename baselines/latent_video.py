@@ -7,10 +7,9 @@ the denoiser's inputs. Official checkpoints are converted on first use.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property, wraps
+from functools import cached_property, partial, update_wrapper
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -62,6 +61,7 @@ class LatentVideoModel(PipelineSettings, ABC):
         from baselines.networks.parts import VideoParts
 
         parts = VideoParts(**self.load())
+        self._split_batches_if_offloaded(parts.unet)  # Before a subclass can wrap `forward`.
         move_to_device(parts, self)
         return parts
 
@@ -124,11 +124,15 @@ class LatentVideoModel(PipelineSettings, ABC):
         """
         import torch
 
-        unet = self.parts.unet
-        splitting = nullcontext() if self.offload == "none" else _run_branches_in_turn(unet)
-        with torch.no_grad(), splitting:
-            predicted: Tensor = unet(*inputs)
+        self._split_batches_if_offloaded(self.parts.unet)  # A subclass may have replaced the U-Net.
+        with torch.no_grad():
+            predicted: Tensor = self.parts.unet(*inputs)
         return predicted.float()
+
+    def _split_batches_if_offloaded(self, unet: Any) -> None:
+        if self.offload != "none" and hasattr(unet, "forward") and not hasattr(unet, "splits_batches"):
+            unet.forward = update_wrapper(partial(_forward_in_turn, unet.forward), unet.forward)
+            unet.splits_batches = True
 
     @property
     def codec(self) -> LatentCodec:
@@ -149,31 +153,20 @@ class LatentVideoModel(PipelineSettings, ABC):
         return frames
 
 
-@contextmanager
-def _run_branches_in_turn(unet: Any) -> Iterator[None]:
-    """Make the U-Net's `forward` process one row of its batch at a time, inside the block.
+def _forward_in_turn(forward: Callable[..., Tensor], *arguments: Any, **options: Any) -> Tensor:
+    """Call a U-Net's `forward` on one row of the batch at a time.
 
     A hook may have changed the batch size, passed an argument by keyword, or given all rows one value.
     """
     import torch
 
-    forward = unet.forward
-
-    @wraps(forward)
-    def forward_in_turn(*arguments: Any, **options: Any) -> Tensor:
-        size = max(map(_count_rows, (*arguments, *options.values())))
-        predictions = []
-        for row in range(size):
-            row_arguments = [_select_row(value, row) for value in arguments]
-            row_options = {name: _select_row(value, row) for name, value in options.items()}
-            predictions.append(forward(*row_arguments, **row_options))
-        return torch.cat(predictions)
-
-    unet.forward = forward_in_turn
-    try:
-        yield
-    finally:
-        unet.forward = forward
+    size = max(map(_count_rows, (*arguments, *options.values())))
+    predictions = []
+    for row in range(size):
+        row_arguments = [_select_row(value, row) for value in arguments]
+        row_options = {name: _select_row(value, row) for name, value in options.items()}
+        predictions.append(forward(*row_arguments, **row_options))
+    return torch.cat(predictions)
 
 
 def _count_rows(value: Any) -> int:

@@ -3,6 +3,7 @@
 import inspect
 import re
 from dataclasses import replace
+from functools import partial
 from textwrap import indent
 
 import numpy as np
@@ -172,6 +173,22 @@ def test_with_offloading_a_hook_sees_both_guidance_branches_and_the_layers_see_o
     model.offload = "model"  # The network is already loaded, so this needs no GPU.
     assert np.abs(generate_video(model, profile, seed=0) - expected).max() <= 1
     assert inner_rows[0] == 2 * inner_rows[-1]
+
+
+@pytest.mark.slow
+def test_with_offloading_a_wrapper_of_forward_sees_both_guidance_branches():
+    batch_sizes = set()
+
+    def record_batch_size(forward, *inputs):
+        batch_sizes.add(len(inputs[0]))
+        return forward(*inputs)
+
+    with real_or_simulated_gpu():
+        model, profile = build("freenoise", device="cuda", offload="model")
+        denoiser = model.get_denoiser()
+        denoiser.forward = partial(record_batch_size, denoiser.forward)
+        generate_video(model, profile, seed=0)
+    assert batch_sizes == {2}
 
 
 @pytest.mark.slow
