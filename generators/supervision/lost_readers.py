@@ -12,6 +12,9 @@ from typing import Any, TextIO
 LOST_READER_ERRNOS = (errno.EPIPE, errno.ECONNRESET, errno.EIO, errno.EINVAL)
 """The errors of a closed pipe, socket and terminal, and of a closed pipe on Windows."""
 
+_reopened_streams: list[TextIO] = []
+"""A stream closes its buffer when it is collected. A plugin may still use that buffer in its own `sys.stdout`."""
+
 
 class _DiscardingOutput(io.FileIO):
     def write(self, data: Any, /) -> int:
@@ -52,4 +55,5 @@ def _reopen(stream: TextIO) -> TextIO:
         write_through=stream.write_through,
     )
     vars(reopened).update(vars(stream))  # Python adds the attribute `mode`.
+    _reopened_streams.append(reopened)
     return reopened

@@ -154,6 +154,14 @@ def test_files_are_written_after_the_reader_of_the_output_is_gone(line, unbuffer
     assert "flicker" in Path(line.split()[-1]).read_text().lower()
 
 
+def test_a_plugin_may_wrap_the_buffer_of_standard_output():
+    script = (
+        "import io, sys; from generators.supervision.lost_readers import ignore_lost_readers; ignore_lost_readers(); "
+        "sys.stdout = io.TextIOWrapper(sys.stdout.buffer, encoding='utf-8'); print('loaded')"
+    )
+    assert subprocess.check_output([sys.executable, "-c", script], cwd=ROOT, text=True) == "loaded\n"
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="needs /dev/full")
 def test_output_that_cannot_be_stored_is_still_an_error():
     with Path("/dev/full").open("wb") as full:
