@@ -7,53 +7,29 @@ import io
 import os
 import stat
 import sys
-from typing import Any, TextIO
+from functools import partial
 
 LOST_READER_ERRNOS = (errno.EPIPE, errno.ECONNRESET, errno.EIO, errno.EINVAL)
 """The errors of a closed pipe, socket and terminal, and of a closed pipe on Windows."""
-
-_reopened_streams: list[TextIO] = []
-"""A stream closes its buffer when it is collected. A plugin may still use that buffer in its own `sys.stdout`."""
-
-
-class _DiscardingOutput(io.FileIO):
-    def write(self, data: Any, /) -> int:
-        try:
-            return super().write(data)
-        except OSError as error:
-            if error.errno not in LOST_READER_ERRNOS:
-                raise
-            return memoryview(data).nbytes
 
 
 def ignore_lost_readers() -> None:
     """Make standard output and standard error discard what nobody can read. Only a command may call this function.
 
-    It also covers libraries and plugins. A stream that the calling program has replaced stays as it is.
+    It changes the raw files below both streams, so it also covers libraries and plugins that hold or wrap a stream.
+    Regular files and Windows consoles are left alone.
     """
-    if sys.stdout is sys.__stdout__ and sys.stdout is not None:
-        sys.stdout = _reopen(sys.stdout)
-    if sys.stderr is sys.__stderr__ and sys.stderr is not None:
-        sys.stderr = _reopen(sys.stderr)
+    for stream in (sys.stdout, sys.stderr):
+        buffer = getattr(stream, "buffer", None)
+        raw = getattr(buffer, "raw", buffer)  # `python -u` has no buffer in between.
+        if type(raw) is io.FileIO and not raw.closed and not stat.S_ISREG(os.fstat(raw.fileno()).st_mode):
+            vars(raw)["write"] = partial(_write_or_discard, raw)
 
 
-def _reopen(stream: TextIO) -> TextIO:
-    """Return a stream with the same descriptor, encoding and buffering. Files and Windows consoles are left alone."""
-    if not isinstance(stream, io.TextIOWrapper):
-        return stream
-    raw = getattr(stream.buffer, "raw", stream.buffer)  # `python -u` has no buffer in between.
-    if not isinstance(raw, io.FileIO) or stat.S_ISREG(os.fstat(raw.fileno()).st_mode):
-        return stream
-    stream.flush()
-    output = _DiscardingOutput(raw.fileno(), "w", closefd=False)
-    output.name = raw.name
-    reopened = io.TextIOWrapper(
-        output if stream.write_through else io.BufferedWriter(output),
-        encoding=stream.encoding,
-        errors=stream.errors,
-        line_buffering=stream.line_buffering,
-        write_through=stream.write_through,
-    )
-    vars(reopened).update(vars(stream))  # Python adds the attribute `mode`.
-    _reopened_streams.append(reopened)
-    return reopened
+def _write_or_discard(raw: io.FileIO, data: bytes) -> int:
+    try:
+        return io.FileIO.write(raw, data)
+    except OSError as error:
+        if error.errno not in LOST_READER_ERRNOS:
+            raise
+        return memoryview(data).nbytes

@@ -154,12 +154,17 @@ def test_files_are_written_after_the_reader_of_the_output_is_gone(line, unbuffer
     assert "flicker" in Path(line.split()[-1]).read_text().lower()
 
 
-def test_a_plugin_may_wrap_the_buffer_of_standard_output():
-    script = (
-        "import io, sys; from generators.supervision.lost_readers import ignore_lost_readers; ignore_lost_readers(); "
-        "sys.stdout = io.TextIOWrapper(sys.stdout.buffer, encoding='utf-8'); print('loaded')"
-    )
-    assert subprocess.check_output([sys.executable, "-c", script], cwd=ROOT, text=True) == "loaded\n"
+@pytest.mark.parametrize(
+    "program",
+    [
+        "sys.stdout = io.TextIOWrapper(sys.stdout.buffer, encoding='utf-8'); print(1); print(2)",
+        "print(1, file=sys.__stdout__); print(2, flush=True)",
+    ],
+)
+def test_a_program_may_wrap_or_hold_standard_output(program):
+    setup = "import io, sys; from generators.supervision.lost_readers import ignore_lost_readers; ignore_lost_readers()"
+    output = subprocess.check_output([sys.executable, "-E", "-c", f"{setup}; {program}"], cwd=ROOT, text=True)
+    assert output.split() == ["1", "2"]
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs /dev/full")
