@@ -41,10 +41,12 @@ class ProcessorWatch:
     """Compares a denoiser's processors with its original ones before each call, because a change may be temporary."""
 
     def __init__(self, denoiser: nn.Module) -> None:
-        self._modules = [module for name, module in denoiser.named_modules() if "processor" not in name.split(".")]
-        classes = {layer: type(layer.processor) for layer in self._modules if hasattr(layer, "processor")}
-        self._own_classes = {layer: cls for layer, cls in classes.items() if cls.__name__ not in PLAIN_PROCESSORS}
-        self._last_checked = {layer: layer.processor for layer in self._own_classes}
+        self._denoiser = denoiser
+        # Layers are known by name, so that one that a subclass removes can be freed.
+        layers = self._find_layers()
+        self._last_checked = {name: layer.processor for name, layer in layers.items() if hasattr(layer, "processor")}
+        classes = {name: type(processor) for name, processor in self._last_checked.items()}
+        self._own_classes = {name: cls for name, cls in classes.items() if cls.__name__ not in PLAIN_PROCESSORS}
         self._replaced: set[type] = set()
         if self._own_classes:
             denoiser.register_forward_pre_hook(self._before_call)
@@ -67,12 +69,17 @@ class ProcessorWatch:
             self._check_layers()
             get_video_context().diagnostics.add(self.describe)
 
+    def _find_layers(self) -> dict[str, nn.Module]:
+        return {name: module for name, module in self._denoiser.named_modules() if "processor" not in name.split(".")}
+
     def _check_layers(self) -> None:
-        for layer, cls in self._own_classes.items():
-            if cls in self._replaced or layer.processor is self._last_checked[layer]:
+        layers = self._find_layers()
+        for name, cls in self._own_classes.items():
+            processor = getattr(layers.get(name), "processor", None)
+            if cls in self._replaced or processor is None or processor is self._last_checked[name]:
                 continue
-            self._last_checked[layer] = layer.processor
-            if not _refers_to_instance(layer, cls, excluded=[self, *self._modules]):
+            self._last_checked[name] = processor
+            if not _refers_to_instance(layers[name], cls, excluded=[self, *layers.values()]):
                 self._replaced.add(cls)
 
 
@@ -91,12 +98,14 @@ def _refers_to_instance(root: object, cls: type, excluded: Iterable[object]) -> 
 
 
 def _list_referents(value: object) -> list[object]:
-    """Return the places in which a wrapper can keep a processor: attributes, items, closures and global tables."""
+    """Return the places in which a wrapper can keep a processor: attributes, items, closures and globals."""
     if issubclass(type(value), SHARED_TYPES):  # Unlike `isinstance`, this runs no code of a proxy or a lazy module.
         return []
     if type(value) is FunctionType:
-        used_globals = map(value.__globals__.get, value.__code__.co_names)
-        tables = [table for table in used_globals if type(table) in (dict, list)]
-        return [value.__closure__, value.__defaults__, value.__kwdefaults__, *tables]
+        names = value.__code__.co_names
+        used_globals = [value.__globals__.get(name) for name in names]
+        used_classes = [used for used in used_globals if issubclass(type(used), type)]
+        used_attributes = [vars(cls).get(name) for cls in used_classes for name in names]
+        return [value.__closure__, value.__defaults__, value.__kwdefaults__, *used_globals, *used_attributes]
     class_attributes = vars(type(value)).values() if callable(value) else ()
     return [*gc.get_referents(value), *class_attributes]

@@ -1,6 +1,9 @@
 """A processor counts as replaced unless its layer still refers to it. `tests/contract` tries the real models."""
 
+import gc
+import weakref
 from functools import partial
+from typing import ClassVar
 
 import pytest
 import torch
@@ -22,6 +25,22 @@ class GlobalLookup:
         return ORIGINALS[self](*arguments, **options)
 
 
+class Registry:
+    originals: ClassVar = weakref.WeakKeyDictionary()
+
+
+def find_original(wrapper):
+    return Registry.originals[wrapper]
+
+
+class IndirectLookup:
+    def __init__(self, original):
+        Registry.originals[self] = original
+
+    def __call__(self, *arguments, **options):
+        return find_original(self)(*arguments, **options)
+
+
 @pytest.fixture
 def denoiser():
     """Two windowed layers, which an earlier video has begun to watch."""
@@ -35,6 +54,7 @@ def denoiser():
         pytest.param(lambda original: partial(original.__call__), id="bound method"),
         pytest.param(lambda original: lambda *inputs, **options: 2 * original(*inputs, **options), id="closure"),
         pytest.param(GlobalLookup, id="global table"),
+        pytest.param(IndirectLookup, id="table of another class"),
         pytest.param(lambda original: WindowedAttention(window=8), id="same class"),
     ],
 )
@@ -63,3 +83,13 @@ def test_a_compiled_denoiser_keeps_one_graph_and_gets_the_warning(denoiser):
     with video_context("variant", None, {}) as context:
         torch.compile(watch_processors(denoiser), backend="eager", fullgraph=True)(STATES)
     assert len(context.list_warnings()) == 1
+
+
+def test_layers_and_their_processors_can_be_removed(denoiser):
+    removed = weakref.ref(denoiser[0])
+    denoiser[0] = torch.nn.Identity()
+    denoiser[1].forward = torch.ones_like
+    del denoiser[1].processor
+    assert denoiser(STATES).all()
+    gc.collect()
+    assert removed() is None
