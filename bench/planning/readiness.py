@@ -240,7 +240,10 @@ def list_blocking_weights(name: str, grid: Grid, catalog: Catalog) -> list[Missi
     optional = () if name == FIRST_CHUNK else getattr(cls, "optional_weights", ())
     errors = [error for _, error in missing_weights(name, settings, weights_dir, optional)]
     if _is_built_in_network(cls, settings):  # A user's subclass may supply the missing component in its code.
-        errors += find_incomplete_downloads(name, settings, weights_dir).values()
+        for error in find_incomplete_downloads(name, settings, weights_dir).values():
+            # Only a preset is known to load all components. Another pipeline gets a warning, and is tried.
+            if error.entry is not None and grid.get_base_name(name) in error.entry.methods:
+                errors.append(error)
     return errors
 
 

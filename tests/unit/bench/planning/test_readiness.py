@@ -157,3 +157,13 @@ def test_an_unknown_method_is_refused() -> None:
 def test_toy_weights_are_rejected_with_a_pretrained_base_model(name: str) -> None:
     found = reasons(name, "paper", LARGE)
     assert any("no such weights have been released. Run it with --profile mini" in reason for reason in found)
+
+
+def test_another_pipeline_is_tried_with_an_incomplete_download(tmp_path, monkeypatch):
+    repository = "Wan-AI/Wan2.2-TI2V-5B-Diffusers"
+    download("wan22_ti2v_5b", tmp_path, monkeypatch)
+    (hub_snapshot(repository, "main") / "text_encoder" / SHARDS[1]).unlink()
+    section = ("class=diffusers_video", "pipeline=WanPipeline", f"weights=hub:{repository}")
+    grid, catalog = plan_modern("mine", *(f"methods.mine.{setting}" for setting in section))
+    assert SHARDS[1] in " ".join(list_obstacles("mine", grid, LARGE))
+    assert skip_reasons(grid, catalog) == {}
