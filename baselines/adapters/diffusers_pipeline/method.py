@@ -284,14 +284,6 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
         """Raise ValueError if the pipeline cannot generate a video of this resolution. Planning calls this."""
         check_size(self.pipeline, self.height or height, self.width or width, self.facts)
 
-    def count_clip_frames(self) -> int:
-        """Return the new frames of a call without conditioning, or 0 if one call generates the whole video."""
-        spec = self.facts
-        argument = self.arguments.get(spec.names.get("frames", "num_frames"))
-        num_frames = argument if isinstance(argument, int) else self.num_frames or spec.most_frames
-        drop = spec.drop if isinstance(spec.drop, int) else 0
-        return num_frames - drop if num_frames else 0
-
     def get_native_format(self, height: int, width: int) -> NativeFormat:
         """Return the pipeline's own format in a video of this resolution."""
         argument = self.arguments.get(self.facts.names.get("fps", ""))
@@ -412,3 +404,12 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
 
     def _part_settings(self, name: str) -> PipelineSettings:
         return PipelineSettings(dtype=self.part_dtypes.get(name, self.dtype), variant=self.variant)
+
+
+def count_pipeline_frames(adapter: DiffusersVideo) -> int:
+    """Return the new frames of a call without conditioning, or 0 if one call generates the whole video."""
+    spec = adapter.facts
+    argument = adapter.arguments.get(spec.names.get("frames", "num_frames"))
+    num_frames = argument if isinstance(argument, int) else adapter.num_frames or spec.most_frames
+    drop = spec.drop if isinstance(spec.drop, int) else 0
+    return num_frames - drop if num_frames else 0

@@ -282,13 +282,6 @@ class Command:
             num_context = min(segment.first, self._count_context_frames(num_shared))
             self._round_length(segment.stop - segment.first + self.repeated(num_context))
 
-    def count_clip_frames(self) -> int:
-        """Return the new frames of a call without conditioning, or 0 if one call generates the whole video."""
-        if not self.num_frames:
-            return 0
-        num_frames, _ = self._round_length(self.num_frames)
-        return num_frames - self.repeated(0)
-
     def get_native_format(self, height: int, width: int) -> NativeFormat:
         """Return the program's own format in a video of this resolution. Its latest output overrides its settings."""
         output = self._output_format
@@ -495,3 +488,11 @@ class Command:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(b"")
         return path
+
+
+def count_program_frames(program: Command) -> int:
+    """Return the new frames of a call without conditioning, or 0 if one call generates the whole video."""
+    if not program.num_frames:
+        return 0
+    num_frames, _ = program._round_length(program.num_frames)
+    return num_frames - program.repeated(0)

@@ -7,8 +7,8 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
-from baselines.adapters.diffusers_pipeline.method import DiffusersVideo, continues_start
-from baselines.adapters.program.command import Command
+from baselines.adapters.diffusers_pipeline.method import DiffusersVideo, continues_start, count_pipeline_frames
+from baselines.adapters.program.command import Command, count_program_frames
 from bench._system.console import join_words
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.sources import Sources
@@ -29,7 +29,10 @@ def predict_joined_clips(grid: Grid, catalog: Catalog) -> Iterator[str]:
         if not issubclass(cls, Command | DiffusersVideo) or name in grid.unsupported_sizes:
             continue
         adapter = construct(cls, settings, name)
-        if not adapter.needs_start and (clip_frames := adapter.count_clip_frames()) > 0:
+        if adapter.needs_start:
+            continue
+        clip_frames = count_program_frames(adapter) if isinstance(adapter, Command) else count_pipeline_frames(adapter)
+        if clip_frames > 0:
             counts[grid.titles[name]] = [math.ceil(grid.profile.video.num_frames / clip_frames)]
     return _describe_counts(counts)
 
@@ -52,7 +55,8 @@ def _is_unconditioned_adapter(settings: Settings) -> bool:
 def _count_clips(record: Record, settings: Settings) -> int:
     """Count the calls behind a video's frames. A report may have shortened the video."""
     if not settings.get("serve"):
-        return len(record.seams) + 1
+        num_chunks = len(record.seams) + 1  # A subclass may yield one call's frames in several chunks.
+        return min(num_chunks, len(record.calls)) if record.calls else num_chunks
     # A served program also reports the seams within a call.
     clip_frames = record.calls[0].request.get("new_frames") if record.calls else None
     if record.has_unscored_frames and isinstance(clip_frames, int) and clip_frames > 0:

@@ -11,6 +11,7 @@ from bench.analysis.sentences.joined_clips import describe_joined_clips, predict
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
+from bench.planning.requests import find_unsupported_sizes
 from generators.supervision.video_context import ProgramCall
 from tests.support.copying_program import NUM_FRAMES, write_clip, write_profile
 from tests.support.stores import PROMPTS, info, record, run
@@ -25,7 +26,9 @@ def plan_63_frames(section):
     overrides = {f"methods.mine.{name}": value for name, value in section.items()}
     profile = load_profile("mini", {**overrides, "video.num_frames": 63}).with_metrics([])
     catalog = find_plugins()
-    return plan(catalog, profile, methods="mine", prompts="1"), catalog.with_sections(profile.methods)
+    grid = plan(catalog, profile, methods="mine", prompts="1")
+    catalog = catalog.with_sections(profile.methods)
+    return replace(grid, unsupported_sizes=find_unsupported_sizes(grid, catalog)), catalog
 
 
 def store_video(grid, **fields):
@@ -47,6 +50,7 @@ def read_clip_counts(sentences):
         (PROGRAM | {"num_frames": 30, "unit": "latents"}, (33,), [2]),
         (PIPELINE | {"num_frames": 17}, (17, 34, 51), [4]),
         (PROGRAM, (), []),
+        (PROGRAM | {"num_frames": 21, "max_frames": 20}, (), []),
         (PIPELINE, (), []),
         (PROGRAM | {"num_frames": 63}, (), []),
         (PROGRAM | {"num_frames": 21, "takes": "image"}, (16, 36, 56), []),
@@ -66,6 +70,14 @@ def test_the_chunks_of_a_served_program_are_not_clips(num_frames, expected):
     calls = (ProgramCall(0, ("generate",), request={"new_frames": 21}),) * 3
     seams = tuple(range(7, num_frames, 7))
     sources = store_video(grid, num_frames=num_frames, seams=seams, calls=calls, has_unscored_frames=num_frames < 63)
+    assert read_clip_counts(describe_joined_clips(sources)) == expected
+
+
+@pytest.mark.parametrize(("num_calls", "expected"), [(1, []), (3, [3])])
+def test_the_chunks_into_which_a_subclass_splits_a_call_are_not_clips(num_calls, expected):
+    grid, _ = plan_63_frames(PROGRAM)
+    calls = (ProgramCall(0, ("generate",)),) * num_calls
+    sources = store_video(grid, num_frames=63, seams=tuple(range(1, 63)), calls=calls)
     assert read_clip_counts(describe_joined_clips(sources)) == expected
 
 
