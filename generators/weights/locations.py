@@ -50,7 +50,7 @@ def find_entry(location: str) -> Weights | None:
 
 
 def resolve_weights(
-    location: str, weights_dir: str = "", revision: str = "", *, replaced: Collection[str] = ()
+    location: str, weights_dir: str = "", revision: str = "", *, replaced: Collection[str] | None = None
 ) -> Path:
     """Return the local folder or file for a weights location, without using the network.
 
@@ -61,7 +61,8 @@ def resolve_weights(
         weights_dir: folder that contains "hub:" repositories as owner/name. It is searched before the Hub cache.
         revision: branch, tag or commit of a "hub:" location, needed if its name contains a slash. If empty, the
             revision in the location or in the table is used.
-        replaced: the components that the caller loads from elsewhere. A copy is complete without them.
+        replaced: the components that the caller loads from elsewhere. A copy is complete without them. If they are
+            unknown, the Hub cache never outranks a partial copy in `weights_dir`, which may be a fine-tune.
 
     Raises:
         MissingWeightsError: the weights are missing or incomplete. The message explains how to get them.
@@ -238,7 +239,7 @@ def _resolve_toy(name: str) -> Path:
     return folder
 
 
-def _resolve_hub(name: str, weights_dir: str, explicit_revision: str, replaced: Collection[str]) -> Path:
+def _resolve_hub(name: str, weights_dir: str, explicit_revision: str, replaced: Collection[str] | None) -> Path:
     """Return the local path of a "hub:" location; `name` is OWNER/NAME[@REVISION][/PATH]."""
     if "://" in name:
         check_repository_name(name)
@@ -252,16 +253,20 @@ def _resolve_hub(name: str, weights_dir: str, explicit_revision: str, replaced: 
         patterns = (subpath,)
     revision = explicit_revision or revision or (entry.revision if entry else "main")
     missing: tuple[str, ...] = ()
-    partial_copies = []
+    partial_copies: list[Path] = []
+    own_copies = {Path(weights_dir, known) for known in entry.names} if entry and weights_dir else set()
     for folder in _existing_folders(repository, entry, revision, weights_dir):
         missing = () if subpath and (folder / subpath).exists() else missing_patterns(folder, patterns)
         if missing:
             continue
-        if entry is None or not list_missing_files(folder, entry, replaced, subpath):
+        would_outrank_own_copy = folder not in own_copies and not own_copies.isdisjoint(partial_copies)
+        if would_outrank_own_copy and replaced is None:
+            break
+        if entry is None or not list_missing_files(folder, entry, replaced or (), subpath):
             return folder / subpath
-        partial_copies.append(folder / subpath)
+        partial_copies.append(folder)
     if partial_copies:
-        return partial_copies[0]
+        return partial_copies[0] / subpath
     problem = f"{repository} without {', '.join(missing)}" if missing else f"no {repository}"
     if entry and subpath and not _is_fetched(subpath, entry):
         entry = None  # `fetch` would download the repository's model instead.

@@ -362,7 +362,9 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
     def _pipeline(self) -> Any:
         cls = find_pipeline_class(self.pipeline)
         folder = resolve_weights(self.weights, self.weights_dir, self.revision, replaced=self.parts)
-        part_folders = {name: resolve_weights(location, self.weights_dir) for name, location in self.parts.items()}
+        part_folders = {
+            name: resolve_weights(location, self.weights_dir, replaced=()) for name, location in self.parts.items()
+        }
         for name, path in part_folders.items():
             check_part_folder(name, path)
         load = self._load_modular if is_modular(cls) else self._load_standard

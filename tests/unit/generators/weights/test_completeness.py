@@ -7,6 +7,7 @@ import pytest
 
 from generators.weights import find_entry, find_in_weights_dir, resolve_weights
 from generators.weights.completeness import list_missing_files
+from generators.weights.locations import hub_snapshot
 from generators.weights.table import read_table
 from tests.support.weight_files import SHARD_INDEX, SHARDS, create_files, write_network
 
@@ -63,3 +64,13 @@ def test_the_first_copy_with_the_needed_components_is_loaded(tmp_path):
     assert resolve_weights(location, str(tmp_path)) == complete
     assert resolve_weights(location, str(tmp_path), replaced=["transformer"]) == partial
     assert resolve_weights(f"{location}/vae", str(tmp_path)) == partial / "vae"
+
+
+@pytest.mark.usefixtures("without_downloaded_weights")
+def test_a_plugin_keeps_its_partial_copy_beside_a_complete_cache(tmp_path):
+    location = f"hub:{COGVIDEOX.repository}"
+    tuned = create_files(tmp_path / COGVIDEOX.repository, COGVIDEOX)
+    shutil.rmtree(tuned / "text_encoder")
+    cached = create_files(hub_snapshot(COGVIDEOX.repository, COGVIDEOX.revision), COGVIDEOX)
+    assert resolve_weights(location, str(tmp_path)) == tuned
+    assert resolve_weights(location, str(tmp_path), replaced=()) == cached
