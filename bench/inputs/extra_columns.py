@@ -56,13 +56,13 @@ def describe_hidden_columns(rows: Iterable[Row]) -> list[str]:
 
 
 def list_secret_columns(cells: Iterable[tuple[str, str]]) -> list[str]:
-    """Return the columns that a prompt list would mask, given the (name, value) pairs of all rows."""
+    """Return the columns that may contain secrets, given the (name, value) pairs of all rows."""
     keys = list(filter(KEY_SHAPE.fullmatch, find_secrets()))
-    names = [
-        name
-        for name, value in dict.fromkeys(cells)
-        if find_secrets({name: value}, environment={}) or any(key in value for key in keys)
-    ]
+    names = []
+    for name, value in dict.fromkeys(cells):
+        checked_name = NEUTRAL_NAME if name == "key" else name  # In our own tables, `key` is a video's hash.
+        if find_secrets({checked_name: value}, environment={}) or any(key in value for key in keys):
+            names.append(name)
     return list(dict.fromkeys(names))
 
 

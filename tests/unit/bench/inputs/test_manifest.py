@@ -360,6 +360,7 @@ def test_model_column_is_found_next_to_numeric_columns(tmp_path: Path, text: str
         ("origin", "https://ann:madeup7Qx@example.org", 1),
         ("account", "exported7Qx91Lp2", 1),
         ("sample_key", "red_fox", 0),
+        ("key", "84b0b49d193e0d53", 0),
         ("num_tokens", "1234567", 0),
     ],
 )
