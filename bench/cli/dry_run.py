@@ -17,15 +17,10 @@ from bench.execution.redo import resume_redo
 from bench.planning.devices import SCORE_ON_CPU, describe_unusable_device, list_needed_devices
 from bench.planning.estimates.time_estimate import TimeEstimate
 from bench.planning.grid import FIRST_CHUNK
+from bench.planning.hardware import Machine, describe_missing_hardware, list_pipeline_memory
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
-from bench.planning.readiness import (
-    NO_TORCH,
-    Machine,
-    describe_missing_hardware,
-    describe_missing_paths,
-    list_pipeline_memory,
-)
+from bench.planning.readiness import NO_TORCH, describe_missing_paths
 from bench.planning.task import PendingWork, find_pending_work
 from bench.planning.unusable_metrics import find_unusable_metrics
 from bench.reporting.terminal.plan_table import format_path

@@ -18,10 +18,7 @@ from bench.inputs.prompt_lists import list_packaged_sets
 from bench.planning.downloads import Downloads, find_downloads
 from bench.planning.estimates.time_estimate import TimeEstimate, estimate_scoring_seconds
 from bench.planning.grid import FIRST_CHUNK, Grid
-from bench.planning.prepare import PreparedWork
-from bench.planning.programs import program_skip_reasons
-from bench.planning.readiness import (
-    NO_TORCH,
+from bench.planning.hardware import (
     Machine,
     estimate_gpu_gb,
     estimate_unfused_gb,
@@ -29,6 +26,9 @@ from bench.planning.readiness import (
     simulated_gpu_memory,
     video_gb,
 )
+from bench.planning.prepare import PreparedWork
+from bench.planning.programs import program_skip_reasons
+from bench.planning.readiness import NO_TORCH
 from bench.planning.schedule import ESTIMATED_GPU, GPU_MINUTES
 from bench.planning.task import PendingWork, TaskPlanner
 from bench.reporting.terminal.screen import detect_screen

@@ -19,7 +19,7 @@ from bench.errors import ConfigError
 from bench.execution.methods import AttemptFailed, MethodRunner, next_offload
 from bench.failures.policy import decide, is_loss, merge_failures
 from bench.planning.estimates.pipeline_memory import SMALLEST_VIDEO
-from bench.planning.readiness import GIGABYTE, describe_tiling_remedy, describe_unfused_attention, estimate_gpu_gb
+from bench.planning.hardware import GIGABYTE, describe_tiling_remedy, describe_unfused_attention, estimate_gpu_gb
 from bench.store.records import Failure
 
 T = TypeVar("T")

@@ -12,24 +12,21 @@ Example:
 import dataclasses
 import hashlib
 import json
-import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
-from functools import partial
 from itertools import product
 from typing import Any
 
 import msgspec
 
 from baselines.adapters.program.command import KEY_VALUES, Command
-from bench._system.console import escape_text, log_message
+from bench._system.console import escape_text
 from bench._system.time_limits import TimeLimitExceeded, format_longer_limit, time_limit
 from bench.config.catalog import CLASS_KEY, Catalog, Plugin, find_section, strip_description
 from bench.config.method_source import MethodSource, locate_class, locate_method
 from bench.config.profile import Profile, RunSettings, Settings
 from bench.config.prompt import Prompt, PromptSet
-from bench.config.protocol import get_requirements
 from bench.config.provenance import collect_provenance, current_release
 from bench.config.sections import as_section
 from bench.config.settings import (
@@ -42,7 +39,7 @@ from bench.config.settings import (
 )
 from bench.errors import ConfigError
 from bench.failures.policy import decide
-from bench.inputs.prompt_lists import load_prompts
+from bench.planning.prompt_selection import choose_prompts, warn_about_late_switches
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.records import Failure, Record, Status
 from bench.store.renaming import Rename
@@ -178,6 +175,17 @@ class Grid:
         source = self.sources.get(method)
         return source.base_name if source is not None and source.base_name else method
 
+    def needs_first_chunk(self, method: str) -> bool:
+        """Return whether any video of a method continues a first chunk."""
+        return any(cell.start_key for cell in self.cells if cell.method == method)
+
+    def select_with_first_chunk(self, methods: Collection[str]) -> dict[str, Settings]:
+        """Return the settings of some methods by name, and those of `FIRST_CHUNK` if one of the methods needs it."""
+        models = {name: settings for name, settings in self.methods.items() if name in methods}
+        if any(self.needs_first_chunk(name) for name in models):
+            models[FIRST_CHUNK] = self.first_chunk
+        return models
+
 
 def content_key(parts: Settings) -> str:
     """Return a hash of `parts` as 16 hex digits. The order of the dictionary keys does not matter."""
@@ -272,61 +280,6 @@ def failed_record(grid: Grid, cell: Cell, failure: Failure) -> Record:
     return replace(record, failure=failure, traceback=failure.traceback, refused=failure.cause == "unsupported")
 
 
-def choose_prompts(
-    selection: str | Sequence[str],
-    profile: Profile,
-    switch_every: str = "",
-    score_prompt: str | Sequence[str] = "",
-) -> PromptSet:
-    """Return the prompts that `--prompts` selects.
-
-    `selection` is one of:
-
-    - "": the profile's default number of prompts from the profile's list.
-    - A number, or "all": that many prompts from the profile's list.
-    - The name of a packaged list, or a path: the whole list.
-    - A sequence of strings: the prompts themselves.
-    """
-    video = profile.video
-    load = partial(
-        load_prompts, fps=video.fps, switch_every=switch_every, score_prompt=score_prompt, num_frames=video.num_frames
-    )
-    if not isinstance(selection, str):
-        return load(selection)
-    is_number = re.fullmatch(r"-?\d+", selection, re.ASCII) is not None
-    if selection not in ("", "all") and not is_number:
-        return _select_protocol_prompts(load(selection), profile)
-    prompt_set = _select_protocol_prompts(load(profile.run.prompts), profile)
-    available = len(prompt_set.prompts)
-    default_count = available if selection == "all" else profile.run.num_prompts or available
-    count = int(selection) if is_number else default_count
-    if not 1 <= count <= available:
-        raise ConfigError(f"--prompts {selection or count}: choose 1 to {available} prompts from {prompt_set.label}")
-    if count == available:
-        return prompt_set
-    return replace(prompt_set, label=f"first {count} of {prompt_set.label}", prompts=prompt_set.prompts[:count])
-
-
-def _select_protocol_prompts(prompt_set: PromptSet, profile: Profile) -> PromptSet:
-    """Return only the prompts of the profile's protocol, if it selects them from this list."""
-    lines = get_requirements(profile.table).select_lines([prompt.text for prompt in prompt_set.prompts])
-    if not lines:
-        return prompt_set
-    log_message(f"note: the profile {profile.name} selects {len(lines)} of the {len(prompt_set.prompts)} prompts")
-    selected = tuple(prompt_set.prompts[line] for line in lines)
-    return replace(prompt_set, label=f"{len(lines)} of {prompt_set.label}", prompts=selected)
-
-
-def _warn_about_late_switches(prompt_set: PromptSet, num_frames: int) -> None:
-    late = [prompt for prompt in prompt_set.prompts if prompt.changes and prompt.changes[-1].at >= num_frames]
-    if late:
-        log_message(
-            f"warning: {len(late)} of {len(prompt_set.prompts)} prompts switch beyond the end of a video with "
-            f"{num_frames} frames, such as {late[0].id} at frame {late[0].changes[-1].at}. Raise --frames, or switch "
-            "earlier with --switch-every or in the list"
-        )
-
-
 def plan(
     catalog: Catalog,
     profile: Profile,
@@ -345,7 +298,7 @@ def plan(
     prompt_set = (
         prompts if isinstance(prompts, PromptSet) else choose_prompts(prompts, profile, switch_every, score_prompt)
     )
-    _warn_about_late_switches(prompt_set, profile.video.num_frames)
+    warn_about_late_switches(prompt_set, profile.video.num_frames)
     start, start_identity = resolve_start_settings(catalog, profile)
     method_settings = {
         name: _resolve_and_validate(

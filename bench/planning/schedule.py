@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from bench.config.catalog import PAPER_MODELS
 from bench.planning.grid import Grid
-from bench.planning.readiness import simulated_gpu_memory
+from bench.planning.hardware import simulated_gpu_memory
 from bench.planning.task import Task
 from bench.store.records import Record
 

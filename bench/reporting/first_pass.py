@@ -10,7 +10,7 @@ from bench.analysis.protocols.table_1 import find_published_row
 from bench.config.profile import Settings
 from bench.config.settings import OFFLOAD
 from bench.planning.grid import Grid
-from bench.planning.readiness import estimate_ram_gb, networks_gb, simulated_gpu_memory
+from bench.planning.hardware import estimate_ram_gb, networks_gb, simulated_gpu_memory
 from bench.reporting.figures.contact_sheets import compose_sheet
 from bench.reporting.figures.style import can_draw, report_style
 from bench.reporting.html.previews import STRIP_HEIGHT, choose_strip_frames, join_thumbnails, make_thumbnail

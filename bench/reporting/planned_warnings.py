@@ -10,8 +10,8 @@ from bench.analysis.stats.significance import MIN_MEAN_RANK_PROMPTS, fewest_prom
 from bench.config.catalog import REFERENCE_GROUPS
 from bench.config.protocol import get_protocol
 from bench.planning.grid import Grid, empty_record
+from bench.planning.hardware import warn_of_unfused_attention
 from bench.planning.prepare import PreparedWork
-from bench.planning.readiness import warn_of_unfused_attention
 from bench.store.records import Record
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from bench.planning.grid import FIRST_CHUNK, Grid
-from bench.planning.readiness import GIGABYTE, estimate_gpu_gb, estimate_ram_gb
+from bench.planning.hardware import GIGABYTE, estimate_gpu_gb, estimate_ram_gb
 
 BYTES_PER_PIXEL = 600
 """Memory for the chunks that a worker decodes and scores at one time, per pixel of one frame."""

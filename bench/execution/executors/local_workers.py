@@ -17,7 +17,7 @@ from bench.execution.executors.budget import (
 from bench.execution.executors.gpus import assign_gpus, check_gpu_index, find_busy_gpus, visible_gpus
 from bench.execution.executors.ray import choose_address
 from bench.planning.grid import Grid
-from bench.planning.readiness import GIGABYTE
+from bench.planning.hardware import GIGABYTE
 
 
 def choose_slots(grid: Grid) -> list[str | None]:

@@ -42,7 +42,7 @@ from bench.config.environment import temporary_env
 from bench.config.profile import RunSettings
 from bench.errors import BenchError, ConfigError
 from bench.execution.executors.budget import ACTIVATION_BYTES, WITH_TORCH, count_fitting_workers
-from bench.planning.readiness import GIGABYTE
+from bench.planning.hardware import GIGABYTE
 
 POLL_SECONDS = 2.0
 """The interval at which the cluster is checked for capacity for more workers."""

@@ -43,8 +43,9 @@ from bench.planning.devices import may_use_device
 from bench.planning.estimates.network_cost import GPU_ACTIVATION_BYTES
 from bench.planning.estimates.time_estimate import SHORT_JOB_SECONDS, TimeEstimate, describe_estimate, estimate_time
 from bench.planning.grid import Grid
+from bench.planning.hardware import GIGABYTE
 from bench.planning.prepare import PreparedWork
-from bench.planning.readiness import GIGABYTE, missing_weights
+from bench.planning.readiness import missing_weights
 from bench.planning.task import Task
 from bench.store.store import Store
 

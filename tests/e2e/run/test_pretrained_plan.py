@@ -8,7 +8,7 @@ import pytest
 from safetensors.numpy import save
 
 from bench.config.prompt import prompts_fingerprint
-from bench.planning.readiness import Machine
+from bench.planning.hardware import Machine
 from generators.weights import required_weights
 
 

@@ -12,7 +12,7 @@ from bench.config.prompt import prompts_fingerprint
 from bench.config.protocol import VideoRequirements, get_requirements
 from bench.inputs.collection import collect
 from bench.inputs.known_lists import load_known_lists
-from bench.planning.grid import choose_prompts
+from bench.planning.prompt_selection import choose_prompts
 
 PROMPTS = [f"a {animal} runs" for animal in ("fox", "dog", "cat", "elk", "hen", "yak", "pig", "ram")]
 LINES = (0, 3, 6)

@@ -22,9 +22,11 @@ from bench.config.settings import (
     with_local_weights,
 )
 from bench.errors import ConfigError, PluginError
-from bench.planning.grid import Grid, choose_prompts, content_key, plan, run_name
+from bench.planning.grid import Grid, content_key, plan, run_name
+from bench.planning.hardware import Machine
 from bench.planning.prepare import note_if_too_short
-from bench.planning.readiness import Machine, list_obstacles
+from bench.planning.prompt_selection import choose_prompts
+from bench.planning.readiness import list_obstacles
 from generators.weights import MissingWeightsError, weights_table
 from metrics import GROUPS
 

@@ -12,7 +12,8 @@ from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.planning.downloads import find_downloads
 from bench.planning.grid import plan
-from bench.planning.readiness import Machine, describe_load_problems, list_obstacles, skip_reasons
+from bench.planning.hardware import Machine
+from bench.planning.readiness import describe_load_problems, list_obstacles, skip_reasons
 from generators.weights import hub_snapshot, required_weights
 from tests.support.weight_files import SHARDS, create_files, write_network
 

@@ -15,7 +15,7 @@ from bench.config.profile import load_profile
 from bench.config.settings import resolve_settings
 from bench.execution.methods import AttemptFailed
 from bench.execution.retries import RetryingMethod
-from bench.planning.readiness import find_pipeline_memory
+from bench.planning.hardware import find_pipeline_memory
 from bench.store.records import Failure
 from generators.weights.gpu_memory import MARGIN_GB
 from tests.support.fake_gpus import report_gpus
@@ -85,7 +85,7 @@ def bench(workdir, monkeypatch, run_command):
 def fetched(monkeypatch):
     """Leave the GPU as the only obstacle."""
     monkeypatch.setattr("bench.planning.readiness.missing_weights", lambda *_: iter(()))
-    monkeypatch.setattr("bench.planning.readiness.disk_gb", lambda *_: 0.0)
+    monkeypatch.setattr("bench.planning.hardware.disk_gb", lambda *_: 0.0)
 
 
 def preset_settings(name, **changes):
