@@ -1,0 +1,105 @@
+"""Find the model or metric that a user means. Every command and function that takes a name also takes its title.
+
+Example:
+    >>> titles = [("svd", "SVD"), ("i2vgen_xl", "I2VGen-XL"), ("concat", "StreamingT2V, concatenation")]
+    >>> find_name("i2vgen-xl", titles, error=ValueError)
+    'i2vgen_xl'
+    >>> find_names(["SVD", "StreamingT2V", "concatenation", "unknown"], titles, error=ValueError)
+    ['svd', 'concat', 'unknown']
+"""
+
+import re
+import unicodedata
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from types import MappingProxyType
+
+from metrics.api import MetricInfo
+from metrics.cards import load_cards
+from metrics.motion.mawe_formulas import Formula, name_formula
+
+Titles = Collection[tuple[str, str]]
+"""Pairs of a name and a title. A name may have several titles."""
+
+
+def find_name(
+    text: str, titles: Titles, aliases: Mapping[str, str] = MappingProxyType({}), *, error: type[Exception]
+) -> str:
+    """Return the name that `text` stands for. Unknown text is returned unchanged, and the caller reports it.
+
+    An exact name always wins. Then come an exact title, an exact alias, and the same in any letter case.
+
+    Args:
+        text: What the user typed.
+        titles: The names to choose from, with their titles.
+        aliases: Further spellings and their names, such as the title that a model had earlier.
+        error: The class of the exception that is raised if `text` is the title of several names.
+    """
+    if any(text == name for name, _ in titles):
+        return text
+    current = [*titles, *((name, name) for name, _ in titles)]
+    others = [(name, alias) for alias, name in aliases.items()]
+    for normalize in (_compose, _fold):
+        for spellings in (current, others):
+            names = sorted({name for name, spelling in spellings if normalize(spelling) == normalize(text)})
+            if len(names) > 1:
+                raise error(f"{text!r} is ambiguous. Use one of these names instead: {', '.join(names)}")
+            if names:
+                return names[0]
+    return text
+
+
+def find_names(
+    words: Sequence[str], titles: Titles, *, exact: Collection[str] = (), error: type[Exception]
+) -> list[str]:
+    """Apply `find_name` to the items of a comma-separated list. Words in `exact`, such as groups, stay as they are."""
+    items = join_split_titles(words, [*titles, *((word, word) for word in exact)])
+    return [item if item in exact else find_name(item, titles, error=error) for item in items]
+
+
+def join_split_titles(words: Sequence[str], titles: Titles) -> list[str]:
+    """Rejoin the titles that contain a comma, after a list was split at its commas. An item may end with "=TEXT".
+
+    Words that are all known by themselves stay apart.
+    """
+    known = {_fold(spelling) for pair in titles for spelling in pair}
+
+    def is_known(item: str) -> bool:
+        return _fold(item) in known or _fold(item.partition("=")[0]) in known
+
+    def is_split_title(parts: Sequence[str]) -> bool:
+        return _fold(",".join(parts)) in known or _fold(",".join([*parts[:-1], parts[-1].partition("=")[0]])) in known
+
+    items = []
+    start = 0
+    while start < len(words):
+        candidates = (words[start:stop] for stop in range(len(words), start + 1, -1))
+        split_titles = (parts for parts in candidates if is_split_title(parts) and not all(map(is_known, parts)))
+        parts = next(split_titles, words[start : start + 1])
+        items.append(", ".join(parts))
+        start += len(parts)
+    return items
+
+
+def list_metric_titles(metrics: Iterable[MetricInfo]) -> list[tuple[str, str]]:
+    """Return the titles of metrics: the one in data files, and the one that a card gives to tables and plots."""
+    cards = load_cards()
+    titles = []
+    for metric in metrics:
+        titles.append((metric.name, metric.title))
+        if metric.is_built_in and metric.name in cards:
+            titles.append((metric.name, cards[metric.name].display_title))
+    return titles
+
+
+def list_formula_titles(name: str, formula: Formula) -> list[tuple[str, str]]:
+    """Return the titles that tables give to the metric `name` if it is MAWE with this formula."""
+    return [(name, name_formula("MAWE", formula)), (name, f"{formula.name} MAWE"), (name, f"MAWE {formula.name}")]
+
+
+def _compose(text: str) -> str:
+    return unicodedata.normalize("NFC", text)
+
+
+def _fold(text: str) -> str:
+    """Remove the differences in letter case, in the spaces around commas, and in enclosing quotes."""
+    return re.sub(r"\s*,\s*", ",", _compose(text).casefold()).strip('" ')
