@@ -27,7 +27,7 @@ from torch import Tensor, nn
 from generators.pickled_checkpoints import IgnoredObject as IgnoredObject
 from generators.pickled_checkpoints import load_ignoring_objects
 from generators.weights import MissingWeightsError
-from generators.weights.integrity import PICKLE_EXTENSIONS
+from generators.weights.integrity import PICKLE_EXTENSIONS, is_intact_legacy_checkpoint
 
 Tensors = dict[str, Tensor]
 
@@ -81,6 +81,11 @@ def _open_pickle(path: Path) -> Any:
             return load_ignoring_objects(path)
         return torch.load(path, map_location="cpu", weights_only=True, mmap=True)
     except (RuntimeError, pickle.UnpicklingError, EOFError, ValueError, OSError) as error:
+        if isinstance(error, pickle.UnpicklingError) and is_intact_legacy_checkpoint(path):
+            raise CheckpointError(
+                f"{path} has the format of PyTorch before 1.6, which loads safely only with PyTorch 2.15 or older, and "
+                "only without pickled code. With such a version, load it with `weights_only=True` and save it again"
+            ) from error
         reason = next(iter(str(error).splitlines()), "") or type(error).__name__
         if unsafe_classes:
             raise CheckpointError(

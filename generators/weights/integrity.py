@@ -108,6 +108,13 @@ def describe_damage(file: Path) -> str:
         return f"cannot be read ({error.strerror})"
 
 
+def is_intact_legacy_checkpoint(file: Path) -> bool:
+    """Return whether a file is a complete checkpoint in the format that PyTorch wrote before version 1.6."""
+    with file.open("rb") as stream:
+        start = stream.read(len(_LEGACY_CHECKPOINT))
+    return start == _LEGACY_CHECKPOINT and _is_complete_legacy_checkpoint(file)
+
+
 def _is_complete(file: Path, start: bytes) -> bool:
     """Return whether a file that begins with `start` has its end. A file of an unknown format counts as complete."""
     if file.suffix == ".safetensors":

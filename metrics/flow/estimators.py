@@ -17,7 +17,7 @@ from metrics.flow.dis import DenseInverseSearch
 from metrics.flow.raft import MODEL_FILES, RELEASES, load_pretrained_raft, load_raft
 from metrics.runtime.library_logging import mute_logging
 from metrics.runtime.precision import full_float32
-from metrics.runtime.weights import fingerprint_files
+from metrics.runtime.weights import fingerprint_files, reject_legacy_format
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -182,6 +182,8 @@ def _load_ptlflow(name: str, checkpoint: str, device: str) -> PairFlow:
             model: Any = ptlflow.get_model(name)
         state = torch.load(checkpoint, map_location="cpu", weights_only=True)["state_dict"]
     except (ValueError, KeyError, TypeError, RuntimeError, pickle.UnpicklingError) as error:
+        if isinstance(error, pickle.UnpicklingError):
+            reject_legacy_format(Path(checkpoint))
         raise WeightsError(f"ptlflow cannot load {name!r} with the checkpoint {checkpoint}: {error}") from error
     try:
         model.load_state_dict(state)

@@ -11,12 +11,14 @@ Example: the second of two frames is off by one gray level everywhere, so the me
 
 from __future__ import annotations
 
+import hashlib
 import warnings
 from abc import abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from importlib.util import find_spec
+from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
 import numpy as np
@@ -64,6 +66,13 @@ SSIM_C1_C2 = ((0.01 * PEAK_VALUE) ** 2, (0.03 * PEAK_VALUE) ** 2)
 
 ALEXNET_FILE = "alexnet-owt-7be5be79.pth"
 """File name of the pretrained AlexNet. Source: torchvision, `AlexNet_Weights.IMAGENET1K_V1`."""
+
+LPIPS_HEADS_FILE = "weights/v0.1/alex.pth"
+"""The file with the five linear heads, relative to the `lpips` package."""
+
+LPIPS_HEADS_SHA256 = "df73285e35b22355a2df87cdb6b70b343713b667eddbda73e1977e0c860835c0"
+LPIPS_HEAD_OFFSETS = (4721, 1369, 2145, 3689, 4985)
+"""The hash of that file in lpips 0.1.4, and the byte at which the float32 weights of each head start."""
 
 IDENTICAL_PSNR = 200.0
 """PSNR reported for identical videos, in dB. No other video reaches it: one error in 10^15 values gives 198 dB."""
@@ -325,13 +334,31 @@ class Lpips(Fidelity):
 
         with warnings.catch_warnings(), torch.random.fork_rng(devices=()):
             warnings.simplefilter("ignore", UserWarning)  # the package uses names that torchvision renamed
-            network = lpips.LPIPS(net="alex", version="0.1", pnet_rand=True, verbose=False)
+            network = lpips.LPIPS(net="alex", version="0.1", pretrained=False, pnet_rand=True, verbose=False)
+        _load_lpips_heads(network.lins, Path(lpips.__file__).parent / LPIPS_HEADS_FILE)
         # The package keeps layer N of AlexNet's features as `sliceK.N`.
         network.net.load_state_dict(
             {name: alexnet[f"features.{name.partition('.')[2]}"] for name in network.net.state_dict()}
         )
         on_device: torch.nn.Module = network.to(self.device)
         return on_device
+
+
+def _load_lpips_heads(heads: Iterable[torch.nn.Module], file: Path) -> None:
+    """Load the linear heads without unpickling, because PyTorch 2.16 cannot load the format of their file safely."""
+    import torch
+
+    content = file.read_bytes() if file.is_file() else b""
+    if hashlib.sha256(content).hexdigest() != LPIPS_HEADS_SHA256:
+        raise WeightsError(
+            f"{file} is missing, or does not contain the published heads of LPIPS: "
+            "run `pip install --force-reinstall --no-deps lpips==0.1.4`"
+        )
+    for head, offset in zip(heads, LPIPS_HEAD_OFFSETS, strict=True):
+        (weight,) = head.parameters()
+        values = np.frombuffer(content, "<f4", count=weight.numel(), offset=offset)
+        with torch.no_grad():
+            weight.copy_(torch.tensor(values).view_as(weight))
 
 
 def mse_to_psnr(errors: NDArray[np.float64]) -> NDArray[np.float64]:

@@ -22,6 +22,9 @@ if TYPE_CHECKING:
 QUANTIZATION_SCALES = (".scale_weight", ".weight_scale", ".weight_scale_inv", ".SCB")
 """The ends of the names of a quantized layer's scales. If transformers drops these, the layer's weights are wrong."""
 
+_LEGACY_CHECKPOINT = pickle.dumps(0x1950A86A20F9469CFC6C, protocol=2)
+"""The magic number at the start of a checkpoint that PyTorch wrote before version 1.6."""
+
 
 def file_sha256(path: Path) -> str:
     """Return the SHA-256 of a file as a hexadecimal string."""
@@ -120,6 +123,17 @@ def load_pretrained(network_class: Any, folder: Path, **options: object) -> Any:
     return network.eval()
 
 
+def reject_legacy_format(file: Path) -> None:
+    """Raise `WeightsError` if the format of a file explains why PyTorch's safe loader has refused it."""
+    with file.open("rb") as stream:
+        start = stream.read(len(_LEGACY_CHECKPOINT))
+    if start == _LEGACY_CHECKPOINT:
+        raise WeightsError(
+            f"{file} has the format of PyTorch before 1.6, which loads safely only with PyTorch 2.15 or older, and "
+            "only without pickled code. With such a version, load it with `weights_only=True` and save it again"
+        )
+
+
 def read_tensors(file: Path, entry: str = "") -> dict[str, Tensor]:
     """Read a safetensors file or a weights-only pickle, and return its tensors as float32.
 
@@ -137,6 +151,8 @@ def read_tensors(file: Path, entry: str = "") -> dict[str, Tensor]:
             with torch.serialization.safe_globals([typing.OrderedDict]):
                 contents = torch.load(file, map_location="cpu", weights_only=True)
     except (pickle.UnpicklingError, EOFError, LookupError, struct.error) as error:  # torch would advise unsafe loading
+        if isinstance(error, pickle.UnpicklingError):
+            reject_legacy_format(file)
         problem = "the file is truncated, is not a checkpoint, or contains pickled code, which is never run"
         raise WeightsError(f"{file} cannot be read as weights: {problem}") from error
     except (OSError, RuntimeError, ValueError, SafetensorError) as error:

@@ -93,6 +93,15 @@ def test_lpips_matches_the_official_implementation(name: str, alexnet: Path, mon
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("heads", ["weights/v0.0/alex.pth", "missing.pth"])
+def test_lpips_rejects_other_heads(heads: str, alexnet: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("metrics.runtime.weights.file_sha256", lambda path: "7be5be79")
+    monkeypatch.setattr(fidelity, "LPIPS_HEADS_FILE", heads)
+    with pytest.raises(WeightsError, match="published heads of LPIPS"):
+        Lpips(str(REFERENCE), weights=str(alexnet)).begin("", 8.0)
+
+
+@pytest.mark.slow
 def test_weights_with_the_wrong_hash_are_rejected(alexnet: Path) -> None:
     with pytest.raises(WeightsError, match="is not the official alexnet-owt"):
         Lpips(str(REFERENCE), weights=str(alexnet)).begin("", 8.0)

@@ -86,9 +86,14 @@ def test_pyav_is_capped_below_its_next_major_version():
     assert list(pyav.specifier.filter(["18.1.0", "19.2.0", "20.0.0"])) == ["18.1.0", "19.2.0"]
 
 
-def test_pytorch_excludes_the_version_that_rejects_checkpoints_in_the_old_format():
-    (torch,) = (Requirement(line) for line in PROJECT["dependencies"] if normalize(line) == "torch")
-    assert "2.16.0" not in torch.specifier
+def test_neither_the_package_nor_an_extra_replaces_a_newer_pytorch():
+    lines = [line for line in PROJECT["dependencies"] + EXTRAS if normalize(line) in ("torch", "torchvision")]
+    assert {bound.operator for line in lines for bound in Requirement(line).specifier} == {">="}
+
+
+def test_diffusers_is_capped_above_the_tested_versions():
+    (diffusers,) = (Requirement(line) for line in PROJECT["dependencies"] if normalize(line) == "diffusers")
+    assert list(diffusers.specifier.filter(["0.42.1", "0.43.0", "0.44.0", "0.45.0"])) == ["0.42.1", "0.43.0", "0.44.0"]
 
 
 def test_the_ptlflow_extra_excludes_the_parser_that_breaks_it():

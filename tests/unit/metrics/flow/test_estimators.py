@@ -274,6 +274,13 @@ def test_unsuitable_checkpoints_are_rejected_without_running_them(tmp_path, make
     assert not (tmp_path / "created").exists()
 
 
+def test_a_refused_checkpoint_in_the_legacy_format_is_not_called_truncated(tmp_path):
+    torch.save(_CreatesFolder(tmp_path / "created"), tmp_path / "old.pth", _use_new_zipfile_serialization=False)
+    with pytest.raises(WeightsError, match=r"old\.pth has the format of PyTorch before 1\.6.*save it again"):
+        load_estimator("raft_large", str(tmp_path / "old.pth"))
+    assert not (tmp_path / "created").exists()
+
+
 @pytest.mark.parametrize("content", [b"", b"hello world", b"a,b\n1,2", b"\x80\x02J\x01", b"<!DOCTYPE html>"])
 def test_files_that_are_not_checkpoints_are_rejected(tmp_path, content):
     (tmp_path / "other.pth").write_bytes(content)
