@@ -4,7 +4,8 @@ Such a metric is wrong at the ends of each batch. It is reported only if two exp
 
 1. Replace some frames, and compare the values of the others. The batches keep their sizes, so a network's rounding
    stays the same, and so do the positions of a metric that measures every n-th frame.
-2. Change the batch size. This has no effect on a metric that resets its state in `begin`, and keeps it between batches.
+2. Measure the whole video as one batch. This has no effect on a metric that keeps its state between batches, or that
+   shares values only within groups of frames that no batch splits.
 """
 
 from collections.abc import Callable
@@ -18,8 +19,6 @@ from metrics.per_frame import FRAMES_PER_BATCH, BatchAccumulator, PerFrame, PerP
 
 FIRST_PART_FRAMES = 5
 """Each batch is split after this many frames. One trial replaces the first part, and another one the second."""
-
-OTHER_BATCH_SIZE = 3
 
 TOLERANCE = 0.05
 """The largest change that counts as rounding, as a fraction of the range of all values.
@@ -64,16 +63,23 @@ def _depends_on_batch(
     if len(original) != len(frames) - frames_per_value + 1:  # A custom accumulator may skip frames.
         return False
     noise = _generate_noise(frames.shape)
-    is_in_first_part = np.arange(len(frames)) % FRAMES_PER_BATCH < FIRST_PART_FRAMES
-    for is_kept in (is_in_first_part, ~is_in_first_part):
-        mixed = np.where(is_kept[:, None, None, None], frames, noise)
-        values = measure(mixed, FRAMES_PER_BATCH)
+
+    def uses_replaced_frames(is_kept: NDArray[np.bool_]) -> bool:
+        values = measure(np.where(is_kept[:, None, None, None], frames, noise), FRAMES_PER_BATCH)
         tolerance = _find_tolerance(np.concatenate([original, values]))
         has_same_frames = sliding_window_view(is_kept, frames_per_value).all(axis=1)
-        uses_other_frames = _differ(values[has_same_frames], original[has_same_frames], tolerance)
-        if uses_other_frames and _differ(values, measure(mixed, OTHER_BATCH_SIZE), tolerance):
-            return True
-    return False
+        return _differ(values[has_same_frames], original[has_same_frames], tolerance)
+
+    def differs_from_one_batch(video: Frames) -> bool:
+        batched, whole = measure(video, FRAMES_PER_BATCH), measure(video, len(video))
+        return _differ(batched, whole, _find_tolerance(np.concatenate([batched, whole])))
+
+    is_in_first_part = np.arange(len(frames)) % FRAMES_PER_BATCH < FIRST_PART_FRAMES
+    if not (uses_replaced_frames(is_in_first_part) or uses_replaced_frames(~is_in_first_part)):
+        return False
+    # Similar batches would hide a statistic of the batch, such as its mean.
+    dissimilar_batches = np.concatenate([frames[:FRAMES_PER_BATCH], noise[FRAMES_PER_BATCH:]])
+    return differs_from_one_batch(frames) or differs_from_one_batch(dissimilar_batches)
 
 
 def _generate_noise(shape: tuple[int, ...]) -> Frames:
