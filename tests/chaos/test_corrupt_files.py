@@ -16,6 +16,7 @@ import numpy as np
 import pytest
 
 from bench.store.ffv1 import read_whole_video
+from bench.store.records import read_record
 from tests.chaos.conftest import SuiteSize
 from tests.chaos.slow_plugin import plugin_source
 from tests.chaos.snapshots import leftover_files, snapshot_results
@@ -100,10 +101,12 @@ def fingerprint(folder: Path) -> dict[str, tuple[int, int, int]]:
 
 
 def is_undetectable_flip(kind: str, flipped: Path) -> bool:
-    """Return whether a bit flip may go undetected: in JSON without a checksum, or if it changes no frame."""
+    """Return whether a bit flip may go undetected: in JSON without a checksum, or if it changes no frame or value."""
+    original = Path("clean") / flipped.relative_to("out")
     if kind in ("first chunk", "base"):
-        original = read_whole_video(Path("clean") / flipped.relative_to("out"))
-        return np.array_equal(read_whole_video(flipped), original)
+        return np.array_equal(read_whole_video(flipped), read_whole_video(original))
+    if kind == "record":
+        return read_record(flipped) == read_record(original)
     return kind in ("run.json", "start")
 
 
@@ -157,3 +160,27 @@ def test_random_corruption_is_detected_and_repaired(
         if number % 8 == 0:
             assert call_with_time_limit("report", "--out", "out") in (0, 4), case
     print(f"{sum(seen.values())} corrupted files: {dict(seen)}")
+
+
+def test_only_a_flip_that_changes_no_value_of_a_record_is_accepted(workdir: Path) -> None:
+    """A flip in the key `checksum` makes a record look like one from before checksums, so `verify` cannot notice it."""
+    write_inputs(workdir, plugin_source(0.0))
+    write_first_chunks(workdir, "clean")
+    assert call(*arguments(methods="still", out="clean")) == 0
+    shutil.copytree("clean", "out")
+    record = min(Path("out").glob(KINDS["record"]))
+    intact = record.read_text()
+    without_checksum = intact.replace('"checksum"', '"checksul"')
+
+    record.write_text(intact.replace('"fps": 8.0', '"fps": 9.0'))
+    assert call("verify", "out") == 4
+
+    record.write_text(without_checksum.replace('"fps": 8.0', '"fps": 9.0'))
+    assert not is_undetectable_flip("record", record)
+
+    record.write_text(without_checksum)
+    assert call("verify", "out") == 0
+    assert is_undetectable_flip("record", record)
+    for folder in ("clean", "out"):
+        assert call(*arguments("--set", "metrics.brightness.gain=2.0", methods="still", out=folder)) == 0
+    assert snapshot_results(Path("out")) == snapshot_results(Path("clean"))
