@@ -16,6 +16,7 @@ import os
 import signal
 import sys
 import tempfile
+from collections import defaultdict
 from collections.abc import Generator
 from pathlib import Path
 from types import SimpleNamespace
@@ -131,6 +132,21 @@ def _ignore_driver_warning(config: pytest.Config) -> None:
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Run the slow tests of the manual first. At the end, they would keep one worker busy while the others wait."""
     items.sort(key=lambda item: item.path.parent != TESTS / "unit" / "repository")
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """With `CI=true`, list the test files that took at least a second, including their fixtures."""
+    if os.environ.get("CI") != "true":
+        return
+    seconds = defaultdict(float)
+    for reports in terminalreporter.stats.values():
+        for report in reports:
+            if isinstance(report, pytest.TestReport):
+                seconds[report.fspath] += report.duration
+    if files := [file for file in seconds if seconds[file] >= 1]:
+        terminalreporter.section(f"seconds per file, {sum(seconds.values()):.0f} in total")
+        for file in sorted(files, key=seconds.get, reverse=True):
+            terminalreporter.line(f"{seconds[file]:6.0f} {file}")
 
 
 def pytest_unconfigure() -> None:
