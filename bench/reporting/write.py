@@ -241,7 +241,7 @@ def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFram
         tables["protocol.csv"] = protocol.tabulate_protocol(report.protocol)
     if report.stability:
         tables["survival.csv"] = data_files.tabulate_survival(report)
-    if report.steps:
+    if report.training_curves:
         tables["training.csv"] = data_files.tabulate_training(report)
     return tables
 

@@ -122,6 +122,7 @@ class RunInfo:
         locations: The absolute paths that a folder of external videos has had, the latest last.
         unused_sections: The profile's sections for the metrics that `settings` lacks. It is None up to 0.14.0.
         unkeyed_names: The settings that each method marks as unable to change a frame. It is empty up to 0.19.0.
+        training_runs: The training step of each model, by run, if a report or bundle combines several runs.
     """
 
     schema: int
@@ -155,6 +156,7 @@ class RunInfo:
     locations: tuple[Annotated[str, Meta(pattern=r"\A[^\x00]+\Z")], ...] = ()
     unused_sections: Mapping[str, UnusedSection] | None = None
     unkeyed_names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    training_runs: Mapping[str, Mapping[Name, int]] = field(default_factory=dict)
 
     @property
     def run_names(self) -> tuple[str, ...]:

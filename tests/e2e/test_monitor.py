@@ -72,6 +72,45 @@ def test_a_training_loop_logs_its_videos_and_reports_them_by_step(tmp_path: Path
     assert "[" in table.split("| step 100 |")[1].split("|")[1]  # the mean has its interval
 
 
+def log_noise(folder: str, noise_by_step: dict[int, float]) -> list[tuple[int, float]]:
+    """Log one video per step, and return the points of the curve of flickering."""
+    monitor, model = Monitor(folder, profile="mini", metrics=["flickering"]), ToyModel()
+    points = []
+    for step, noise in noise_by_step.items():
+        model.noise = noise
+        points.append((step, monitor.log(step, model.sample("rain", 1), prompt="rain")["flickering"]))
+    return points
+
+
+def read_curves(*folders: str, **options: str) -> dict[str, list[tuple[int, float]]]:
+    """Return the points of each run in `training.csv`. A single run has no name."""
+    report(*folders, out="page", **options)
+    curves: dict[str, list[tuple[int, float]]] = {}
+    for row in csv.DictReader(Path("page/training.csv").read_text("utf-8").splitlines()):
+        curves.setdefault(row.get("run", ""), []).append((int(row["step"]), float(row["mean"])))
+    return curves
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("in_process", "workdir")
+def test_each_training_run_has_its_own_curve() -> None:
+    ema = log_noise("ema", {0: 60, 100: 10})
+    regular = log_noise("regular", {0: 60, 100: 30, 200: 20})  # Both runs start with the same video.
+    assert read_curves("ema", "regular", bundle="both.zip") == {"ema": ema, "regular": regular}
+    assert read_curves("both.zip") == {"ema": ema, "regular": regular}
+    assert sorted(load("ema", "regular")["step"]) == [0, 100, 100, 200]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("in_process", "workdir")
+def test_training_runs_are_told_apart_by_their_videos_and_not_by_their_names() -> None:
+    first = log_noise("a/train", {100: 30, 200: 20})
+    log_noise("earlier_copy", {100: 30})
+    assert read_curves("earlier_copy", "a/train") == {"": first}
+    second = log_noise("b/train", {150: 10})
+    assert read_curves("a/train", "b/train") == {"train": first, "train (2)": second}
+
+
 @pytest.mark.usefixtures("in_process")
 def test_single_video_is_logged_and_replaced_by_its_next_version(tmp_path: Path) -> None:
     monitor, model = Monitor(tmp_path, profile="mini", metrics=["flickering"]), ToyModel()

@@ -53,6 +53,7 @@ from bench.analysis.records.plugins import describe_changed_directions, load_rep
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import list_limiting_scores, with_time_to_failure
+from bench.analysis.records.training_runs import list_training_runs
 from bench.analysis.results import Results
 from bench.analysis.scorecard.build import build_scorecard
 from bench.analysis.scorecard.card import Scorecard
@@ -357,16 +358,13 @@ class Report:
         return "" if is_default and not generated_methods(self.info) else self.profile
 
     @property
-    def steps(self) -> dict[int, TableRow]:
-        """The rows of training checkpoints with videos, by ascending step. Empty if there are fewer than two."""
-        rows_by_step = {}
-        for row in self.rows:
-            step = parse_step_name(row.method)
-            if row.ok and step is not None:
-                rows_by_step[step] = row
-        if len(rows_by_step) < 2:
-            return {}
-        return dict(sorted(rows_by_step.items()))
+    def training_curves(self) -> dict[str, dict[int, TableRow]]:
+        """The rows of each training run's checkpoints with videos, by ascending step. Empty for a single checkpoint."""
+        curves = {}
+        for name, steps in list_training_runs(self.info).items():
+            if rows := {steps[row.method]: row for row in self.rows if row.ok and row.method in steps}:
+                curves[name] = dict(sorted(rows.items()))
+        return curves if sum(map(len, curves.values())) > 1 else {}
 
     @cached_property
     def summary(self) -> pd.DataFrame:

@@ -24,6 +24,7 @@ from bench.analysis.records.model_versions import (
     separate_versions,
 )
 from bench.analysis.records.results_folder import RunRecords
+from bench.analysis.records.training_runs import merge_training_runs
 from bench.config.prompt import Prompt
 from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.records import Record, StoredScore
@@ -268,6 +269,7 @@ def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) ->
         unkeyed_names={**other.unkeyed_names, **first.unkeyed_names},
         columns=column_order([first.columns, other.columns]),
         former_models={**former_models, **first.former_models},
+        training_runs=merge_training_runs(first, other, names),
     )
 
 

@@ -190,12 +190,16 @@ def tabulate_comparisons(report: Report) -> pd.DataFrame:
 
 
 def tabulate_training(report: Report) -> pd.DataFrame:
-    """Return `training.csv`: the mean score of each metric at each training step."""
+    """Return `training.csv`: the mean score of each metric at each training step. Several runs add `run`."""
+    curves = report.training_curves
     lines = []
     for column in report.data_columns:
-        for step, row in report.steps.items():
-            lines.append({"metric": column.name, "step": step, **dataclasses.asdict(row.scores[column.name])})
-    return pd.DataFrame(lines, dtype=object)
+        for run, rows in curves.items():
+            for step, row in rows.items():
+                summary = dataclasses.asdict(row.scores[column.name])
+                lines.append({"metric": column.name, "step": step, **summary, "run": run})
+    table = pd.DataFrame(lines, dtype=object)
+    return table if len(curves) > 1 else table.drop(columns="run", errors="ignore")
 
 
 def tabulate_survival(report: Report) -> pd.DataFrame:

@@ -25,12 +25,16 @@ from bench.reporting.figures.curves import (
     use_log_scale_if_wide,
 )
 from bench.reporting.figures.labels import format_label
+from bench.reporting.figures.legend import Legend
 from bench.reporting.figures.model_plot import ModelPlot, has_small_multiples
 from bench.reporting.figures.saving import SavedFigure, save_figure
 from bench.reporting.figures.style import (
     COLORS,
     COLUMN_WIDTH,
+    LINE_STYLES,
+    MARKERS,
     NOTE_COLOR,
+    LineStyle,
     create_figure,
     escape_label,
     find_row,
@@ -53,7 +57,7 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
     """Write the figures of this module, and return them by name in the order of the page."""
     figures: dict[str, SavedFigure] = {}
     with paper_style():
-        if report.steps:
+        if report.training_curves:
             text = "Scores over training steps, by metric"
             figures["training"] = save_figure(_draw_training_curves(report), "training", text, "training.csv", folder)
 
@@ -152,21 +156,43 @@ def _plot_means(plot: ModelPlot, report: Report, curves: ModelCurves, x_column: 
 
 
 def _draw_training_curves(report: Report) -> Figure:
-    """Plot the mean of each metric over training steps, with its confidence band."""
-    steps = report.steps
-    columns = [column for column in name_formulas(report).columns if has_any_mean(steps.values(), column)]
-    figure = create_figure(COLUMN_WIDTH, 0.15 + 1.5 * max(1, len(columns)))
-    figure.set_layout_engine("constrained")
+    """Plot the mean of each metric over training steps, with its confidence band. Each run has its own line."""
+    curves = report.training_curves
+    rows = [row for curve in curves.values() for row in curve.values()]
+    columns = [column for column in name_formulas(report).columns if has_any_mean(rows, column)]
+    styles = {run: _choose_run_style(index) for index, run in enumerate(curves)}
+    legend = Legend({run: run for run in curves}, COLUMN_WIDTH, highlight="") if len(curves) > 1 else None
+    legend_height = legend.height if legend else 0.0
+    height = 0.15 + 1.5 * max(1, len(columns)) + legend_height
+    figure = create_figure(COLUMN_WIDTH, height)
+    bottom = legend_height / height
+    figure.set_layout_engine("constrained", rect=(0, bottom, 1, 1 - bottom))
     for position, column in enumerate(columns, 1):
         axes = figure.add_subplot(len(columns), 1, position)
-        scores = [row.scores[column.name] for row in steps.values()]
         axes.grid(visible=True)
-        low, mean, high = np.array([(score.low, score.mean, score.high) for score in scores], dtype=float).T
-        axes.fill_between(list(steps), low, high, color=COLORS[0], alpha=0.15, linewidth=0)
-        axes.plot(list(steps), mean, marker="o", markersize=3, linewidth=1.1, color=COLORS[0])
-        if not any(score.mean for score in scores):  # All zero: avoid an axis that is half negative.
+        for run, curve in curves.items():
+            scores = [row.scores[column.name] for row in curve.values()]
+            low, mean, high = np.array([(score.low, score.mean, score.high) for score in scores], dtype=float).T
+            axes.fill_between(list(curve), low, high, color=styles[run]["color"], alpha=0.15, linewidth=0)
+            axes.plot(list(curve), mean, **styles[run])
+        if not any(row.scores[column.name].mean for row in rows):  # All zero: avoid an axis that is half negative.
             axes.set_ylim(0, 1)
         axes.set_title(escape_label(format_header(with_formula(with_display_title(column), report.results))))
         axes.set_ylabel(escape_label(display_unit(column)))
-    figure.supxlabel("training step")
+    if legend is None:
+        figure.supxlabel("training step")
+        return figure
+    for axes in figure.axes[-1:]:  # A label of the whole figure would cover the legend.
+        axes.set_xlabel("training step")
+    legend.add_to(figure, styles)
     return figure
+
+
+def _choose_run_style(index: int) -> LineStyle:
+    return {
+        "color": COLORS[index % len(COLORS)],
+        "linestyle": LINE_STYLES[index % len(LINE_STYLES)],
+        "linewidth": 1.1,
+        "marker": MARKERS[index % len(MARKERS)],
+        "markersize": 3,
+    }
