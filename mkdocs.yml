@@ -74,6 +74,7 @@ nav:
       - guides/add-a-metric.md
       - troubleshooting.md
       - upgrading.md
+      - upgrading-older.md
   - Reference:
       - reference/metrics.md
       - Metric cards: # docs/hooks.py appends the cards

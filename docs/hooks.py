@@ -54,6 +54,7 @@ SEARCH_BOOSTS = {
     "reference/metrics.md": 3,
     "interface.md": 0.1,
     "upgrading.md": 0.3,
+    "upgrading-older.md": 0.3,
     "golden-data.md": 0.3,
 }
 """Factors for the rank of pages in search results. Front matter would do the same, but a git host displays it."""
