@@ -28,7 +28,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 Names = str | Sequence[str]
-"""A list of names, or one string with comma-separated names."""
+"""A list of names or titles, in any letter case, or one string in which commas separate them."""
 
 Files = str | Path | Sequence[str | Path]
 """One path, or a list of paths."""

@@ -229,19 +229,29 @@ def method(
     name: str,
     title: str,
     paper: str,
-    licence: str,
+    licence: str | None = None,
     continues_start: bool,
     group: str = "table",
     follows_prompts: bool = False,
     note: str = "",
     reads_start: bool = True,
     based_on: str = "",
+    license: str | None = None,
 ) -> Callable[[type[M]], type[M]]:
     """Return a class decorator that declares a method by setting its `info`. See `MethodInfo` for the arguments.
 
+    `license` is another spelling of `licence`. One of the two is required.
+
     Raises:
+        TypeError: neither `license` nor `licence` is given, or they differ.
         ValueError: the name or the group does not match `NAME_PATTERN`, or `based_on` names no parent class.
     """
+    if licence is None:
+        licence = license
+    if licence is None:
+        raise TypeError('@method needs `license`, the license of the weights. Write license="none" if there are none')
+    if license not in (None, licence):
+        raise TypeError("`license` and `licence` are the same argument of @method. Remove one of them")
     for argument, value in (("name", name), ("group", group)):
         if not re.fullmatch(NAME_PATTERN, value):
             raise ValueError(f"invalid {argument} {value!r}: use 1 to 64 lower case letters, digits and underscores")

@@ -34,7 +34,7 @@ def find_name(
         aliases: Further spellings and their names, such as the title that a model had earlier.
         error: The class of the exception that is raised if `text` is the title of several names.
     """
-    if any(text == name for name, _ in titles):
+    if not text or any(text == name for name, _ in titles):
         return text
     current = [*titles, *((name, name) for name, _ in titles)]
     others = [(name, alias) for alias, name in aliases.items()]

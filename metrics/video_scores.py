@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from metrics.api import Metric, MetricInfo, Score
 from metrics.content import KINDS
 from metrics.errors import SettingError, WeightsError
+from metrics.names import find_name, list_metric_titles
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -87,6 +88,7 @@ class VideoScores(dict[str, Score]):
         from metrics.failures.time_to_failure import TIME_TO_FAILURE
         from metrics.stability.stable_time import StableTime
 
+        metric = self._find_name(metric)
         if metric not in self:
             raise SettingError(f"the metric {metric!r} was not scored. Available: {', '.join(self)}")
         if self._find_info(metric) is TIME_TO_FAILURE or isinstance(self._metrics.get(metric), StableTime):
@@ -100,6 +102,7 @@ class VideoScores(dict[str, Score]):
         from metrics.curves import plot_curves
         from metrics.motion.mawe import Mawe
 
+        metric = self._find_name(metric)
         curve = self.over_time(metric)
         info = self._find_info(metric)
         if info is None:
@@ -114,6 +117,11 @@ class VideoScores(dict[str, Score]):
     def _repr_html_(self) -> str:
         table = self.to_dataframe().to_html(index=False, na_rep="-", float_format="{:.4g}".format)
         return "".join([table, *(f"<p>{html.escape(sentence)}</p>" for sentence in self._describe_content())])
+
+    def _find_name(self, text: str) -> str:
+        names = [(name, name) for name in self]  # A metric whose weights are missing has no description.
+        titles = list_metric_titles(filter(None, map(self._find_info, self)))
+        return find_name(text, [*names, *titles], error=SettingError)
 
     def _find_info(self, name: str) -> MetricInfo | None:
         from metrics.failures.time_to_failure import TIME_TO_FAILURE

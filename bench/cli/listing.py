@@ -15,8 +15,9 @@ from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Profile, RunSettings, Settings, load_profile, packaged_profiles
 from bench.config.protocol import VideoRequirements, get_protocol
 from bench.config.settings import resolve_settings, shared_settings
+from bench.config.typed_names import find_metric_names
 from bench.config.typed_values import get_defaults
-from bench.errors import BenchError
+from bench.errors import BenchError, ConfigError
 from bench.inputs.prompt_lists import list_packaged_sets, load_prompts
 from bench.planning.readiness import describe_weight_problems
 from bench.planning.requests import has_toy_weights
@@ -27,6 +28,7 @@ from generators.weights import Weights, required_weights
 from metrics.api import MetricInfo
 from metrics.cards import QUESTIONS, load_cards, metrics_for_question
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
+from metrics.names import find_name, list_metric_titles
 from metrics.stability import DEGRADATION
 
 Rows = list[tuple[str, ...]]
@@ -109,8 +111,9 @@ def _shorten_model_name(entry: Weights) -> str:
     return entry.system.removeprefix("OpenAI ").split()[0].rstrip(",")
 
 
-def describe_selection(catalog: Catalog, name: str) -> str:
+def describe_selection(catalog: Catalog, text: str) -> str:
     """Describe a metric, each metric of a group, or a column that is derived from other scores."""
+    (name,) = find_metric_names([text], catalog)
     is_metric = name in catalog.metrics or f"metric {name}" in catalog.broken
     if not is_metric and (description := _describe_derived_column(name)):
         return description
@@ -123,7 +126,7 @@ def describe_selection(catalog: Catalog, name: str) -> str:
     return "\n\n".join([f"{name}: {TIME_TO_FAILURE.definition}", *card, f"Settings:\n{settings}"])
 
 
-def _describe_derived_column(name: str) -> str:
+def _describe_derived_column(text: str) -> str:
     """Return the definition and the origin of a column of reports or comparisons, or "" for any other name."""
     from bench.analysis.temporal.derived_scores import BREAK_METRICS, BREAKS, DYNAMIC_DEGREE_LONG
     from bench.analysis.temporal.paired_qualities import QUALITY_METRICS
@@ -135,6 +138,7 @@ def _describe_derived_column(name: str) -> str:
         **dict.fromkeys(QUALITY_METRICS, "`compare` derives it from exposure and stillness"),
         **{column.info: f"Reports derive it from {column.source} if a video's prompt changes" for column in COLUMNS},
     }
+    name = find_name(text, list_metric_titles(origins), error=ConfigError)
     for info, origin in origins.items():
         if info.name == name:
             return f"{name}: {info.definition}\n\n{origin}. It cannot be scored by itself."

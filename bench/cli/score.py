@@ -248,8 +248,11 @@ def score(
         score_options, display, is_command_line=is_command_line, prints_table=True, format_command=_format_with_paths
     )
     if summary is not None:
+        from bench.config.typed_names import find_metric_names
+
+        requested = find_metric_names(score_options.metrics, work.catalog)
         with after_redo():
-            _finish(work, summary, json_path, detect_screen(details=details), score_options.metrics)
+            _finish(work, summary, json_path, detect_screen(details=details), requested)
     print_output(format_pairs(work.part, work.pairs))
     for line in describe_dry_run(work):
         print_output(line)

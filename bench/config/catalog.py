@@ -41,6 +41,7 @@ from bench.config.typed_values import read_section, read_text
 from bench.errors import ConfigError, PluginError
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
+from metrics.names import find_name, find_names
 from metrics.registry import GROUPS, RESERVED_METRICS, find_entry_points, metric_entry_points
 from metrics.runtime.standard_input import withhold_stdin
 
@@ -281,7 +282,7 @@ class Catalog:
         """Return the names of the selected methods, in order and without duplicates.
 
         Args:
-            selection: Comma-separated names of methods or groups, or "all".
+            selection: Comma-separated names or titles of methods, names of groups, or "all".
             also: Methods that "all" selects in addition to `DEFAULT_GROUPS`.
         """
         if not self.methods:
@@ -291,10 +292,23 @@ class Catalog:
         groups = self._list_groups(also)
         # A user's group takes precedence over a preset of its name.
         names = [name for name, plugin in self.methods.items() if not (plugin.is_preset and name in groups)]
-        chosen = _expand_groups(split_commas(selection), names, groups)
+        chosen = _expand_groups(self.find_method_names(split_commas(selection)), names, groups)
         for name in chosen:
             self._require(name, self.methods, "method", [*groups])
         return chosen
+
+    def list_method_titles(self) -> list[tuple[str, str]]:
+        """Return the name and the title of each method."""
+        return [(name, plugin.info.title) for name, plugin in self.methods.items()]
+
+    def find_method_names(self, words: Sequence[str]) -> list[str]:
+        """Replace the titles in a list of methods with their names. Groups and unknown words stay as they are."""
+        exact = {*self._list_groups(()), *self.list_broken("method")}
+        return find_names(words, self.list_method_titles(), exact=exact, error=ConfigError)
+
+    def list_broken(self, kind: str) -> list[str]:
+        """Return the names that cannot be used. `kind` is "method" or "metric"."""
+        return [key.removeprefix(f"{kind} ") for key in self.broken if key.startswith(f"{kind} ")]
 
     def _list_groups(self, also: Sequence[str]) -> dict[str, list[str]]:
         """Return the names of the methods in each group, including "all"."""
@@ -335,14 +349,14 @@ class Catalog:
             return
         if f"{kind} {name}" in self.broken:
             raise PluginError(f"{kind} {name!r} cannot be used: {self.broken[f'{kind} {name}']}")
-        if kind != "metric" and name in {*load_presets(), *_list_preset_groups()} - {*groups}:
+        if kind != "metric" and name not in groups and _is_preset(name):
             raise ConfigError(
                 f"unknown {kind} {name!r} in this profile. Presets need a profile for pretrained models, such as "
                 f"{MODERN_PROFILE}, table1 or a file that extends one"
             )
         available = ", ".join([*groups, *sorted(known)]) or "none (install this package with `pip install -e .`)"
         message = f"unknown {kind} {name!r}. Available: {available}"
-        if similar := difflib.get_close_matches(name, [*groups, *known], 1):
+        if similar := difflib.get_close_matches(name.lower(), [*groups, *known], 1):
             message += f". Did you mean {similar[0]}?"
         elif kind == "method class":
             message += ". If a plugin file defines this method, pass --plugin FILE.py"
@@ -357,6 +371,12 @@ def _expand_groups(words: Iterable[str], names: Collection[str], groups: Mapping
     """Replace groups with their members, and drop repeats. One of `names` takes precedence over a group."""
     expanded = [(word,) if word in names else groups.get(word, (word,)) for word in words]
     return list(dict.fromkeys(name for members in expanded for name in members))
+
+
+def _is_preset(text: str) -> bool:
+    """Return whether some text is the name, the title or the group of a preset."""
+    titles = [(name, preset.section["title"]) for name, preset in load_presets().items()]
+    return text in _list_preset_groups() or find_name(text, titles, error=ConfigError) in load_presets()
 
 
 def _list_preset_groups() -> set[str]:

@@ -22,6 +22,7 @@ from bench.config.catalog import Catalog, Plugin, find_plugins, find_section
 from bench.config.profile import Overrides, Profile, Settings, is_set_by_user, load_profile, merge_overrides
 from bench.config.settings import review_settings
 from bench.config.subclass_review import review_subclass
+from bench.config.typed_names import find_metric_names, resolve_overrides
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import select_reference_videos
@@ -78,6 +79,7 @@ from bench.store.records import Record
 from bench.store.renaming import rename_in_run_info
 from bench.store.run_info import RunInfo, list_aliases
 from bench.store.store import Store, open_store
+from metrics.names import find_name
 from metrics.reference.fidelity import NO_REFERENCE
 from metrics.registry import GROUPS
 
@@ -136,6 +138,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     # 1. Load the plugins and the profile, and list the videos.
     options = replace(options, plugins=_absolute_paths(options.plugins))
     plugins = find_plugins(options.plugins)
+    overrides = resolve_overrides(options.overrides, plugins, options.profile)
+    options = replace(options, metrics=find_metric_names(options.metrics, plugins), overrides=overrides)
     repair = None
     if redo == "mixed":
         options = replace(options, out=out or _find_default_folder(options))
@@ -146,7 +150,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 
     # 2. Open the results folder, whose default name depends on the grid, and keep the settings of its scores.
     earlier_plans = list(plan_with_inheritance(planned, plan_run))
-    folder = options.out or _find_folder_to_resume([planned, *earlier_plans], split_commas(options.methods))
+    selection = planned.catalog.find_method_names(split_commas(options.methods))
+    folder = options.out or _find_folder_to_resume([planned, *earlier_plans], selection)
     store = open_store(folder or default_folder(planned.grid, planned.catalog))
     grid, catalog, settings, notes = keep_inherited_settings(planned, earlier_plans, store, plan_run)
     settings = select_variant(settings, catalog, store.info_or_none(), options.overrides, use_fetched=True)
@@ -219,7 +224,7 @@ def _plan_run(options: RunOptions, catalog: Catalog, inherited_presets: Collecti
     )
     notes += catalog.note_unusable_methods()
     catalog = catalog.with_sections(profile.methods)
-    reference = find_reference_method(options.reference, grid.titles)
+    reference = find_reference_method(options.reference, grid.titles, aliases={})
     grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(options.metrics))
     return PlannedRun(grid, catalog, profile, notes)
 
@@ -235,6 +240,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     shard = parse_shard(options.shard)
     store = open_store(options.out) if videos else open_stored_videos(options)
     catalog = find_plugins(files, user_methods=False)
+    options = _resolve_metric_titles(options, catalog, store)
     settings, profile_notes = _choose_scoring_profile(options, catalog, store, use_fetched=use_fetched)
     settings = without_unusable_device(settings, catalog)
     chose_executor = is_set_by_user("run.executor", options.profile, options.overrides)
@@ -266,10 +272,19 @@ def check_scoring_device(options: ScoreOptions, cpu_option: str = SCORE_ON_CPU, 
     if merge_overrides(options.overrides).get("run.device", options.device) in (None, "", "cpu"):
         return
     catalog = find_plugins(_absolute_paths(options.plugins))
+    store = open_store(options.out)
+    options = _resolve_metric_titles(options, catalog, store)
     with muted_messages():  # `prepare_scoring` logs them.
-        profile, _ = _choose_scoring_profile(options, catalog, open_store(options.out), use_fetched=use_fetched)
+        profile, _ = _choose_scoring_profile(options, catalog, store, use_fetched=use_fetched)
     if not profile.run.has_remote_workers:
         require_devices(list_network_devices(profile, catalog), cpu_option)
+
+
+def _resolve_metric_titles(options: ScoreOptions, catalog: Catalog, store: Store) -> ScoreOptions:
+    run = store.info_or_none()
+    stored = [] if run is None else [metric.name for metric in run.metrics if metric.name not in catalog.metrics]
+    overrides = resolve_overrides(options.overrides, catalog, stored=stored)
+    return replace(options, metrics=find_metric_names(options.metrics, catalog, stored), overrides=overrides)
 
 
 def _choose_scoring_profile(
@@ -374,12 +389,12 @@ def with_fidelity(profile: Profile, catalog: Catalog, reference: str) -> Profile
     return profile.with_metrics((*profile.run.metrics, *GROUPS["fidelity"]))
 
 
-def find_reference_method(reference: str, titles: Mapping[str, str]) -> str:
-    """Return the name of the model whose name or title is `reference`, or "" if `reference` is empty."""
-    matches = [name for name, title in titles.items() if reference in (name, title)]
-    if reference and not matches:
+def find_reference_method(reference: str, titles: Mapping[str, str], aliases: Mapping[str, str]) -> str:
+    """Return the name of the model whose name, title or alias is `reference`, or "" if `reference` is empty."""
+    name = find_name(reference, titles.items(), aliases, error=ConfigError)
+    if reference and name not in titles:
         raise ConfigError(f"--reference {reference}: unknown model. Available: {', '.join(titles)}")
-    return matches[0] if matches else ""
+    return name
 
 
 def find_external_reference(grid: Grid, run: RunInfo | None, reference: str) -> str:
@@ -397,7 +412,4 @@ def find_external_reference(grid: Grid, run: RunInfo | None, reference: str) -> 
     if len(methods) == 1:
         return methods.pop()
     stored_titles = {} if run is None else {name: info.title for name, info in run.method_infos.items()}
-    titles = {**stored_titles, **grid.titles}
-    if run is not None and reference not in (*titles, *titles.values()):
-        reference = list_aliases(run).get(reference, reference)
-    return find_reference_method(reference, titles)
+    return find_reference_method(reference, {**stored_titles, **grid.titles}, {} if run is None else list_aliases(run))

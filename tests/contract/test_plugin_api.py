@@ -13,6 +13,7 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import PluginError
 from bench.execution.check import check_plugins
+from generators.api import method
 
 pytestmark = pytest.mark.usefixtures("shared_imports")
 
@@ -169,6 +170,18 @@ def test_info_attached_without_the_decorator_is_validated(tmp_path: Path, info: 
     with pytest.raises(PluginError) as error:
         find_plugins([str(file)])
     assert expected_text in str(error.value)
+
+
+def test_the_decorator_accepts_both_spellings_of_license() -> None:
+    def declare(**spelling: str):
+        return method(name="a", title="A", paper="", continues_start=True, **spelling)(type("A", (), {})).info
+
+    assert declare(license="MIT") == declare(licence="MIT")
+    assert declare(license="").licence == ""
+    with pytest.raises(TypeError, match="needs `license`"):
+        declare()
+    with pytest.raises(TypeError, match="same argument"):
+        declare(license="MIT", licence="GPL")
 
 
 @pytest.mark.parametrize(

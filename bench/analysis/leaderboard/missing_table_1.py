@@ -16,13 +16,17 @@ from bench.store.bundles import LISTING_FILE
 from bench.store.run_info import RunInfo
 from bench.store.store import Store
 from generators.paths import is_file
+from metrics.motion.mawe_formulas import FORMULAS
+from metrics.names import list_formula_titles
 
 PROFILE = "table1"
 
 
 def explain_missing_table_1(sources: Sources, selection: str) -> str:
     """Return one sentence if the profile or `--metrics` asks for a Table 1 that these results cannot give, or ""."""
-    selected = {MAWE if name == MAWE_APPENDIX else name for name in list_selected_names(selection.lower())}
+    titles = [(name, name) for name in TABLE_1]
+    titles += [(MAWE, MAWE_APPENDIX), *(pair for formula in FORMULAS for pair in list_formula_titles(MAWE, formula))]
+    selected = list_selected_names(selection, titles)
     if not selected.issuperset(TABLE_1) and not follows_table_1_protocol(sources):
         return ""
     opening = "there is no Table 1, because"

@@ -19,6 +19,7 @@ from bench.analysis.protocols.printed_tables import extract_numbers
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
 from metrics.aggregation.totals import totals
+from metrics.names import find_name
 
 MISMATCH = "does not come out"
 
@@ -55,11 +56,13 @@ def match_columns(cells: pd.DataFrame, protocol: Protocol, named: Mapping[str, s
     Args:
         cells: The table, including its headers. Models may be in rows or in columns.
         protocol: The protocol that defines the columns.
-        named: Explicit column names, by header.
+        named: Explicit names or titles of columns, by header.
 
     Raises:
         ConfigError: `named` contains an unknown header or column.
     """
+    titles = [(name, column.title) for name, column in protocol.columns.items()]
+    named = {header: find_name(text, titles, error=ConfigError) for header, text in named.items()}
     orientations = [extract_numbers(cells), extract_numbers(cells.T)]
     table = max(orientations, key=lambda candidate: len(_match_headers(list(candidate.columns), protocol, named)))
     headers = list(table.columns)

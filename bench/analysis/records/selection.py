@@ -1,7 +1,7 @@
 """Apply `--methods` and `--metrics`, which select, order and rename the models and columns of a table.
 
 Example:
-    >>> parse_selection("clip, mawe=Warp error", {"mawe": "mawe", "clip": "clip"}, "--metrics")
+    >>> parse_selection("CLIP, mawe=Warp error", [("mawe", "MAWE"), ("clip", "CLIP")], {}, "--metrics")
     {'clip': '', 'mawe': 'Warp error'}
 """
 
@@ -13,7 +13,7 @@ from typing import Any
 from bench._system.console import normalize_nfc
 from bench.analysis.metric_names import MAWE, is_derived_formula
 from bench.analysis.records.results_folder import RunRecords
-from bench.analysis.titles import display_title
+from bench.analysis.titles import list_column_titles
 from bench.config.prompt import Prompt
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
@@ -22,48 +22,69 @@ from bench.store.records import Record
 from bench.store.run_info import RunInfo, list_aliases, settings_of_runs
 from metrics.api import MetricInfo
 from metrics.motion.mawe_formulas import get_formula_by_mode
+from metrics.names import Titles, find_name, join_split_titles
 
 
-def parse_selection(text: str, known: Mapping[str, str], option: str) -> dict[str, str]:
+def parse_selection(text: str, titles: Titles, aliases: Mapping[str, str], option: str) -> dict[str, str]:
     """Parse a selection into an ordered mapping from names to new titles ("" keeps the current title).
 
     Args:
-        text: Comma-separated names or titles, each optionally followed by "=TITLE". Quote entries that contain a comma.
-        known: The canonical name for every accepted name or title.
+        text: Comma-separated names or titles, each optionally followed by "=TITLE". Quote a new title that has a comma.
+        titles, aliases: See `metrics.names.find_name`.
         option: The command-line option, for error messages.
     """
-    titles = {}
-    for entry in _split_entries(text):
-        name = normalize_nfc(entry.strip())
+    known = dict.fromkeys([*(name for name, _ in titles), *aliases.values()])
+    new_titles = {}
+    for entry, (name, title) in _read_entries(text, titles, aliases).items():
+        if name not in known:
+            raise ConfigError(f"{option} {entry}: unknown name. Available: {', '.join(known) or 'none'}")
+        new_titles[name] = title
+    return new_titles
+
+
+def _read_entries(text: str, titles: Titles, aliases: Mapping[str, str]) -> dict[str, tuple[str, str]]:
+    """Return the name and the new title for each entry of a selection. The name may be unknown."""
+    spellings = [*titles, *((name, alias) for alias, name in aliases.items())]
+    known = {name for name, _ in spellings}
+    entries = {}
+    for entry in join_split_titles(_split_entries(text), spellings):
+        name = find_name(entry, titles, aliases, error=ConfigError)
         title = ""
         if name not in known:  # A known title may itself contain "=".
-            name, _, title = name.partition("=")
-            name = name.strip()
-        if name not in known:
-            available = ", ".join(dict.fromkeys(known.values())) or "none"
-            raise ConfigError(f"{option} {entry}: unknown name. Available: {available}")
-        titles[known[name]] = title.strip()
-    return titles
+            typed, _, title = entry.partition("=")
+            name = find_name(typed.strip(), titles, aliases, error=ConfigError)
+        entries[entry] = name, title.strip()
+    return entries
 
 
 def _split_entries(text: str) -> list[str]:
     one_line = " ".join(text.split())
-    return list(filter(None, next(csv.reader([one_line], skipinitialspace=True), [])))
+    entries = next(csv.reader([one_line], skipinitialspace=True), [])
+    return [normalize_nfc(entry.strip()) for entry in entries if entry]
 
 
-def list_selected_names(text: str) -> set[str]:
-    """Return the entries of a selection, each with and without its new title."""
-    entries = [normalize_nfc(entry.strip()) for entry in _split_entries(text)]
-    return {*entries, *(entry.partition("=")[0].strip() for entry in entries)}
+def list_selected_names(text: str, titles: Titles, aliases: Mapping[str, str] | None = None) -> set[str]:
+    """Return the names in a selection. Unknown entries are included, without their new titles."""
+    return {name for name, _ in _read_entries(text, titles, aliases or {}).values()}
 
 
 def find_hidden_rows(runs: Sequence[RunRecords], text: str) -> set[str]:
     """Return the models in a selection that no run shows, but of which some run has hidden videos."""
-    names = list_selected_names(text)
-    for run in runs:
-        names -= {*run.info.methods, *(record.title for record in run.records)}
-    hidden = [video for run in runs for video in run.hidden]
-    return {video.row for video in hidden if names & {video.row, video.title, *video.earlier_titles}}
+    shown = {spelling for run in runs for pair in list_model_titles(run.info, run.records) for spelling in pair}
+    hidden = {(video.row, video.title, *video.earlier_titles) for run in runs for video in run.hidden}
+    rows = set()
+    # Each row is looked up by itself. The folders are not merged yet, so `select_models` reports an ambiguous title.
+    for row, *titles in hidden:
+        spellings = [(row, spelling) for spelling in {row, *titles} - shown]
+        if spellings and row in list_selected_names(text, spellings):
+            rows.add(row)
+    return rows
+
+
+def list_model_titles(info: RunInfo, records: Sequence[Record]) -> list[tuple[str, str]]:
+    """Return the name of each model of a run with its title. See `metrics.names`."""
+    titles = [(name, name) for name in info.methods]
+    return list(dict.fromkeys([*titles, *((record.method, record.title) for record in records)]))
 
 
 def select_models(
@@ -73,14 +94,12 @@ def select_models(
 
     `aliases` maps further titles to their models.
     """
-    known = {name: name for name in _list_published_models(info)}
-    known |= list_aliases(info)
-    known |= aliases or {}
-    known |= {record.title: record.method for record in records}
-    known |= {name: name for name in info.methods}
+    other_names = {name: name for name in _list_published_models(info)}
+    other_names |= list_aliases(info)
+    other_names |= aliases or {}
     titles = {}
     published_titles = {}
-    for name, title in parse_selection(text, known, "--methods").items():
+    for name, title in parse_selection(text, list_model_titles(info, records), other_names, "--methods").items():
         if name in info.methods:
             titles[name] = title
         else:
@@ -140,20 +159,19 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
     """
     columns = protocol.columns if protocol is not None else {}
     metrics = {metric.name: metric for metric in info.metrics}
-    known = {column.title: name for name, column in columns.items()}
-    known |= {display_title(metric): metric.name for metric in info.metrics}
-    known |= {metric.title: metric.name for metric in info.metrics}
-    known |= {name: name for name in (*columns, *metrics)}
+    name_by_column_title = {column.title: name for name, column in columns.items()}
+    titles = [*((name, name) for name in columns), *list_column_titles(info)]
     # A protocol's own name or title for a formula of MAWE selects the protocol's column and the stored metric.
     formulas = [metric for metric in info.metrics if is_derived_formula(metric)]
     for formula in formulas:
-        known |= {column.title: name for name, column in columns.items() if column.title == formula.title}
+        if own_name := name_by_column_title.get(formula.title):
+            titles = [(own_name if title == formula.title else name, title) for name, title in titles]
         if formula.name in columns:
             del metrics[formula.name]
 
     selected: dict[str, MetricInfo] = {}
     column_titles = {}
-    for name, title in parse_selection(text, known, "--metrics").items():
+    for name, title in parse_selection(text, titles, name_by_column_title, "--metrics").items():
         metric_name = name if name in metrics else columns[name].metric
         if metric_name in metrics and metric_name not in selected:
             metric = metrics[metric_name]

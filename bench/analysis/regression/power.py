@@ -11,6 +11,7 @@ from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.formula_scores import with_formula_scores
 from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, Margin, choose_metrics
+from bench.analysis.regression.requested_metrics import resolve_titles
 from bench.analysis.results import Results
 from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.stats.intervals import DECIBELS, DECIBELS_PER_RELATIVE_ERROR, db_to_mse
@@ -18,6 +19,7 @@ from bench.analysis.stats.joint_test import count_equivalent_tests, is_degradati
 from bench.analysis.stats.significance import prompts_needed
 from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS
 from bench.analysis.temporal.windows import VIDEO
+from bench.analysis.titles import list_column_titles
 from metrics.api import MetricInfo
 
 DEFAULT_LOSSES = (Margin(5.0, relative=True), Margin(10.0, relative=True), Margin(20.0, relative=True))
@@ -57,6 +59,7 @@ def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
         ConfigError: A requested metric is unknown or diagnostic.
     """
     results = Results(add_derived_metrics(with_formula_scores(old, is_requested=True)))
+    options = resolve_titles(options, list_column_titles(results.info))
     metrics = choose_metrics(results, options)
     video_scores = results.scores[results.scores["reading"] == VIDEO].dropna()
     has_primary = any(map(is_degradation, metrics))
