@@ -62,6 +62,11 @@ PAPER_MODELS = (
 )
 """The members of `TABLE_1_GROUP`: the nine models of StreamingT2V's Table 1, in the paper's order."""
 
+ABLATIONS_GROUP = "ablations"
+
+ABLATED_MODEL = "streaming_t2v"
+"""The complete model, of which each built-in member of `ABLATIONS_GROUP` changes one part."""
+
 Info = TypeVar("Info", MethodInfo, MetricInfo)
 
 DESCRIPTION_KEYS = ("title", "paper", "licence", "group", "note")
@@ -172,7 +177,7 @@ RESERVED_NAMES = frozenset(
 )
 """Names reserved since 0.1.0. A plugin takes precedence over every method, metric or group that was added later."""
 
-RESERVED_GROUPS = ("ablations",)
+RESERVED_GROUPS = (ABLATIONS_GROUP,)
 """Names of method groups reserved since 0.1.0."""
 
 

@@ -18,7 +18,8 @@ from typing import Any
 from bench._compat.earlier_presets import keep_inherited_settings, list_earlier_groups, plan_with_inheritance
 from bench._system.console import log_message, muted_messages, split_commas
 from bench._system.garbage_collection import gc_disabled
-from bench.config.catalog import Catalog, Plugin, find_plugins, find_section
+from bench._system.portability import quote_argument
+from bench.config.catalog import ABLATED_MODEL, ABLATIONS_GROUP, Catalog, Plugin, find_plugins, find_section
 from bench.config.profile import Overrides, Profile, Settings, is_set_by_user, load_profile, merge_overrides
 from bench.config.settings import review_settings
 from bench.config.subclass_review import review_subclass
@@ -60,7 +61,7 @@ from bench.planning.prompt_languages import predict_unreadable_prompts
 from bench.planning.readiness import describe_load_problems
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
-from bench.planning.reuse.neighbors import advise_joining_table, note_reusable_run
+from bench.planning.reuse.neighbors import advise_joining_table, advise_matching_folder, note_reusable_run
 from bench.planning.reuse.repair import Repair
 from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored, refuse_report_files
 from bench.planning.reuse.stored_videos import adopt_stored_videos, find_stored_folder
@@ -94,7 +95,7 @@ class PreparedWork:
         store: The results folder.
         shard: This command's 1-based shard number, and the number of shards.
         scale_workers: Whether the number of worker processes may adapt to the machine and the amount of work.
-        table_advice: How to join the table of another results folder with the same first chunks, or "".
+        table_advice: How to join the table of other models, in this or another results folder, or "".
     """
 
     grid: Grid
@@ -175,8 +176,14 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         for warning in describe_ignored_run_settings(options, grid):
             log_message(f"warning: {warning}")
     notes += note_changed_packages(grid, catalog, store)
-    table_advice = "" if out else advise_joining_table(grid, catalog, store)
-    reuse_notes = note_reusable_run(grid, store, table_advice) if not out and redo != "all" else ()
+    notes += _note_missing_complete_model(selection, grid, store)
+    table_advice = ""
+    reuse_notes: tuple[str, ...] = ()
+    if not out:
+        table_advice = advise_joining_table(grid, catalog, store)
+        reuse_notes = note_reusable_run(grid, store, table_advice) if redo != "all" else ()
+    elif repair is None and (table_advice := advise_matching_folder(grid, store)):
+        notes.append(table_advice)
     grid, format_notes = with_native_formats(grid, catalog, store)
     for note in (*format_notes, *notes, *note_if_too_short(grid, catalog), *release_notes, *reuse_notes):
         log_message(f"note: {note}")
@@ -187,6 +194,16 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         log_message(f"warning: {warning}")
     _check_plugins(grid, catalog, store)
     return PreparedWork(grid, catalog, store, shard, table_advice=table_advice)
+
+
+def _note_missing_complete_model(selection: Collection[str], grid: Grid, store: Store) -> list[str]:
+    """Return a note if `--methods` selects the ablations, but their complete model is neither planned nor stored."""
+    if ABLATIONS_GROUP not in selection or ABLATED_MODEL in grid.methods:
+        return []
+    if any(record.method == ABLATED_MODEL and record.status == "ok" for record in store.records_without_series()):
+        return []
+    methods = quote_argument(",".join([ABLATED_MODEL, *selection]))
+    return [f"the complete StreamingT2V is missing. To compare the ablations with it, pass --methods {methods}"]
 
 
 def _find_default_folder(options: RunOptions) -> str:

@@ -1,13 +1,17 @@
-"""Find the results folder that a run with a default folder could join instead. The run's own folder never changes."""
+"""Advise a run on how to join the table of other models, in a neighboring results folder or in its own.
+
+The advice never changes the run or its folder.
+"""
 
 from collections import Counter
 from itertools import product
 
-from bench._system.console import count_noun, escape_text
-from bench._system.portability import join_arguments, quote_argument
+from bench._system.console import count_noun, escape_text, join_words, pluralize
+from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog
 from bench.errors import StoreError
 from bench.planning.grid import Grid, resolve_start_settings, video_keys
+from bench.planning.reuse.workloads import Workload, advise_options, list_other_workloads
 from bench.store.cell_names import format_cell_name
 from bench.store.store import Store
 
@@ -38,8 +42,8 @@ def advise_joining_table(grid: Grid, catalog: Catalog, store: Store) -> str:
     files = store.path.parent.glob("*/starts/*.json")
     folders = {file.parents[1] for file in files if file.stem in start_keys} - {store.path}
 
-    texts = {prompt.text for prompt in grid.prompts}
-    advice_by_fit = {}
+    own = Workload.from_grid(grid)
+    tables = {}
     for folder in sorted(folders):
         try:
             info = Store(str(folder)).info()
@@ -48,16 +52,34 @@ def advise_joining_table(grid: Grid, catalog: Catalog, store: Store) -> str:
         num_others = len(set(info.methods) - grid.methods.keys())
         if not num_others:
             continue
-        num_frames = info.settings.get("video", {}).get("num_frames")
-        has_same_length = num_frames in (None, grid.profile.video.num_frames)
-        options = ["--out", str(folder)]
-        if not has_same_length:
-            options += ["--frames", str(num_frames)]
-        # A table shows only the prompts and seeds of its folder's latest command.
-        has_same_samples = {prompt.text for prompt in info.prompts} == texts and set(info.seeds) == set(grid.seeds)
-        samples = "" if has_same_samples else f"use its {count_noun(len(info.prompts), 'prompt')} and its seeds, and "
-        advice_by_fit[has_same_length, has_same_samples, num_others] = (
-            f"{folder} shares this run's first chunks, and has {count_noun(num_others, 'other model')}. "
-            f"To join that table, {samples}pass {join_arguments(options)}"
-        )
-    return escape_text(advice_by_fit[max(advice_by_fit)]) if advice_by_fit else ""
+        workload = Workload.from_run_info(info)
+        has_same_length = workload.num_frames in (None, own.num_frames)
+        has_same_samples = (workload.prompts, workload.seeds) == (own.prompts, own.seeds)
+        tables[has_same_length, has_same_samples, num_others] = folder, workload, num_others
+    if not tables:
+        return ""
+    folder, workload, num_others = tables[max(tables)]
+    return escape_text(
+        f"{folder} shares this run's first chunks, and has {count_noun(num_others, 'other model')}. "
+        f"To join that table, {advise_options(workload, grid, ['--out', str(folder)])}"
+    )
+
+
+def advise_matching_folder(grid: Grid, store: Store) -> str:
+    """Say how to match the other models of the run's own folder. Return "" if the run matches most of them."""
+    own = Workload.from_grid(grid)
+    counts = Counter(list_other_workloads(grid, store))
+    if counts[own] == max(counts.values(), default=0):
+        return ""
+    workload, num_models = counts.most_common(1)[0]
+    differences = {
+        "other prompts": workload.prompts != own.prompts,
+        "other seeds": workload.seeds != own.seeds,
+        "another length": workload.num_frames not in (None, own.num_frames),
+    }
+    if not (reasons := [reason for reason, differs in differences.items() if differs]):
+        return ""
+    return escape_text(
+        f"{store} has {count_noun(num_models, 'other model')} with {join_words(reasons)}. "
+        f"To match {pluralize(num_models, 'it', 'them')}, {advise_options(workload, grid)}"
+    )

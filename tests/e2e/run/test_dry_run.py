@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import asdict
 
 from bench.errors import ConfigError
-from bench.planning.grid import run_info
+from bench.planning.grid import empty_record, run_info
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.store.records import write_record
+from bench.store.run_info import merge_run_info
 from bench.store.store import Store
 from tests.support.fake_gpus import report_gpus
 
@@ -118,6 +122,72 @@ def test_a_lone_method_is_told_of_the_folder_with_its_first_chunks(capsys):
         return work.table_advice.partition("that table, ")[2]
 
     assert advise() == advise(methods="truth") == "pass --out results/table"
-    assert advise(prompts="2") == "use its 1 prompt and its seeds, and pass --out results/table"
+    assert advise(prompts="2") == "pass --out results/table --prompts 1"
     assert advise(frames=20) == "pass --out results/table --frames 240"
     assert advise(seeds=(1,)) == advise(out="other") == advise(methods="svd,seine", frames=20) == ""
+
+
+def store_videos(status="ok", most=None, **options):
+    """Store the records of a command in `out`, or only the first `most`, without generating the videos."""
+    work = prepare_run(RunOptions(out="out", **options))
+    work.store.update_info(lambda stored: merge_run_info(stored, run_info(work.grid, work.catalog, "out")))
+    for cell in work.grid.cells[:most]:
+        record = replace(empty_record(work.grid, cell, status, ""), video_bytes=1, **asdict(work.grid.profile.video))
+        work.store.record_path(cell).parent.mkdir(parents=True, exist_ok=True)
+        write_record(work.store.record_path(cell), record)
+        work.store.video_path(record).write_bytes(b"0")
+
+
+def advise_matching(**options):
+    work = prepare_run(RunOptions(out="out", **{"methods": "pan"} | options))
+    return work.table_advice.partition(", pass ")[2]
+
+
+@pytest.mark.usefixtures("workdir")
+def test_a_run_that_joins_a_folder_is_told_the_options_that_match_it(capsys):
+    matching = {"prompts": "2", "frames": 24, "seeds": (0, 3)}
+    store_videos(methods="still", **matching)
+    assert advise_matching(**matching) == advise_matching(methods="still") == ""
+    assert "To match" not in capsys.readouterr().err
+    assert advise_matching(prompts="3") == "--frames 24 --seeds 0,3 --prompts 2"
+    assert "To match it, pass --frames 24" in capsys.readouterr().err
+
+    store_videos(methods="pan", prompts="3")  # The advice was not followed, and run.json has changed.
+    assert advise_matching(prompts="3") == "--frames 24 --seeds 0,3 --prompts 2"
+    assert advise_matching(**matching) == advise_matching(methods="svd", **matching) == ""
+
+
+@pytest.mark.usefixtures("workdir")
+def test_an_unfinished_model_is_matched_by_its_plan():
+    store_videos(methods="still", prompts="3", most=1)
+    assert advise_matching(prompts="3") == ""
+    assert advise_matching(prompts="1") == "--prompts 3"
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ({"prompts": "2", "overrides": ["run.prompts=long50"]}, "--set run.prompts=long50 --prompts 2"),
+        ({"prompts": "p.txt"}, "--prompts with the list of its 2 prompts (p.txt)"),
+    ],
+)
+@pytest.mark.usefixtures("workdir")
+def test_the_advice_names_another_list_of_prompts(options, advice):
+    Path("p.txt").write_text("a red circle\na blue square\n")
+    store_videos(methods="still", **options)
+    assert advise_matching(prompts="2") == advice
+
+
+@pytest.mark.usefixtures("workdir")
+def test_ablations_name_the_complete_model_unless_it_is_planned_or_stored(capsys):
+    def has_note(methods):
+        capsys.readouterr()
+        prepare_run(RunOptions(methods=methods, prompts="1", out="out"))
+        return "pass --methods streaming_t2v,ablations" in capsys.readouterr().err
+
+    assert has_note("ablations")
+    assert not has_note("ablations,StreamingT2V")
+    store_videos("skipped", methods="streaming_t2v", prompts="1")
+    assert has_note("ablations")
+    store_videos(methods="streaming_t2v", prompts="1")
+    assert not has_note("ablations")
