@@ -38,12 +38,17 @@ def review_subclass(plugin: Plugin[Any], profile: Profile, settings: Settings) -
 
 
 def _note_missed_settings(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
-    """Yield a note if a subclass of a built-in model lacks `based_on`, and that option would change its settings."""
+    """Yield a note if a subclass of a built-in model lacks `based_on`, and that option would change its settings.
+
+    For example, a subclass of SVD without `based_on="svd"` misses the `weights` of the profile's [methods.svd], and
+    uses the default of its class instead.
+    """
     cls = find_base_class(plugin.cls)
     parents = [parent for parent in list_parent_methods(cls).values() if is_built_in_class(find_base_class(parent))]
     if is_built_in_class(cls) or not parents or "info" not in vars(cls):
         return
     parent = parents[0]
+    # The parent gets the whole section. The subclass would not get a setting whose default it declares itself.
     parent_settings = select_inherited_section(parent, parent, profile.methods)
     inheritable = select_inherited_section(plugin.cls, parent, profile.methods)
     values_if_based_on = read_section(plugin.cls, inherit_section(inheritable, find_section(plugin, profile))).values

@@ -425,7 +425,14 @@ def save_skipped(grid: Grid, skipped: Iterable[tuple[Cell, str]], store: Store) 
 def store_failure(task: Task, failure: Failure, grid: Grid, planner: TaskPlanner, store: Store) -> Outcome:
     """Store a failure that no worker could store, because the worker was lost or the task never began.
 
-    The record tells how far the task came. If its video is finished, the failure belongs to the missing scores.
+    The stored record tells how far the task came, which leads to one of three outcomes:
+
+    - The task is finished, or it never began and the record already has an error. The record stays as it is.
+    - The video is unfinished. It is stored as failed.
+    - The video is finished. The missing scores are stored as failed, except those that already have an error.
+
+    A comparison with a reference is never taken for finished. After a failure is stored, the outcome says whether the
+    task is retried in a new process.
     """
     if task.kind == "start":
         return Outcome.of_failure(task, failure)

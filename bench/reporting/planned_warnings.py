@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from itertools import combinations
 
 from bench._system.console import count_noun, escape_text, log_message
-from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.protocols.table_1 import TABLE_1, is_table_1
 from bench.analysis.stats.significance import MIN_MEAN_RANK_PROMPTS, fewest_prompts
 from bench.config.catalog import REFERENCE_GROUPS
 from bench.config.protocol import get_protocol
@@ -46,7 +46,7 @@ def _expects_table_1(grid: Grid, records: Sequence[Record]) -> bool:
     if grid.reference or not grid.metrics.keys() >= set(TABLE_1):
         return False
     protocol = get_protocol(grid.profile)
-    follows_protocol = protocol is not None and protocol.columns.keys() >= set(TABLE_1)
+    follows_protocol = protocol is not None and is_table_1(protocol)
     return follows_protocol or any(not record.source for record in records)
 
 

@@ -336,7 +336,8 @@ class Command:
                 yield frames if is_final else self._restorer.restore(frames, context)
             # If a program rounds the length down to whole steps, another call continues the video.
             shortfall = self.frame_step - 1 if self.needs_start else 0
-            if reader.length - drop < (1 if self.num_frames else max(1, num_requested - shortfall)):
+            min_new_frames = 1 if self.num_frames else max(1, num_requested - shortfall)
+            if reader.length - drop < min_new_frames:
                 if reader.length == 1:
                     reject_image_sequence(work, fill_placeholders(self.result, values))
                 dropped = f", of which the first {drop} are dropped as repeats" if drop else ""

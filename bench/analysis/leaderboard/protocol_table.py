@@ -26,7 +26,7 @@ from bench.analysis.protocols.deviations import find_deviations
 from bench.analysis.protocols.imports import ImportedResults
 from bench.analysis.protocols.result_files import MAX_RATING
 from bench.analysis.protocols.suites import VBENCH_I2V, get_suite
-from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.protocols.table_1 import is_table_1
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.records.sources import Sources
@@ -167,11 +167,6 @@ def protocol_table(
         values = {row.method: row.columns for row in measured}
         ranking = rank_protocol(protocol, results, finished_rows, columns, better, means, values)
     return ProtocolTable(protocol, columns, better, measured, tuple(deviations), ranking, bool(column_titles))
-
-
-def is_table_1(protocol: Protocol) -> bool:
-    """Return whether a protocol has the columns of StreamingT2V's Table 1."""
-    return protocol.columns.keys() >= {*TABLE_1}
 
 
 def _select_columns(

@@ -7,10 +7,15 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from bench.config.profile import Settings, load_profile
-from bench.config.protocol import get_protocol
+from bench.config.protocol import Protocol, get_protocol
 
 TABLE_1 = ("mawe", "scuts", "clip")
 """The metrics of Table 1, in order."""
+
+
+def is_table_1(protocol: Protocol) -> bool:
+    """Return whether a protocol has the columns of StreamingT2V's Table 1."""
+    return protocol.columns.keys() >= {*TABLE_1}
 
 
 class PublishedRow(NamedTuple):

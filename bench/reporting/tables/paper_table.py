@@ -47,6 +47,7 @@ from bench.reporting.tables.latex import (
     list_coverage_caveats,
 )
 from bench.reporting.tables.legend import explain_marks, explain_signs
+from bench.reporting.tables.protocol import LATEX_MARKS
 from bench.reporting.tables.review import describe_review, format_mean_time
 from bench.reporting.tables.table_1_text import list_means, split_header
 from bench.reporting.tables.tex_layout import TexRow, TexTable
@@ -147,7 +148,7 @@ def format_table_1_latex(table: Table1, report: Report) -> str:
         groups.setdefault(title, []).append([escape_latex(format_table_1_name(row)), *means])
 
     signs = [*explain_signs(rows, columns, is_table_1=True, median_sign=HAS_MEDIAN), _explain_partial_means(cells)]
-    marks = explain_marks(rows, columns, best=r"\textbf{{{}}}", second=r"\underline{{{}}}")
+    marks = explain_marks(rows, columns, **LATEX_MARKS)
     formulas = cite_formulas(columns, report.results.records)
     intervals = [list_means(table, column) for column in table.formulas.values()]
     if intervals and shows_heavy_tailed_mawe(rows, columns):
