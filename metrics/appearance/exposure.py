@@ -75,6 +75,7 @@ class Exposure(WindowedMetric, FeatureReader):
         mean_warmth, mean_tint: The same components of the frame's plain mean color.
         edge_width, noise: Blur in pixels, and noise in gray levels.
         median_edge_width: Blur in pixels as a median over blocks, which borders, bars and captions hardly affect.
+        salient_edge_width: The same median without the blocks that the noise explains, so grain hardly affects it.
         palette: The `directional_change` of the color histogram.
 
     Source: ours; the compared segments follow FramePack (arXiv:2504.12626), equation 7.

@@ -58,6 +58,21 @@ EDGE_ROW_STEP, EDGE_BLOCK_ROWS = 3, 3
 FLAT_GRADIENT = 2.0
 """A block has no edge unless its RMS gradient exceeds this many gray levels per pixel."""
 
+SALIENT_GRADIENT = 10.0
+"""A block's edge is salient if its RMS gradient exceeds this many times the noise. White noise alone reaches 2."""
+
+MIN_SALIENT_FRACTION = 0.05
+"""An image is halved unless more than this fraction of its non-flat blocks is salient. Fewer may be just a caption."""
+
+MIN_HALVED_SIDE = 24
+"""An image is not halved to fewer pixels than this on its shorter side."""
+
+HALVED_WIDTH_FACTOR = 1.25
+"""Converts the edge width of a halved image. It is below 2 because sharp edges are about a pixel wide at any size.
+
+Source: ours. This and the three values above were chosen on generated videos with added grain and blur.
+"""
+
 CLIPPED_HIGH, CLIPPED_LOW = 252, 3
 """A pixel is clipped if its largest channel reaches one of these limits. The margin allows for codec error."""
 
@@ -70,8 +85,8 @@ EXPOSURE_COLUMNS = ("luma", "saturation", "clipped_high", "clipped_low", "contra
 DETAIL_COLUMNS = ("edge_width", "noise")
 """Outputs of `measure_detail`."""
 
-EXTENDED_DETAIL_COLUMNS = (*DETAIL_COLUMNS, "median_edge_width")
-"""Outputs of `measure_extended_detail`. Cached arrays of "detail" lack the last, so this is another feature."""
+EXTENDED_DETAIL_COLUMNS = (*DETAIL_COLUMNS, "median_edge_width", "salient_edge_width")
+"""Outputs of `measure_extended_detail`. Cached arrays of "detail" lack the last two, so this is another feature."""
 
 FRAME_COLUMNS: Mapping[str, tuple[type[np.number[Any]], tuple[int, ...]]] = MappingProxyType(
     {
@@ -105,7 +120,8 @@ class FrameStatistics:
 
     def identity(self, prompt: str) -> str:
         suffix = f" {self.anchors}" if self.anchors < MAX_ANCHORS else ""
-        return f"frame statistics 2 {self.column}".rstrip() + suffix
+        version = 3 if self.column == "extended_detail" else 2  # Version 2 lacks the salient edge width.
+        return f"frame statistics {version} {self.column}".rstrip() + suffix
 
     def load(self) -> FrameStatistics:
         return self
@@ -137,7 +153,7 @@ class FrameStatisticsPass(PreparingPass):
         anchor_distance: float64 [T, anchors], root mean square difference to each of the first frames, gray levels; NaN
             if the video is too short to have that anchor.
         detail: float64 [T, 2], the columns of `DETAIL_COLUMNS`.
-        extended_detail: float64 [T, 3], the columns of `EXTENDED_DETAIL_COLUMNS`.
+        extended_detail: float64 [T, 4], the columns of `EXTENDED_DETAIL_COLUMNS`.
     """
 
     def __init__(self, columns: Sequence[str] = DEFAULT_COLUMNS, anchors: int = MAX_ANCHORS) -> None:
@@ -276,12 +292,10 @@ def measure_detail(frames: Frames) -> list[tuple[float, float]]:
     return [(measure_edge_width(levels), estimate_noise(levels)) for levels in map(to_small_gray, frames)]
 
 
-def measure_extended_detail(frames: Frames) -> list[tuple[float, float, float]]:
-    """Return the values of `measure_detail` and the median edge width (pixels) of every frame."""
-    return [
-        (measure_edge_width(levels), estimate_noise(levels), measure_median_edge_width(levels))
-        for levels in map(to_small_gray, frames)
-    ]
+def measure_extended_detail(frames: Frames) -> list[tuple[float, ...]]:
+    """Return the values of `measure_detail`, and the median and the salient edge width (pixels) of every frame."""
+    measures = (measure_edge_width, estimate_noise, measure_median_edge_width, measure_salient_edge_width)
+    return [tuple(measure(levels) for measure in measures) for levels in map(to_small_gray, frames)]
 
 
 def to_small_gray(frame: NDArray[np.uint8]) -> NDArray[np.float32]:
@@ -322,10 +336,47 @@ def measure_median_edge_width(levels: NDArray[np.float32]) -> float:
         >>> round(measure_edge_width(stripes), 1), round(measure_median_edge_width(stripes), 1)
         (0.9, 1.8)
     """
+    if not _has_edge_blocks(levels):
+        return measure_edge_width(levels)
+    _, widths = _measure_edge_blocks(levels)
+    return _median(widths) if widths.size else 1.0
+
+
+def measure_salient_edge_width(levels: NDArray[np.float32]) -> float:
+    """Return the median edge width over the blocks of an image whose gradient is not explained by its noise.
+
+    If too few blocks remain, the image is halved, which weakens the noise and steepens blurred edges. An image without
+    salient edges at any size has width 1, like a flat image.
+
+    Example: grain makes soft stripes look sharp, unless the blocks between them are skipped.
+        >>> stripes = np.tile(120 + 80 * np.tanh(9 * np.sin(np.arange(256, dtype=np.float32) / 16)), (64, 1))
+        >>> grainy = stripes + np.random.default_rng(0).normal(0, 2, stripes.shape).astype(np.float32)
+        >>> round(measure_median_edge_width(grainy), 1), round(measure_salient_edge_width(grainy), 1)
+        (0.5, 1.7)
+    """
+    if not _has_edge_blocks(levels):
+        return measure_edge_width(levels)
+    factor = 1.0
+    while True:
+        gradients, widths = _measure_edge_blocks(levels)
+        salient_widths = widths[gradients > (SALIENT_GRADIENT * _estimate_unclipped_noise(levels)) ** 2]
+        if salient_widths.size > MIN_SALIENT_FRACTION * widths.size:
+            return factor * _median(salient_widths)
+        if min(levels.shape) < 2 * MIN_HALVED_SIDE:
+            return 1.0
+        levels = cv2.resize(levels, None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA)
+        factor *= HALVED_WIDTH_FACTOR
+
+
+def _has_edge_blocks(levels: NDArray[np.float32]) -> bool:
+    height, width = levels[1:-1:EDGE_ROW_STEP, 1:-1].shape
+    return bool(height >= EDGE_BLOCK_ROWS and width >= BLOCK_SIDE)
+
+
+def _measure_edge_blocks(levels: NDArray[np.float32]) -> tuple[NDArray[np.float32], NDArray[np.float32]]:
+    """Return the mean squared gradient and the edge width of each block that is not flat."""
     rows = slice(1, -1, EDGE_ROW_STEP)
     center = levels[rows, 1:-1]
-    if len(center) < EDGE_BLOCK_ROWS or center.shape[1] < BLOCK_SIDE:
-        return measure_edge_width(levels)
     right = cv2.subtract(levels[rows, 2:], center)
     below = cv2.subtract(levels[2::EDGE_ROW_STEP, 1:-1], center)
     laplacian = cv2.subtract(levels[rows, :-2], center)  # The sum of the differences to the four neighbors.
@@ -336,8 +387,12 @@ def measure_median_edge_width(levels: NDArray[np.float32]) -> float:
     squares += np.square(below, out=below)
     gradient = _average_blocks(squares, EDGE_BLOCK_ROWS)
     curvature = _average_blocks(np.square(laplacian, out=laplacian), EDGE_BLOCK_ROWS)
-    widths = np.sqrt((gradient + 1) / (curvature + 1))[gradient > FLAT_GRADIENT**2]
-    return float(np.sort(widths)[widths.size // 2]) if widths.size else 1.0  # np.median takes ten times as long.
+    has_edge = gradient > FLAT_GRADIENT**2
+    return gradient[has_edge], np.sqrt((gradient + 1) / (curvature + 1))[has_edge]
+
+
+def _median(values: NDArray[np.float32]) -> float:
+    return float(np.sort(values)[values.size // 2])  # np.median takes ten times as long.
 
 
 def _average_blocks(values: NDArray[Any], height: int) -> NDArray[np.float32]:
@@ -363,8 +418,23 @@ def estimate_noise(levels: NDArray[np.float32]) -> float:
     """
     if min(levels.shape) < BLOCK_SIDE:
         return 0.0
+    return _residuals_to_noise(_measure_residuals(levels))
+
+
+def _estimate_unclipped_noise(levels: NDArray[np.float32]) -> float:
+    """Estimate the noise without black or white blocks, such as those of bars, in which clipping has removed it."""
+    brightness = _average_blocks(levels, BLOCK_SIDE)
+    residuals = _measure_residuals(levels)[(brightness > CLIPPED_LOW) & (brightness < CLIPPED_HIGH)]
+    return _residuals_to_noise(residuals) if residuals.size else 0.0
+
+
+def _measure_residuals(levels: NDArray[np.float32]) -> NDArray[np.float32]:
+    """Return each block's mean absolute response to `NOISE_MASK`."""
     residual = cv2.filter2D(levels, cv2.CV_32F, NOISE_MASK, borderType=cv2.BORDER_REFLECT)
-    blocks = _average_blocks(np.abs(residual, out=residual), BLOCK_SIDE)
+    return _average_blocks(np.abs(residual, out=residual), BLOCK_SIDE)
+
+
+def _residuals_to_noise(blocks: NDArray[np.float32]) -> float:
     quantile = np.interp(NOISE_QUANTILE * (len(blocks) - 1), np.arange(len(blocks)), np.sort(blocks))  # as np.quantile
     return float(quantile * np.sqrt(np.pi / 2) / np.linalg.norm(NOISE_MASK))
 

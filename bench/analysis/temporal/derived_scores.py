@@ -46,11 +46,11 @@ NOISE = MetricInfo(
 )
 BLUR = MetricInfo("blur", "Blur", "pixels", "lower", "1", "The width of edges.", resolution=0.1)
 
-BLUR_SERIES = "median_edge_width"
-"""The series of `EXPOSURE` whose mean is `BLUR`."""
+WHOLE_FRAME_BLUR_SERIES = "edge_width"
+"""The only measure of blur in results of release 0.20.0 and earlier. A border, bars or a caption can dominate it."""
 
-EARLIER_BLUR_SERIES = "edge_width"
-"""Replaces `BLUR_SERIES` in results of release 0.20.0 and earlier. A border, bars or a caption can dominate it."""
+BLUR_SERIES = ("salient_edge_width", "median_edge_width", WHOLE_FRAME_BLUR_SERIES)
+"""The series of `EXPOSURE` whose mean can be `BLUR`, newest first. Grain can dominate the second, that of 0.21.0."""
 
 
 BREAKS = MetricInfo(
@@ -197,13 +197,10 @@ def with_noise_and_blur(records: Sequence[Record]) -> list[Record]:
 
 
 def select_blur_series(records: Sequence[Record]) -> str:
-    """Return `BLUR_SERIES`, or `EARLIER_BLUR_SERIES` if a finished video has only that one."""
-    for record in records:
-        if record.status == "ok" and EXPOSURE in record.scores:
-            series = record.scores[EXPOSURE].series
-            if EARLIER_BLUR_SERIES in series and BLUR_SERIES not in series:
-                return EARLIER_BLUR_SERIES
-    return BLUR_SERIES
+    """Return the newest of `BLUR_SERIES` that all finished videos have, apart from those without any."""
+    scores = [record.scores[EXPOSURE] for record in records if record.status == "ok" and EXPOSURE in record.scores]
+    measured = [score.series for score in scores if WHOLE_FRAME_BLUR_SERIES in score.series]
+    return next(name for name in BLUR_SERIES if all(name in series for series in measured))
 
 
 def _add_series_means(record: Record, series_names: Mapping[MetricInfo, str]) -> Record:

@@ -18,7 +18,13 @@ import numpy as np
 
 from bench.analysis.metric_names import EXPOSURE, STILLNESS
 from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.derived_scores import BLUR, BLUR_SERIES, NOISE, select_blur_series, with_noise_and_blur
+from bench.analysis.temporal.derived_scores import (
+    BLUR,
+    NOISE,
+    WHOLE_FRAME_BLUR_SERIES,
+    select_blur_series,
+    with_noise_and_blur,
+)
 from bench.analysis.temporal.onset_breaks import has_degradation
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
@@ -123,7 +129,8 @@ def describe_losses(videos: Sequence[Record], other_videos: Sequence[Record], *,
     """Return what a model has lost against another one, such as ["72% less motion", "30% less contrast"].
 
     A loss must be as large as the regression gate requires, and show in most pairs. It need not be significant, because
-    it only qualifies the statement that a model is better. Sharpness is left out unless all videos have `BLUR_SERIES`.
+    it only qualifies the statement that a model is better. Sharpness is left out if a video has only
+    `WHOLE_FRAME_BLUR_SERIES`.
 
     Args:
         videos: The records of the model.
@@ -138,7 +145,7 @@ def describe_losses(videos: Sequence[Record], other_videos: Sequence[Record], *,
         if _is_clear_loss(other - own, metric):
             losses.append(f"{np.mean(other - own):.0f}% less {noun}")
     own, other = _read_pairs(records, BLUR)
-    if select_blur_series(records) == BLUR_SERIES and _is_clear_loss(own - other, BLUR):
+    if select_blur_series(records) != WHOLE_FRAME_BLUR_SERIES and _is_clear_loss(own - other, BLUR):
         losses.append(f"less sharpness (edge width {own.mean():.2f} versus {other.mean():.2f} pixels)")
     return losses
 

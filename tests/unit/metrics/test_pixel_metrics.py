@@ -203,14 +203,14 @@ def add_caption(frame):
 
 
 def measure_blur(sigma, overlay=None):
-    """Return the median edge width of a texture that is blurred, and then overlaid."""
+    """Return the salient edge width of a texture that is blurred, and then overlaid."""
     texture = np.random.default_rng(0).integers(60, 200, (48, 80, 3), np.uint8).repeat(5, 0).repeat(5, 1)
     frame = cv2.GaussianBlur(texture, (0, 0), sigma)
     if overlay:
         overlay(frame)
     scorer = VideoScorer({"exposure": Exposure()}, "", fps=10.0)
     scorer.update(frame[None])
-    return scorer.compute()["exposure"].series["median_edge_width"][0]
+    return scorer.compute()["exposure"].series["salient_edge_width"][0]
 
 
 @pytest.mark.parametrize("overlay", [add_border, add_bars, add_caption])
@@ -220,9 +220,10 @@ def test_an_overlay_neither_hides_a_blur_nor_looks_like_one(overlay):
         assert measure_blur(sigma, overlay) == pytest.approx(measure_blur(sigma), abs=0.1)  # the gate's limit
 
 
-def test_exposure_does_not_read_cached_details_that_lack_the_median_edge_width(tmp_path):
+def test_exposure_does_not_read_cached_details_that_lack_an_edge_width(tmp_path):
     cache = FeatureCache(tmp_path)
     cache.put("video", "frame statistics 2 detail", {"detail": np.ones((100, 2))})
+    cache.put("video", "frame statistics 2 extended_detail", {"extended_detail": np.ones((100, 3))})
     cache.put("video", "frame statistics 2 thumbnail", {"thumbnail": np.zeros((100, 16, 16, 3), np.uint8)})
     found = CachedFeatures(cache, "video", "").find({"exposure": Exposure()})
     assert [feature.column for feature in found] == ["thumbnail"]

@@ -15,6 +15,7 @@ from metrics.features.frame_statistics import (
     measure_edge_width,
     measure_exposure,
     measure_median_edge_width,
+    measure_salient_edge_width,
 )
 
 SIZES = [(480, 832), (512, 512), (300, 304), (48, 32), (17, 40)]
@@ -80,6 +81,44 @@ def test_the_median_edge_width_equals_its_definition(size: tuple[int, int]) -> N
 @pytest.mark.parametrize("size", [(64, 64), (8, 64), (64, 9), (1, 1)])
 def test_a_flat_image_of_any_size_has_a_median_edge_width_of_1(size: tuple[int, int]) -> None:
     assert measure_median_edge_width(np.full(size, 120, np.float32)) == 1
+
+
+@pytest.mark.parametrize("level", [0, 120, 255])
+@pytest.mark.parametrize("size", [(256, 444), (49, 49), (8, 64), (64, 9), (1, 1)])
+def test_a_flat_image_of_any_size_has_a_salient_edge_width_of_1(size: tuple[int, int], level: int) -> None:
+    assert measure_salient_edge_width(np.full(size, level, np.float32)) == 1
+
+
+def make_tiles(blur: float, grain: float = 0, contrast: float = 80) -> np.ndarray:
+    """Return a checkerboard, most of which is flat. Grain is added after the blur."""
+    rows, columns = np.indices((240, 400)) // 60
+    tiles = cv2.GaussianBlur(120 + contrast * ((rows + columns) % 2 - 0.5), (0, 0), blur)
+    return (tiles + np.random.default_rng(0).normal(0, grain, tiles.shape)).astype(np.float32)
+
+
+def test_without_noise_the_salient_edge_width_is_the_median() -> None:
+    assert measure_salient_edge_width(make_tiles(1)) == measure_median_edge_width(make_tiles(1))
+
+
+@pytest.mark.parametrize("bars", [None, 0, 255])
+def test_faint_grain_does_not_change_the_salient_edge_width(bars: int | None) -> None:
+    clean, grainy = make_tiles(0.6), make_tiles(0.6, grain=1.5)
+    if bars is not None:
+        clean[:40] = clean[-40:] = grainy[:40] = grainy[-40:] = bars
+    assert measure_salient_edge_width(grainy) == pytest.approx(measure_salient_edge_width(clean), abs=0.1)
+    assert measure_median_edge_width(grainy) < measure_median_edge_width(clean) - 0.2
+
+
+@pytest.mark.parametrize("has_label", [False, True])
+def test_a_blur_is_found_although_grain_explains_every_block(has_label: bool) -> None:
+    blurred = make_tiles(4, grain=3)
+    if has_label:
+        blurred[10:20, 10:40] = 250
+    assert measure_salient_edge_width(blurred) > measure_salient_edge_width(make_tiles(0.6)) + 0.5
+
+
+def test_pure_grain_has_the_salient_edge_width_of_a_flat_image() -> None:
+    assert measure_salient_edge_width(make_tiles(1, grain=5, contrast=0)) == 1
 
 
 @pytest.mark.parametrize("size", SIZES)

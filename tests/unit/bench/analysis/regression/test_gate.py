@@ -404,19 +404,30 @@ def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Pat
     assert back == {metric: "not worse"}, "compression takes noise out, too"
 
 
-@pytest.mark.parametrize(("earlier_videos", "means"), [(0, (1.0, 1.5)), (1, (0.75, 0.75)), (3, (0.75, 0.75))])
-def test_blur_uses_the_median_only_if_every_video_has_it(tmp_path: Path, earlier_videos: int, means: tuple) -> None:
+@pytest.mark.parametrize(
+    ("old_counts", "new_counts", "width"),
+    [
+        ((3, 3, 3), (3, 3, 3), 1.5),
+        ((3, 2, 3), (3, 3, 3), 1.0),
+        ((3, 3, 3), (2, 2, 2), 1.0),
+        ((1, 1, 1), (3, 3, 3), 0.5),
+        ((2, 3, 1), (2, 2, 2), 0.5),
+    ],
+)
+def test_blur_uses_the_newest_series_that_every_video_has(
+    tmp_path: Path, old_counts: tuple, new_counts: tuple, width: float
+) -> None:
+    """Each count is the number of series of blur that a video has. Every later definition has added one."""
+    widths = [("edge_width", 0.5), ("median_edge_width", 1.0), ("salient_edge_width", 1.5)]
     runs = []
-    for name, median, num_earlier in (("old", 1.0, earlier_videos), ("new", 1.5, 0)):
+    for name, factor, counts in (("old", 1, old_counts), ("new", 2, new_counts)):
         store = Store(write_scored_run(tmp_path / name, {"ours": [1.0] * 3}))
-        for index, stored in enumerate(store.records()):
-            series = {"noise": [1.0] * 24, "edge_width": [0.75] * 24}
-            if index >= num_earlier:
-                series["median_edge_width"] = [median] * 24
+        for stored, count in zip(store.records(), counts, strict=True):
+            series = {"noise": [1.0] * 24} | {key: [factor * value] * 24 for key, value in widths[:count]}
             store.save(replace(stored, scores={**stored.scores, "exposure": StoredScore(0.0, {}, series, "1")}))
         runs.append(store.path)
     (blur,) = (row for row in compare(*runs).rows if row.metric == "blur")
-    assert (blur.old, blur.new) == means
+    assert (blur.old, blur.new) == (width, 2 * width)
 
 
 def test_a_note_warns_if_only_some_videos_have_noise_scores(old: Path, tmp_path: Path) -> None:
