@@ -13,6 +13,7 @@ import shutil
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
+import matplotlib as mpl
 import numpy as np
 import pandas as pd
 from matplotlib.figure import Figure
@@ -20,6 +21,7 @@ from matplotlib.layout_engine import ConstrainedLayoutEngine
 from PIL import Image
 
 from bench.config.profile import load_profile
+from bench.reporting.figures.saving import OMITTED_METADATA, TRUETYPE
 from generators.api import Frames, Request
 from generators.first_chunk import FirstChunk
 from generators.mini.grammar import Scene, caption, random_scene
@@ -39,9 +41,11 @@ def copy_figures(paths: Iterable[Path], folder: Path) -> None:
 
 
 def save_figure(figure: Figure, path: Path, dpi: int) -> None:
-    """Save a figure as a PNG file, and print its path."""
+    """Save a figure in the format of the file extension, and print its path."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    figure.savefig(path, dpi=dpi, metadata={"Software": None})
+    omitted_fields = OMITTED_METADATA.get(path.suffix.lower(), ("Software",))
+    with mpl.rc_context({"pdf.fonttype": TRUETYPE}):
+        figure.savefig(path, dpi=dpi, metadata=dict.fromkeys(omitted_fields))
     print(f"wrote {path}")
 
 

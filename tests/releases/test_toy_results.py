@@ -74,9 +74,9 @@ def test_the_earlier_design_of_the_forgetting_study_prints_its_columns(capsys):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "written"),
-    [([], {"docs/studies/toy-benchmark/curves.png", "paper-curves.png"}), (["--out", "mine.png"], {"mine.png"})],
+    [([], {"paper-curves.png"}), (["--out", "mine.png"], {"mine.png"})],
 )
-def test_the_curves_study_updates_the_manual_unless_it_gets_a_path(options, written, monkeypatch):
+def test_the_curves_study_writes_into_the_report_unless_it_gets_a_path(options, written, monkeypatch):
     Path("table1.csv").write_text("method,ranked\nstreaming_t2v,True\n")
     rows = [f"{metric},streaming_t2v,{frames},2\n" for metric in ("mawe", "clip") for frames in paper_curves.FRAMES]
     Path("curves.csv").write_text("metric,method,frames,mean\n" + "".join(rows))

@@ -1,9 +1,25 @@
 from __future__ import annotations
 
+from dataclasses import replace
+from pathlib import Path
+
 import pandas as pd
 import pytest
+from matplotlib.text import Text
 
-from bench.studies.paper_curves import FRAMES, STREAMING_T2V, compute_relative_changes, draw_curves
+from bench import report
+from bench.errors import ConfigError
+from bench.store.store import Store
+from bench.studies.paper_curves import (
+    FRAMES,
+    STREAMING_T2V,
+    compute_relative_changes,
+    draw_curves,
+    plot_run,
+    read_report,
+    read_results,
+)
+from tests.support import curve_runs
 
 
 def test_curves_begin_at_zero_and_change_in_percent() -> None:
@@ -32,3 +48,50 @@ def test_mawe_has_the_formula_that_table_1_ranks() -> None:
     *_, measured, _published = axes.lines
     assert measured.get_ydata() == pytest.approx([0, 1, 2, 3, 4, 5])
     assert "appendix" in axes.get_title()
+
+
+def save_run(folder: Path, *, method: str = STREAMING_T2V, num_frames: int = 240, weights: str = "mini:x") -> Path:
+    video = curve_runs.make_video(method, num_frames=num_frames, video_bytes=1)
+    settings = {"methods": {method: {"weights": weights}}}
+    store = Store(folder)
+    store.open(replace(curve_runs.describe_run([video]), plugins=(), settings=settings))
+    store.save(video)
+    return folder
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.parametrize(("weights", "is_toy"), [("mini:streaming_t2v", True), ("hub:PAIR/StreamingT2V", False)])
+def test_a_toy_is_named_whether_the_results_or_their_report_are_read(tmp_path, weights, is_toy) -> None:
+    results = save_run(tmp_path / "run", weights=weights)
+    report(results, out=tmp_path / "page")
+    for measurements in (read_results(results), read_report(tmp_path / "page")):
+        figure = draw_curves(measurements.curves, measurements.models, is_toy=measurements.is_toy)
+        assert any("toy" in text.get_text() for text in figure.findobj(Text)) == is_toy
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "signature"), [("", b"\x89PNG"), ("figure.pdf", b"%PDF"), ("figure.SVG", b"<?xml")])
+def test_a_results_folder_gives_a_figure_in_each_format(tmp_path, name, signature, capsys) -> None:
+    plot_run(save_run(tmp_path), tmp_path / name if name else None)
+    assert (tmp_path / (name or "report/paper-curves.png")).read_bytes().startswith(signature)
+    assert not capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("changes", "out", "message"),
+    [
+        ({"num_frames": 130}, "a.png", "too short.*--frames 220"),
+        ({"method": "svd"}, "a.png", "needs videos of streaming_t2v"),
+        ({}, "a.docx", "unknown file extension"),
+    ],
+)
+def test_an_error_says_what_the_figure_lacks(tmp_path, changes, out, message) -> None:
+    with pytest.raises(ConfigError, match=message):
+        plot_run(save_run(tmp_path, **changes), tmp_path / out)
+
+
+@pytest.mark.slow
+def test_curves_that_end_early_are_drawn_with_a_note(tmp_path, capsys) -> None:
+    plot_run(save_run(tmp_path, num_frames=170), tmp_path / "a.svg")
+    assert "fewer than 220 frames" in capsys.readouterr().err
