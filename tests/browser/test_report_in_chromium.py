@@ -16,7 +16,7 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.reporting import write_report
 from bench.store.store import Store
 from tests.browser.conftest import AXE, FPS, FRAMES, METHODS, PROMPTS, open_page, serve, skip_or_fail
-from tests.support.browser import find_dead_links, read_settled_times, wait_for_script, wait_for_videos
+from tests.support.browser import find_dead_links, read_settled_times, texts, wait_for_script, wait_for_videos
 
 pytestmark = pytest.mark.slow
 
@@ -149,6 +149,10 @@ def test_a_click_on_a_curve_seeks_all_players(page: Chrome) -> None:
     times = page.execute_script("return [...document.querySelectorAll('#grid video')].map((v) => v.currentTime)")
     assert times == pytest.approx([(FRAMES // 2 + 0.5) / FPS] * len(METHODS), abs=0.6 / FPS)
     assert f"f={FRAMES // 2}" in page.current_url
+
+
+def test_the_key_names_the_marks_that_the_curves_have(page: Chrome) -> None:
+    assert texts(page, "#curve-key li") == ["shared first chunk", "seam between chunks", "cut, jump or other break"]
 
 
 def test_a_shared_url_restores_the_view_from_a_server_without_range_requests(browser: Chrome, report: Path) -> None:

@@ -72,6 +72,7 @@ class TableRow:
         is_variant_below_rule: True for a variant that Table 1 shows below its horizontal rule. It has no `marks`.
         has_encoding_cuts: True if most of the cuts that SCuts counts are keyframes or repeated frames.
         has_heavy_tailed_mawe: True if its MAWE varies so much between prompts that its interval is too narrow.
+        has_toy_videos: True for a toy model, and for any other method that was run in the toy benchmark.
     """
 
     method: str
@@ -106,6 +107,7 @@ class TableRow:
     is_variant_below_rule: bool = False
     has_encoding_cuts: bool = False
     has_heavy_tailed_mawe: bool = False
+    has_toy_videos: bool = False
 
     @property
     def is_model(self) -> bool:
@@ -215,6 +217,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
         block = find_block(method)
         method_title = method.title if method else name
         hardware, cost = summarize_costs(finished)
+        is_generated = any(not record.source for record in finished_records)
         rows.append(
             TableRow(
                 method=name,
@@ -239,6 +242,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
                 has_other_duration=name in other_duration,
                 has_encoding_cuts=are_most_cuts_from_encoding(finished_records),
                 has_heavy_tailed_mawe=name in heavy_tailed,
+                has_toy_videos=_uses_toy_weights(info, name) or (is_generated and _has_toy_first_chunk(info)),
                 lower_bounds=frozenset(column.name for column in columns if is_lower_bound(column, finished_records)),
             )
         )
@@ -296,8 +300,12 @@ def _scoring_profiles(finished: Sequence[Record]) -> str:
 
 
 def _uses_toy_weights(info: RunInfo, method: str) -> bool:
-    for run in settings_of_runs(info):
-        settings = run.get("methods", {}).get(method, {})
-        if any(str(value).startswith(TOY_WEIGHTS_PREFIX) for value in settings.values()):
-            return True
-    return False
+    return any(_names_toy_weights(run.get("methods", {}).get(method, {})) for run in settings_of_runs(info))
+
+
+def _has_toy_first_chunk(info: RunInfo) -> bool:
+    return any(_names_toy_weights(run.get("first_chunk") or {}) for run in settings_of_runs(info))
+
+
+def _names_toy_weights(settings: Mapping[str, object]) -> bool:
+    return any(str(value).startswith(TOY_WEIGHTS_PREFIX) for value in settings.values())

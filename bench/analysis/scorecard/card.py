@@ -45,7 +45,7 @@ class ScorecardRow:
 
     @property
     def holds_up(self) -> bool:
-        """True if every check passes and there is no finding. Only such a row is shown in green."""
+        """True if every check passes and there is no finding. Only such a row can be shown in green."""
         return self.stability is not None and self.stability.holds_up and not self.findings
 
     @property

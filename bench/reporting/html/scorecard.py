@@ -25,10 +25,13 @@ class Lane:
 
     @property
     def tone(self) -> str:
-        """The CSS class of its color: green without any finding, red if at least half of its videos fail."""
+        """The CSS class of its color: green without any finding, red if at least half of its videos fail.
+
+        Toy videos are gray instead of green, because the checks are untested on them.
+        """
         stability = self.row.stability
         if self.row.holds_up:
-            return "holds"
+            return "untested" if self.row.model.has_toy_videos else "holds"
         if stability is not None and 2 * len(stability.onsets) >= len(stability.videos):
             return "fails"
         return "mixed"

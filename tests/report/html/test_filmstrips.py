@@ -67,3 +67,21 @@ def test_score_prints_the_time_to_failure_of_the_report(other, cell):
     assert printed == make_report(info, records).results.sources.records
     header, row = (re.split(r"  +", line) for line in format_score_tables(printed, columns).splitlines()[:2])
     assert row[header.index("Time to failure ↑")] == cell
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("settings", "num_green"),
+    [
+        ({}, 2),
+        ({"methods": {"a": {"weights": "mini:a"}}}, 1),
+        ({"first_chunk": {"weights": "mini:text_to_video"}}, 0),
+    ],
+)
+def test_toy_videos_without_a_failure_are_not_green(settings, num_green):
+    info, records = stability_run({"a": [scores()], "b": [scores()]})
+    page = render(make_report(replace(info, settings=settings), records))
+    assert page.count(">no failure found</span>") == 2
+    for green in ('class="more good"', 'class="track scored', 'class="lane holds"'):
+        assert page.count(green) == num_green
+    assert ("(untested on toys)" in page) == (num_green < 2)
