@@ -4,9 +4,11 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from bench._system.console import count_noun
 from bench._system.devices import describe_driver_problem, describe_unsupported_gpu
 from bench._system.portability import is_windows
-from bench.config.catalog import Catalog
+from bench.config.catalog import PAPER_MODELS, Catalog
+from bench.config.presets import list_defined_methods
 from bench.config.profile import Overrides, Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
 from bench.config.subclass_review import review_subclass
@@ -39,6 +41,8 @@ from generators.weights import Weights, fetch_command, find_weights, weights_tab
 from generators.weights.locations import find_damaged_weights
 from metrics.errors import FULL_INSTALL_HINT
 from metrics.runtime.availability import is_torch_installed
+from metrics.stability import DEGRADATION
+from metrics.stability.variants import TEXTURE
 
 
 def describe_scoring(catalog: Catalog, profile: Profile, overrides: Overrides = ()) -> Iterator[str]:
@@ -48,6 +52,7 @@ def describe_scoring(catalog: Catalog, profile: Profile, overrides: Overrides = 
     weights_dir = profile.run.weights_dir
     with_all_metrics = profile.with_metrics(tuple(catalog.metrics))
     everything = metric_settings(catalog, select_variant(with_all_metrics, catalog, None, overrides, use_fetched=True))
+    names_detector = "model" in profile.metrics.get(DEGRADATION, {})
     if has_default_metrics(profile, None, overrides):
         profile = select_variant(profile, catalog, None, overrides, use_fetched=True)
         profile = with_dinov2_metrics(profile, catalog, None)
@@ -66,18 +71,42 @@ def describe_scoring(catalog: Catalog, profile: Profile, overrides: Overrides = 
         if names:
             label = f"  {title}:".ljust(26)
             yield detect_screen().fill(", ".join(names), label, " " * len(label))
+    if not names_detector and defaults.get(DEGRADATION, {}).get("model") == TEXTURE:
+        command = fetch_command([DEGRADATION], weights_dir)
+        yield f"degradation uses the weaker detector. For DINOv2, run `{command}` (90 MB)"
     yield from predict_missing_models(defaults, weights_dir)
     yield from (f"{name} cannot be computed: {reason}" for name, reason in unusable.items())
     yield from suggest_substitutes({name: settings for name, settings in defaults.items() if name not in ready})
     yield from (f"broken: {name}: {reason}" for name, reason in catalog.broken.items())
 
 
-def describe_methods(catalog: Catalog, profile: Profile, command: str = "doctor") -> str:
-    """Return a table that says for every method whether it can run here. `command` is `doctor` with its options."""
+def describe_methods(catalog: Catalog, profile: Profile, command: str = "doctor", *, show_all: bool = False) -> str:
+    """Return a table that says for every method whether it can run here. `command` is `doctor` with its options.
+
+    The profile's models come first. Without `show_all`, a terminal gets one line for the presets of other models.
+    """
     machine = Machine.detect(profile.run.device)
-    names = sorted(catalog.with_sections(profile.methods).methods)
+    screen = detect_screen()
+    names, presets = _order_methods(catalog.with_sections(profile.methods), profile)
+    if show_all or screen.width is None:
+        names, presets = [*names, *presets], []
     rows = [(name, _summarize_obstacles(name, catalog, profile, machine, command)) for name in names]
-    return detect_screen().fit_table([("method", f"with profile {profile.name}"), *rows])
+    table = screen.fit_table([("method", f"with profile {profile.name}"), *rows])
+    if not presets:
+        return table
+    summary = f"{count_noun(len(presets), 'preset')} of other models: `{command} --all`"
+    return f"{table}\n{screen.wrap(summary)}"
+
+
+def _order_methods(catalog: Catalog, profile: Profile) -> tuple[list[str], list[str]]:
+    """Return the methods, beginning with the profile's models, and separately the presets that it does not use."""
+    leading = [*list_defined_methods(profile.methods), *profile.run.also, *PAPER_MODELS]
+    leading += sorted(catalog.choose_methods("all"))
+    names = [name for name in dict.fromkeys([*leading, *sorted(catalog.methods)]) if name in catalog.methods]
+    presets = [name for name in names if catalog.methods[name].is_preset and name not in leading]
+    if catalog.joins_preset_groups:  # The profile extends `modern`, whose models they are.
+        return names, []
+    return [name for name in names if name not in presets], presets
 
 
 def describe_machine(catalog: Catalog, profile: Profile, command: str = "doctor") -> Iterator[str]:
@@ -85,7 +114,7 @@ def describe_machine(catalog: Catalog, profile: Profile, command: str = "doctor"
     versions = [(name, installed_version(name) or "MISSING") for name in PACKAGES]
     yield detect_screen().fit_table([("package", "version"), *versions]) + "\n"
     yield from _describe_weights_table(profile.run.weights_dir)
-    yield describe_methods(catalog, profile, command)
+    yield describe_methods(catalog, profile, command, show_all=True)
 
 
 def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:

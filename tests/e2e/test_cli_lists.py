@@ -10,10 +10,12 @@ from pathlib import Path
 import pytest
 
 from bench.analysis.protocols.table_1 import find_published_row
-from bench.cli import main
+from bench.cli import machine_report, main
 from bench.config.catalog import PAPER_MODELS, find_plugins, find_section, strip_description
+from bench.config.presets import load_presets
 from bench.config.profile import load_profile
 from bench.config.settings import resolve_settings, shared_settings
+from bench.reporting.terminal.screen import Screen
 from metrics.cards import QUESTIONS, load_cards
 from tests.support.fake_gpus import report_gpus
 from tests.support.tiny_grid import BRIGHTNESS
@@ -320,6 +322,22 @@ def test_doctor_lists_packages_and_weights(capsys: pytest.CaptureFixture[str]) -
     assert "mini:raft" not in text
     assert max(map(len, text.partition("\npackage ")[2].partition("\nmethod ")[0].splitlines())) <= 100
     assert all(re.search(rf"^{name} +\S", text, re.MULTILINE) for name in find_plugins().methods)
+
+
+@pytest.mark.parametrize(
+    ("profile", "width", "lists_presets"), [("table1", 200, False), ("table1", None, True), ("modern", 200, True)]
+)
+def test_doctor_leads_with_the_models_of_the_profile(
+    monkeypatch: pytest.MonkeyPatch, profile: str, width: int | None, lists_presets: bool
+) -> None:
+    monkeypatch.setattr(machine_report, "detect_screen", lambda: Screen(width))
+    monkeypatch.setattr(machine_report, "_summarize_obstacles", lambda *_: "can run")
+    text = machine_report.describe_methods(find_plugins(), load_profile(profile))
+    names = re.findall(r"(?m)^(\w+) +can run", text)
+    leading = [*load_presets()] if profile == "modern" else PAPER_MODELS
+    assert set(names[: len(leading)]) == set(leading)
+    assert set(names) == {*find_plugins().methods, *(load_presets() if lists_presets else ())}
+    assert text.endswith(f"{len(load_presets())} presets of other models: `doctor --all`") != lists_presets
 
 
 def test_fetch_rejects_names_without_weights(capsys: pytest.CaptureFixture[str]) -> None:
