@@ -1,19 +1,24 @@
 """Remarks on the parts of a video that the stability metrics did not treat as ordinary content.
 
 Example:
-    >>> describe_notes("opening,bars")
-    ('the opening looks unusual, so later frames are the reference', 'bars at the border are left out')
+    >>> for note in describe_notes("opening,bars"):
+    ...     print(note)
+    the opening looks unusual, so later frames are the reference
+    bars at the border are left out of degradation, stable time and stagnation
 """
 
 from __future__ import annotations
 
 from types import MappingProxyType
 
+CROPPING_METRICS = "degradation, stable time and stagnation"
+"""The metrics that leave out bars and still images. All others score the whole frame."""
+
 NOTES = MappingProxyType(
     {
         "opening": "the opening looks unusual, so later frames are the reference",
-        "bars": "bars at the border are left out",
-        "fixed_region": "a part of the frame that never changes is left out",
+        "bars": f"bars at the border are left out of {CROPPING_METRICS}",
+        "fixed_region": f"a part of the frame that never changes is left out of {CROPPING_METRICS}",
         "grid": "the frame looks like a grid of several videos, which should be scored separately",
     }
 )

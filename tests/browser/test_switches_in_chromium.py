@@ -69,7 +69,10 @@ def test_each_filmstrip_states_its_verdict(browser, index):
     page = open_page(browser, index)
     assert {name: texts(page, f".filmstrip[data-method={name}] .more") for name in ("recovers", "close", "black")} == {
         "recovers": ["blur after 2.0 s", "recovers at 7.0 s"],
-        "close": ["no failure found (borderline)", "Note: bars at the border are left out."],
+        "close": [
+            "no failure found (borderline)",
+            "Note: bars at the border are left out of degradation, stable time and stagnation.",
+        ],
         "black": ["broken from the start (blank)"],
     }
     assert (index.parent / "breaks.csv").read_text().count(",broken,") == 1

@@ -49,7 +49,9 @@ def test_all_models_are_ranked_and_their_typical_failures_are_named(report):
     summary = format_summary(report)
     assert "Reward Forcing lasts significantly longest" in summary
     assert "LongLive resets at 50.1 s in 12 of 13 videos" in summary
-    assert "CausVid also flashes by 12% every 3.75 s (60 frames)" in summary
+    assert "CausVid flashes by 12% every 3.75 s (60 frames)" in summary
+    assert not any("CausVid" in note for note in report.scorecard.notes), "its row already shows the flashes"
+    assert "LongLive also resets at 32.8 s in 6 of 13 videos." in report.scorecard.notes
 
 
 @pytest.mark.slow

@@ -55,6 +55,7 @@ from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.totals import Totals, compare_totals, find_totals
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
+from bench.analysis.sentences.detector import warn_about_bars
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError
@@ -147,6 +148,7 @@ class VersionComparison:
         formulas: The formula of each row that is a version of MAWE, by metric.
         added_formula: The last row's metric if it was added for MAWE's other formula. Otherwise "".
         totals: The comparisons on the totals of the protocol. Only those that were requested are also in `table`.
+        bars_note: The warning of bars at the border of the compared videos, or "".
     """
 
     old: str
@@ -167,6 +169,7 @@ class VersionComparison:
     formulas: Mapping[str, Formula] = field(default_factory=dict, repr=False)
     added_formula: str = field(default="", repr=False)
     totals: tuple[MetricComparison, ...] = field(default=(), repr=False)
+    bars_note: str = field(default="", repr=False)
 
     @property
     def further_totals(self) -> list[Change]:
@@ -436,6 +439,8 @@ def assemble_comparison(
     table = pd.DataFrame([comparison.to_row() for comparison in comparisons]).astype({"prompts_needed": "Int64"})
     table["failures"] = [list(comparison.failures) for comparison in comparisons]
     scope_notes = (*describe_unpaired_broken_videos(results), *results.sources.hidden_notes)
+    bars_note = warn_about_bars([video for pair in pairs for video in pair])
+    all_notes = (bars_note, *results.sources.notes, *results.notes, *notes, *scope_notes)
     return VersionComparison(
         runs.version_title(results, OLD),
         runs.version_title(results, NEW),
@@ -444,9 +449,10 @@ def assemble_comparison(
         prompts=len({old.prompt_key for old, _ in pairs}),
         only_old=len(runs.version_videos(results, OLD)) - len(pairs),
         only_new=len(runs.version_videos(results, NEW)) - len(pairs),
-        notes=tuple(dict.fromkeys((*results.sources.notes, *results.notes, *notes, *scope_notes))),
+        notes=tuple(dict.fromkeys(filter(None, all_notes))),
         scope_notes=scope_notes,
         metrics=tuple(comparisons),
+        bars_note=bars_note,
     )
 
 

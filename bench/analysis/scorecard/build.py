@@ -12,7 +12,7 @@ from bench.analysis.ranking.stability import summarize_stability
 from bench.analysis.records.time_to_failure import list_limiting_scores
 from bench.analysis.results import Results
 from bench.analysis.scorecard import notes
-from bench.analysis.scorecard.card import Scorecard, build_rows
+from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, Scorecard, build_rows
 from bench.analysis.scorecard.findings import name_counted_event
 from bench.analysis.scorecard.review import ReviewSummary
 from bench.analysis.scorecard.verdict import write_verdict
@@ -22,6 +22,7 @@ from bench.analysis.sentences.detector import (
     describe_accuracy_by_length,
     describe_checks,
     describe_detector,
+    warn_about_bars,
 )
 from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.model_events import describe_model_events
@@ -59,7 +60,8 @@ def build_scorecard(
     findings = {row.model.method: row.findings for row in rows}
     named_events = [event for event in events if name_counted_event(event) in findings[event.method]]
     unnamed_events = [event for event in events if event not in named_events]
-    main_events = [event for event in named_events if name_counted_event(event) == findings[event.method][0]]
+    shown_findings = {method: texts[:MAX_SHOWN_FINDINGS] for method, texts in findings.items()}
+    main_events = [event for event in events if name_counted_event(event) in shown_findings[event.method]]
     further_events = [event for event in events if event not in main_events]
 
     has_table_1 = any(row.is_in_table_1 for row in table)
@@ -74,7 +76,7 @@ def build_scorecard(
         qualifications = list(notes.qualify_failures(rows, comparisons, results, failed_in_review))
 
     score_warnings = [*warn_about_scores(table, shown, records), *warnings, *list_limiting_scores(results.sources)]
-    score_warnings.append(notes.describe_jumps_at_switches(records))
+    score_warnings += [notes.describe_jumps_at_switches(records), warn_about_bars(records)]
     detector_advice = advise_on_detector(records, results.info)
     notes_on_checks = [describe_checks(records), " ".join(describe_accuracy_by_length(records, table)), detector_advice]
     notes_on_detector = [notes.describe_borderline(rows), describe_detector(records)]

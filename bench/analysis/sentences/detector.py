@@ -10,6 +10,7 @@ from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.time_to_failure import read_shared_checks
+from bench.analysis.sentences.names import format_model_list
 from bench.analysis.sentences.outcomes import format_length
 from bench.analysis.temporal.onset_breaks import describe_detector_notes
 from bench.config.degradation_default import read_fetched
@@ -23,6 +24,7 @@ from metrics.failures.accuracy import find_accuracy, sum_accuracy
 from metrics.failures.rules import FAILURE_KINDS, find_degradation_metric
 from metrics.stability import DEGRADATION, ONSET_METRICS
 from metrics.stability.accuracy import DetectorAccuracy
+from metrics.stability.notes import CROPPING_METRICS, NOTES
 from metrics.stability.variants import LABELS, TEXTURE
 
 MAX_NAMED_LENGTHS = 3
@@ -51,6 +53,22 @@ def describe_detector(records: Sequence[Record]) -> str:
         return ""
     variants = f"{join_words(labels)} {pluralize(len(labels), 'variant')}"
     return " ".join([f"Degradation is detected with the {variants}.", *_describe_detector_notes(records)])
+
+
+def warn_about_bars(records: Sequence[Record]) -> str:
+    """Count the videos in which a stability metric found bars, which all other metrics include. "" without any."""
+    intact = [record for record in records if not record.broken]
+    with_bars = [video for video in intact if NOTES["bars"] in describe_detector_notes(video.scores, STABILITY_METRICS)]
+    if not with_bars:
+        return ""
+    models = format_model_list([*dict.fromkeys(record.title for record in with_bars)])
+    warning = (
+        f"Bars at the border of {count_noun(len(with_bars), 'video')} of {models} hide noise, and distort motion, "
+        f"exposure, MAWE and CLIP. Only {CROPPING_METRICS} leave them out."
+    )
+    if any(record.source for record in with_bars):
+        warning += " To crop centered bars, score into a new folder with --size set to the picture's size."
+    return warning
 
 
 def describe_accuracy_by_length(records: Sequence[Record], rows: Sequence[TableRow] = ()) -> list[str]:
@@ -98,10 +116,10 @@ def advise_on_detector(records: Sequence[Record], info: RunInfo) -> str:
     weights_dir = _find_dinov2_weights_dir(info)
     command = without_backticks(fetch_command([DEGRADATION], weights_dir or ""))
     if weights_dir is None:
-        return f"DINOv2 is more accurate: run `{command}` (90 MB), and score into a new folder."
+        return f"The weaker detector was used. For DINOv2, run `{command}` (90 MB), and score into a new folder."
     return (  # `fetch` contacts no server for files that match their pinned hashes.
-        f"DINOv2 is more accurate, and its weights are already on this machine: select them with `{command}`, which "
-        "works offline, and score into a new folder."
+        f"The weaker detector was used. DINOv2 is already on this machine: select it with `{command}`, which works "
+        "offline, and score into a new folder."
     )
 
 

@@ -55,6 +55,7 @@ UNSTORED_FIELDS = (
     "formulas",
     "added_formula",
     "totals",
+    "bars_note",
 )
 """The fields of a comparison that its JSON leaves out."""
 

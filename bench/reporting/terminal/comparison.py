@@ -66,9 +66,9 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
     has_motion = any(name == MOTION_ROW for name, *_ in table)
     legend = write_legend(has_bound=has_bound, motion_reference="the old version" if has_motion else "")
     notes = list_comparison_notes(comparison, gate, shown=None if screen.details else shown_metrics)
-    required_notes = [legend, describe_further_totals(comparison), *comparison.formula_notes]
+    required_notes = [legend, describe_further_totals(comparison), *comparison.formula_notes, comparison.bars_note]
     legend = "\n".join(filter(None, required_notes))  # A short screen must not drop these.
-    notes = [note for note in notes if note not in comparison.formula_notes]
+    notes = [note for note in notes if note not in required_notes]
     new_failures = describe_new_failures(comparison, MAX_LISTED_FAILURES if screen.details else MAX_SHOWN_FAILURES)
 
     def format_scorecard(lines: list[str]) -> str:

@@ -17,11 +17,13 @@ from tests.support.stable_runs import stability_run, stability_scores
 TERMINAL = Screen(width=80, details=False, height=24)
 
 
-def compare_onsets(folder, old, new, source="videos/{method}/{number}.mp4", short_video=None, short_side="new"):
+def compare_onsets(
+    folder, old, new, source="videos/{method}/{number}.mp4", short_video=None, short_side="new", score=stability_scores
+):
     """Compare two versions of 12 s videos that degrade at the given seconds. One video may last only 11 s."""
-    videos = {"old": list(map(stability_scores, old)), "new": list(map(stability_scores, new))}
+    videos = {"old": list(map(score, old)), "new": list(map(score, new))}
     if short_video is not None:
-        videos[short_side][short_video] = stability_scores(num_frames=22)
+        videos[short_side][short_video] = score(num_frames=22)
     info, records = stability_run(videos)
     store = Store(folder)
     store.open(replace(info, settings={}))
@@ -50,6 +52,20 @@ def test_few_prompts_still_show_that_failures_rose_and_in_which_files(tmp_path):
     new_failures = "Newly failing: 1.mp4 (blur at 3.0 s), 0.mp4 (blur at 9.0 s)"
     assert new_failures in lines
     assert new_failures in format_comparison_markdown(comparison)
+
+
+@pytest.mark.parametrize("notes", ["bars", ""])
+def test_bars_are_named_in_every_format_and_on_a_short_screen(tmp_path, notes):
+    def score_with_notes(*arguments, **options):
+        scores = stability_scores(*arguments, **options)
+        degradation = scores["degradation"]
+        return scores | {"degradation": replace(degradation, parts={**degradation.parts, "notes": notes})}
+
+    comparison = compare_onsets(tmp_path, [None] * 3, [None] * 3, short_video=0, score=score_with_notes)
+    short_screen = format_comparison_text(comparison, True, replace(TERMINAL, height=5))
+    for text in (short_screen, repr(comparison), format_comparison_markdown(comparison), " ".join(comparison.notes)):
+        assert text.count("Bars at the border of 6 videos") == bool(notes)
+    assert comparison.passed
 
 
 def test_a_failure_after_the_end_of_the_old_video_is_qualified(tmp_path):

@@ -64,6 +64,16 @@ def test_borderline_verdicts_and_what_the_detector_left_out_are_stated():
     assert f"In 2 videos of A, {NOTES['bars']}. In 1 video of A, {NOTES['opening']}." in format_summary(report)
 
 
+@pytest.mark.parametrize(("notes", "num_warnings"), [("bars,opening", 1), ("opening", 0)])
+def test_bars_are_a_warning_that_names_the_metrics_without_them(notes, num_warnings):
+    report = stability_report({"a": [with_parts(HOLDS, notes=notes), HOLDS], "b": [HOLDS] * 2})
+    warnings = [warning for warning in report.scorecard.warnings if "Bars" in warning]
+    assert warnings == num_warnings * [
+        "Bars at the border of 1 video of A hide noise, and distort motion, exposure, MAWE and CLIP. "
+        "Only degradation, stable time and stagnation leave them out."
+    ]
+
+
 @pytest.mark.parametrize(("count", "is_ranked"), [(3, True), (12, False)])
 def test_a_model_with_blank_videos_is_named_listed_last_and_not_called_frozen(count, is_ranked):
     info, records = with_stillness({"new": [HOLDS] * 12, "old": [HOLDS] * 12}, {"new": 0.0, "old": 0.0})
