@@ -21,7 +21,7 @@ from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.findings import REFERENCE_TITLES
 from bench.analysis.sentences.footnotes import ENCODING_SIGN
-from bench.analysis.sentences.formulas import explain_formulas, with_formula
+from bench.analysis.sentences.formulas import explain_formulas, explain_mawe_column, with_formula
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
@@ -116,6 +116,7 @@ def format_results_markdown(report: Report) -> str:
         scorecard=add_table_1_answer(report),
         display_unit=display_unit,
         format_marked_score=_format_score,
+        mawe_formula=explain_mawe_column(report.columns, report.results.records),
         first_seconds=build_first_seconds_table(report),
     )
 

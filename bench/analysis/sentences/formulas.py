@@ -57,6 +57,12 @@ def explain_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -
     return " ".join(sentences)
 
 
+def explain_mawe_column(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
+    """Return the sentence on the formula of the column that is titled only "MAWE". Empty without that column."""
+    sentence = explain_formulas([column for column in columns if column.name == MAWE], records)
+    return f"The column {sentence}" if sentence else ""
+
+
 def explain_formula(title: str, formula: Formula | None) -> str:
     """Return the sentence on one column of MAWE. None stands for several formulas."""
     return f"{title} uses the formula of {formula.source}." if formula else f"{title} uses mixed formulas."

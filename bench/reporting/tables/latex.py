@@ -34,7 +34,7 @@ from bench.analysis.sentences.footnotes import (
     name_encoding_cuts,
     select_notes,
 )
-from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations
+from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations, explain_mawe_column
 from bench.analysis.sentences.joined_clips import describe_joined_clips
 from bench.analysis.temporal.windows import column_metric
 from bench.reporting.tables.display import (
@@ -110,9 +110,9 @@ def format_results_latex(report: Report) -> str:
     table = build_score_table(replace(report, rows=rows), "table1", mark_unranked=False)
     for sentence in name_encoding_cuts(report.rows, report.columns):
         table = replace(table, caption=f"{table.caption} {escape_latex(sentence)}")
-    if report.has_table_1:
-        pointer = f"This table has all metrics. For the three columns of the paper's Table 1, use {TABLE_1_FILE}."
-        table = replace(table, notes=[pointer, *table.notes])
+    pointer = f"This table has all metrics. For the three columns of the paper's Table 1, use {TABLE_1_FILE}."
+    opening = [pointer if report.has_table_1 else "", explain_mawe_column(report.columns, report.results.records)]
+    table = replace(table, notes=[*filter(None, opening), *table.notes])
     tables = [table, *_build_first_seconds_tables(report, "table1")]
     return render_tex_tables([replace(table, keeps_layout=True) for table in tables])
 

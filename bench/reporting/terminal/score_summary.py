@@ -9,6 +9,7 @@ from bench.analysis.leaderboard.report import Report, build_run_report
 from bench.analysis.metric_names import TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.records.common_duration import find_common_lengths
 from bench.analysis.records.sources import Sources, gather
+from bench.analysis.sentences.detector import advise_on_detector
 from bench.analysis.sentences.formulas import explain_formulas, with_formula
 from bench.planning.common_format import advise_on_formats
 from bench.reporting.tables.display import name_formulas
@@ -18,7 +19,7 @@ from bench.reporting.terminal.plan_table import SCREEN_VIDEOS
 from bench.reporting.terminal.protocol import format_protocol_lead, shows_metrics
 from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
-from bench.reporting.terminal.table_1 import format_table_1
+from bench.reporting.terminal.summary import format_own_metrics, list_table_1_paragraphs
 from bench.store.cell import Cell
 from bench.store.cell_names import get_key
 from bench.store.files import write_text
@@ -74,6 +75,8 @@ def print_score_summary(
         print_output(tables + "\n")
     if tables and has_scorecard and (notes := report.list_column_notes(report.columns)):
         print_output(screen.wrap("\n".join(notes)) + "\n")
+    if not tables and report.table_1 is None and (own_metrics := format_own_metrics(report, screen)):
+        print_output(own_metrics + "\n")
     remarks = []
     if len(records) > SCREEN_VIDEOS or not screen.details:
         remarks += scores_table.list_failed_videos(records, columns)
@@ -84,12 +87,14 @@ def print_score_summary(
     remarks.append(advise_on_formats(stored, str(store), is_cut=bool(find_common_lengths(stored))))
     if screen.details:
         remarks.append(scores_table.describe_earliest_failure(records))
+    else:  # The details have this note among all others.
+        remarks.append(advise_on_detector(records, report.info))
     for remark in filter(None, remarks):
         print_output(screen.wrap(remark))
     if any(remarks) or not screen.details:
         print_output("")  # This sets the verdict apart from the progress and the remarks.
     if has_scorecard and report.table_1 is not None and not screen.details:
-        print_output(format_table_1(report.table_1, report.scorecard, screen))
+        print_output("\n\n".join(list_table_1_paragraphs(report.table_1, report, screen)))
     elif has_scorecard and lead is not None:
         print_output(format_protocol_lead(report, lead, screen))
     elif has_scorecard:

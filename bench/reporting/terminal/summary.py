@@ -33,7 +33,7 @@ from bench.reporting.tables.scorecard import (
 )
 from bench.reporting.tables.table_1_text import list_means
 from bench.reporting.terminal.protocol import format_protocol_lead, shows_metrics
-from bench.reporting.terminal.scorecard import format_scorecard, tabulate_with_findings
+from bench.reporting.terminal.scorecard import align_right, format_scorecard, tabulate_with_findings
 from bench.reporting.terminal.screen import PIPE, Screen
 from bench.reporting.terminal.table_1 import format_table_1, tabulate_means
 from bench.store.store import Store
@@ -118,7 +118,7 @@ def format_summary(
     elif screen.width is None and not all_columns:
         paragraphs = _list_piped_table_1_paragraphs(table, report, screen, requested)
     else:
-        paragraphs = _list_table_1_paragraphs(table, report, screen, requested)
+        paragraphs = list_table_1_paragraphs(table, report, screen, requested)
     return escape_lines("\n\n".join(paragraph for paragraph in paragraphs if paragraph))
 
 
@@ -133,7 +133,10 @@ def _list_scorecard_paragraphs(
     lead = build_protocol_lead(report)
     shows_requested = shows_metrics(report, lead, requested) if lead else scorecard.shows_all(requested)
     if has_scores and (screen.details or not shows_requested):
-        yield _format_scores(report, metrics, num_hidden, screen)
+        own_columns = [column for column in _find_own_columns(report, screen) if column not in metrics]
+        yield _format_scores(report, [*metrics, *own_columns], max(0, num_hidden - len(own_columns)), screen)
+    elif has_scores:
+        yield format_own_metrics(report, screen)
     if screen.details:
         yield from _list_further_tables(report, screen)
     if not has_scores:
@@ -148,17 +151,23 @@ def _list_scorecard_paragraphs(
         yield format_scorecard(scorecard, screen)
 
 
-def _list_table_1_paragraphs(
-    table: Table1, report: Report, screen: Screen, requested: Collection[str]
+def list_table_1_paragraphs(
+    table: Table1, report: Report, screen: Screen, requested: Collection[str] = ()
 ) -> Iterator[str]:
-    """Yield Table 1, after the details. Requested metrics join Table 1 if they fit, and otherwise precede it."""
+    """Yield Table 1, after the details.
+
+    Requested metrics and the user's own metrics join Table 1 if they fit. Otherwise, the requested ones precede it,
+    and the user's follow it.
+    """
     scorecard = report.scorecard
     if screen.width is None:  # Programs read the columns of table1.txt, so only its notes have both formulas.
         table = replace(table, columns=tuple(map(with_display_title, scorecard.columns)))
     extra_columns = _find_extra_columns(report, requested)
-    wider_table = replace(table, columns=(*table.columns, *extra_columns))
+    own_columns = _find_own_columns(report, screen)
+    extra_columns = [column for column in extra_columns if column not in own_columns]
+    wider_table = replace(table, columns=(*table.columns, *extra_columns, *own_columns))
     if screen.fits(tabulate_means(wider_table)):
-        table = wider_table
+        table, own_columns = wider_table, []
     elif extra_columns and not screen.details:
         yield _format_scores(report, extra_columns, 0, screen)
     if screen.details:
@@ -172,6 +181,8 @@ def _list_table_1_paragraphs(
         notes += [list_means(table, column) for column in table.formulas.values()]
         yield screen.wrap("\n".join(filter(None, [scorecard.verdict, *notes])))
     yield format_table_1(table, scorecard, screen)
+    if own_columns:
+        yield format_own_metrics(report, screen)
 
 
 def _list_piped_table_1_paragraphs(
@@ -209,6 +220,24 @@ def _find_extra_columns(report: Report, requested: Collection[str]) -> list[Metr
     """Return the requested metrics that have scores, and that Table 1 lacks."""
     columns = [column for column in select_scored_columns(report) if column.name in requested]
     return [with_display_title(column) for column in columns if not report.scorecard.shows_all([column.name])]
+
+
+def _find_own_columns(report: Report, screen: Screen) -> list[MetricInfo]:
+    """Return the user's own metrics that the scorecard lacks. A pipe gets none, because programs read its columns."""
+    if screen.width is None:
+        return []
+    return _find_extra_columns(report, [column.name for column in report.columns if not column.is_built_in])
+
+
+def format_own_metrics(report: Report, screen: Screen) -> str:
+    """Return a table of the user's own metrics that the scorecard lacks, or "" if there are none."""
+    columns = _find_own_columns(report, screen)
+    if not columns:
+        return ""
+    table = [("model", *map(format_header, columns))]
+    for row in report.ordered_rows:
+        table.append((row.title, *(format_signed_score(row, column) for column in columns)))
+    return screen.format_table(align_right(table))
 
 
 def _list_further_tables(report: Report, screen: Screen) -> Iterator[str]:

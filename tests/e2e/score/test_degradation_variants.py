@@ -1,6 +1,7 @@
 """Which variant of `degradation` the commands use, and that tables never mix the variants."""
 
 import hashlib
+import os
 import re
 import shlex
 from pathlib import Path
@@ -135,6 +136,26 @@ def test_score_and_report_advise_the_download_only_while_the_fallback_is_in_use(
     assert count_advice("gate", "--profile", "gate") == 0
     assert call("fetch", "degradation") == 0
     assert count_advice("dinov2") == 0
+
+
+@pytest.mark.slow
+def test_a_terminal_and_doctor_name_the_weaker_detector_until_it_is_replaced(score_into, capsys, monkeypatch):
+    def count_notes(*command):
+        capsys.readouterr()
+        assert call(*command) == 0
+        text = " ".join(capsys.readouterr().out.split())
+        return len(re.findall("weaker detector[^`]*`python -m bench fetch degradation`", text))
+
+    monkeypatch.setattr("bench.reporting.terminal.screen.measure_terminal", lambda _: os.terminal_size((80, 24)))
+    monkeypatch.setattr("bench.cli.machine_report.describe_methods", lambda *_: "")
+    monkeypatch.setattr("bench.planning.unusable_metrics._describe_damage", lambda file, sha256: "")  # mock files
+    out = score_into("fallback")
+    video = out.parent / "videos" / "model" / "clip.mkv"
+    assert count_notes("score", str(video), "--metrics", "degradation", "--executor", "serial", "--out", str(out)) == 1
+    assert count_notes("doctor") == 1
+    assert count_notes("doctor", "--profile", "gate") == 0  # The download would not change this profile's detector.
+    assert call("fetch", "degradation") == 0
+    assert count_notes("doctor") == 0
 
 
 @pytest.mark.parametrize("place", ["", "copied weights"])

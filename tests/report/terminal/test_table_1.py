@@ -23,9 +23,19 @@ from bench.reporting.terminal.paths import format_paths
 from bench.reporting.terminal.screen import PIPE
 from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import build_text_files
+from bench.store.records import StoredScore
+from metrics.api import MetricInfo
 from tests.support.reports import make_report
 from tests.support.stable_runs import stability_run, stability_scores
-from tests.support.table_1 import TERMINAL, TRIVIAL_BASELINES, TWO_MODELS, build_report
+from tests.support.table_1 import (
+    COLUMNS,
+    TERMINAL,
+    TRIVIAL_BASELINES,
+    TWO_MODELS,
+    build_from_videos,
+    build_report,
+    make_scored_videos,
+)
 
 
 def build_mixed_report():
@@ -110,6 +120,34 @@ def test_the_details_have_the_events_that_no_row_names(screen):
 def test_a_requested_metric_becomes_a_column_of_table_1(screen):
     text = format_summary(build_report(TWO_MODELS), screen, requested=["seams"])
     assert re.findall(r"^model.*", text, re.MULTILINE) == ["model  MAWE ↓  SCuts ↓  CLIP ↑  Jump at seams ↓"]
+
+
+def build_with_own_metrics(titles, columns=COLUMNS):
+    """Return a report with a plugin's metric for each title. Their values are 731, 732 and so on."""
+    own = [MetricInfo(f"own_{at}", title, "", "lower", "1", is_plugin=True) for at, title in enumerate(titles)]
+    scores = {metric.name: StoredScore(731.0 + index, version="1") for index, metric in enumerate(own)}
+    results = build_report(TWO_MODELS, num_prompts=2).results
+    records = [replace(record, scores={**record.scores, **scores}) for record in results.records]
+    return make_report(replace(results.info, metrics=(*columns, *own)), records)
+
+
+def test_a_users_metric_becomes_a_column_of_table_1_only_on_a_terminal():
+    report = build_with_own_metrics(["Step"])
+    assert re.search(r"(?m)^model +MAWE ↓ +SCuts ↓ +CLIP ↑ +Step ↓\nSeine .* 731", format_summary(report, TERMINAL))
+    assert "731" not in format_summary(report, PIPE)
+
+
+@pytest.mark.parametrize("columns", [COLUMNS, COLUMNS[1:2]], ids=["Table 1", "scorecard"])
+def test_a_users_metrics_get_their_own_table_if_they_do_not_fit(columns):
+    text = format_summary(build_with_own_metrics([f"Long title {index}" for index in range(9)], columns), TERMINAL)
+    assert all(text.count(str(value)) == len(TWO_MODELS) for value in range(731, 740))
+    assert max(map(len, text.splitlines())) <= TERMINAL.width
+
+
+def test_the_wide_tables_name_the_formula_of_mawe_at_their_top():
+    files = build_text_files(build_from_videos(make_scored_videos("svd", (28, 7, 0, 30), range(2))))
+    for name in ("table1.md", "table1.tex"):
+        assert "MAWE uses the formula of the authors' script." in "".join(files[name].splitlines()[:5])
 
 
 @pytest.mark.slow
