@@ -1,4 +1,4 @@
-"""Update the toy results in the manual and the README, or their scorecard, animation or picture of the terminal.
+"""Update the toy results in the manual and the README, or their scorecard, animation or pictures.
 
 Usage:
     python -m bench report results/published/mini-50.zip --out page
@@ -6,11 +6,13 @@ Usage:
     python -m bench.studies.readme --scorecard results/published/five-models.zip
     python -m bench.studies.readme --frames results/published/mini-50.zip
     python -m bench.studies.readme --terminal results/published/mini-50.zip
+    python -m bench report results/published/five-models.zip --out page
+    python -m bench.studies.readme --picture page
 
 After a new run of the toy benchmark, update its bundle, the source of the README's table and curves, and then the rest:
     python -m bench.studies.publish results/mini-50 results/published/mini-50.zip --showcase mini-03
     python -m bench.studies.readme results/mini-50
-    python -m bench.studies.paper_curves results/mini-50/report --out docs/studies/toy-benchmark/curves.png
+    python -m bench.studies.paper_curves results/mini-50 --out docs/studies/toy-benchmark/curves.png
 """
 
 from __future__ import annotations
@@ -61,6 +63,10 @@ TOY_BUNDLE = Path("results/published/mini-50.zip")
 CURVES = Path("docs/assets/curves.svg")
 ANIMATION = Path("docs/assets/toys.webp")
 TERMINAL = Path("docs/assets/terminal.svg")
+REPORT_PICTURE = Path("docs/assets/report.png")
+
+WINDOW_SIZE = "1100,650"
+"""The width and height of the picture of the report, in pixels. It ends below the scorecard."""
 
 TERMINAL_LINES, TERMINAL_COLUMNS = 24, 80
 
@@ -271,6 +277,19 @@ def draw_terminal(run: Path, path: Path) -> None:
     print(f"updated {path}")
 
 
+def draw_page(report: Path, path: Path) -> None:
+    """Save a picture of the top of a report's page."""
+    chromium = shutil.which("chromium")
+    if chromium is None:
+        raise ConfigError("the picture of the report needs `chromium` on the PATH. Run tests/browser/install.")
+    page = (report / "index.html").resolve(strict=True)
+    with TemporaryDirectory() as profile:
+        options = ["--headless", "--no-sandbox", "--hide-scrollbars", f"--user-data-dir={profile}"]
+        options += [f"--window-size={WINDOW_SIZE}", f"--screenshot={path.absolute()}"]
+        subprocess.run([chromium, *options, page.as_uri()], check=True)  # noqa: S603
+    print(f"updated {path}")
+
+
 def replace_table(readme: Path, table: str, begin_mark: str = BEGIN_MARK) -> None:
     """Replace the text between the two marks in a Markdown file with `table`.
 
@@ -294,7 +313,11 @@ def main() -> None:
     parser.add_argument("--scorecard", action="store_true", help="update the scorecard of the five real models")
     parser.add_argument("--frames", action="store_true", help="update the animation from a bundle or a run")
     parser.add_argument("--terminal", action="store_true", help="update the guides' picture of the terminal")
+    parser.add_argument("--picture", action="store_true", help="update the picture of the five real models' report")
     options = parser.parse_args()
+    if options.picture:
+        draw_page(options.run, REPORT_PICTURE)
+        return
     if options.terminal:
         draw_terminal(options.run, TERMINAL)
         return
