@@ -22,6 +22,10 @@ from metrics.names import find_name, find_names, list_formula_titles, list_metri
 from metrics.registry import FAILURE_GROUP, GROUPS
 
 METHOD_LISTS = ("run.also", "run.extra_methods")
+"""The settings that list methods."""
+
+Finder = Callable[[Sequence[str]], list[str]]
+"""A function that replaces the titles in a list with names."""
 
 
 def find_metric_names(words: Sequence[str], catalog: Catalog, stored: Collection[str] = ()) -> list[str]:
@@ -53,7 +57,7 @@ def resolve_overrides(
     has_methods = any(key.startswith("methods.") or key in METHOD_LISTS for key in typed)
     if profile is not None and has_methods:
         catalog = catalog.with_sections(load_profile(profile, typed).methods)
-    finders = {
+    finders: dict[str, Finder] = {
         "methods": catalog.find_method_names,
         "metrics": lambda words: find_metric_names(words, catalog, stored),
     }
@@ -65,9 +69,7 @@ def resolve_overrides(
         if kind in finders and path:
             key = f"{kind}.{_resolve_path(path, finders[kind])}"
             if not re.fullmatch(r"[A-Za-z0-9_.-]+", key):
-                raise ConfigError(
-                    f"invalid setting name {key!r}: expected {kind}.NAME.key; see `list {kind}`"
-                )
+                raise ConfigError(f"invalid setting name {key!r}: expected {kind}.NAME.key; see `list {kind}`")
         elif key in kinds_of_lists and isinstance(value, list) and all(isinstance(word, str) for word in value):
             value = finders[kinds_of_lists[key]](value)
             text = text if value == typed_value else None
@@ -77,7 +79,7 @@ def resolve_overrides(
     return resolved
 
 
-def _resolve_path(path: str, find: Callable[[Sequence[str]], list[str]]) -> str:
+def _resolve_path(path: str, find: Finder) -> str:
     """Replace the title at the start of a dotted path. A title may contain dots, as in "Wan 2.1 I2V 14B.steps"."""
     parts = path.split(".")
     for length in range(len(parts), 0, -1):

@@ -148,7 +148,7 @@ def format_table_1_latex(table: Table1, report: Report) -> str:
         groups.setdefault(title, []).append([escape_latex(format_table_1_name(row)), *means])
 
     signs = [*explain_signs(rows, columns, is_table_1=True, median_sign=HAS_MEDIAN), _explain_partial_means(cells)]
-    marks = explain_marks(rows, columns, **LATEX_MARKS)
+    marks = explain_marks(rows, columns, best=LATEX_MARKS["best"], second=LATEX_MARKS["second"])
     formulas = cite_formulas(columns, report.results.records)
     intervals = [list_means(table, column) for column in table.formulas.values()]
     if intervals and shows_heavy_tailed_mawe(rows, columns):

@@ -209,6 +209,12 @@ def test_the_command_suggests_other_profiles_if_no_total_can_be_checked(tmp_path
     assert "vbench-long" in capsys.readouterr().err
 
 
+def test_a_header_may_be_mapped_to_the_title_of_a_column():
+    cells = pd.DataFrame([["Model", "X"], ["A", "95.1"]])
+    table, _ = match_columns(cells, PROTOCOLS["vbench"], {"X": "subject consistency"})
+    assert list(table.columns) == ["subject_consistency"]
+
+
 def test_a_row_that_cannot_be_checked_is_named(tmp_path, capsys):
     table = tmp_path / "table.csv"
     table.write_text("Model,Total,Quality,Semantic\nA,84.26,85.30,80.09\nB,84.62,85.30,-\n")
