@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, lru_cache
 from importlib import import_module
 from importlib.metadata import EntryPoint, EntryPoints, distributions, entry_points
+from itertools import groupby
 from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
@@ -15,6 +16,8 @@ from typing import TYPE_CHECKING, Any
 from metrics.api import Metric, MetricInfo
 from metrics.cards import load_cards
 from metrics.errors import SettingError, WeightsError
+from metrics.motion.mawe_formulas import FORMULAS
+from metrics.names import find_names, list_formula_titles, list_metric_titles
 from metrics.runtime.standard_input import withhold_stdin
 
 if TYPE_CHECKING:
@@ -136,7 +139,7 @@ def resolve_metrics(
     """Return metric objects by name. A `WeightsError` replaces each metric whose weights are known to be missing.
 
     Args:
-        metrics: Metric names, names of `GROUPS` or metric objects, or one string with comma-separated names. None or
+        metrics: Metric names or titles, names of `GROUPS` or metric objects, or one comma-separated string. None or
             "" selects the profile's metrics, or `DEFAULT_METRICS` without a profile.
         profile: The profile that configures the metrics given by name. If empty, they use their class defaults.
     """
@@ -146,6 +149,7 @@ def resolve_metrics(
         return _load_profile_metrics(profile, ()) if profile else resolve_metrics(DEFAULT_METRICS)
     if not isinstance(metrics, Iterable):
         metrics = [metrics]
+    metrics = _replace_titles(list(metrics))
     requested = _expand_groups(metrics)
     names = [metric for metric in requested if isinstance(metric, str)]
     given = {metric.info.name: metric for metric in requested if not isinstance(metric, str)}
@@ -161,6 +165,33 @@ def resolve_metrics(
     if profile:
         return resolved
     return {name: resolved[name] if name in resolved else _create_metric(name) for name in order}
+
+
+def _replace_titles(metrics: Sequence[str | Metric]) -> list[str | Metric]:
+    """Replace each title with its metric's name. Only a title makes it necessary to import all metrics."""
+    entries = metric_entry_points()
+    if all(metric in entries or metric in GROUPS for metric in metrics if isinstance(metric, str)):
+        return list(metrics)
+    titles = list_metric_titles(filter(None, map(_load_info, entries.values())))
+    titles.append((FAILURE_GROUP, load_cards()[FAILURE_GROUP].display_title))
+    titles += [pair for formula in FORMULAS for pair in list_formula_titles("mawe", formula)]
+    replaced: list[str | Metric] = []
+    for is_text, items in groupby(metrics, lambda metric: isinstance(metric, str)):
+        if is_text:
+            replaced += find_names(list(map(str, items)), titles, exact={*entries, *GROUPS}, error=SettingError)
+        else:
+            replaced += items
+    return replaced
+
+
+@withhold_stdin()
+def _load_info(entry: EntryPoint) -> MetricInfo | None:
+    """Return the description of a metric, or None if it is broken. `_create_metric` explains why if it is requested."""
+    try:
+        info = getattr(entry.load(), "info", None)
+    except Exception:  # noqa: BLE001 - A broken plugin must not affect the other metrics.
+        return None
+    return info if isinstance(info, MetricInfo) else None
 
 
 def _get_name(metric: str | Metric) -> str:

@@ -17,7 +17,11 @@ from bench.errors import BenchError, ConfigError
 if TYPE_CHECKING:
     from generators.weights import Weights
 
-MOVIEGEN_PROFILE = "moviegen-128"
+PROFILES = ("moviegen-128", "vbench-long", "vbench-long-quality")
+"""The profiles whose names stand for all weights of their metrics."""
+
+VBENCH = "vbench"
+"""The name of a group of metrics, which `fetch` downloads, and of a profile that has more metrics."""
 
 
 @click.command(
@@ -39,17 +43,19 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...], 
     """Download the pretrained weights of the methods or metrics NAME.
 
     `table1` stands for all that Table 1 needs: the first chunk's model, the paper's nine models, mawe and clip.
-    `moviegen-128` stands for the metrics of that profile.
+    `vbench-long`, `vbench-long-quality` and `moviegen-128` stand for the metrics of these profiles.
     A method with `based_on` stands for its parent. No other command downloads weights.
     """
     from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model
+    from bench.config.typed_names import resolve_fetch_arguments
     from bench.planning.exact_flow import is_exact_flow_enabled, record_flow_fetch
     from generators.weights.download import fetch_weights
     from metrics.stability.variants import DINOV2
 
-    names = _replace_subclasses(_expand_moviegen(_expand_table_1(names)), plugins)
+    names, settings = resolve_fetch_arguments(_expand_profiles(_expand_table_1(names)), overrides, plugins)
+    names = _replace_subclasses(names, plugins)
     _check_names(names)
-    custom_models = _read_custom_models(names, overrides)
+    custom_models = _read_custom_models(names, settings)
     variants = _select_degradation_variants(custom_models)
     listed_weights = _select_listed_weights(names, custom_models, variants)
 
@@ -77,8 +83,11 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...], 
     variant = variants[0] if variants else DINOV2
     if "degradation" in names and variant.removeprefix("hub:") not in errors:
         _make_default_variant(variant, weights_dir)
+    if VBENCH in names:
+        _name_remaining_metrics(listed_weights, weights_dir)
     if errors:
-        hints = _suggest_other_flow([weights for weights in listed_weights if weights.repository in errors])
+        failed = [weights for weights in listed_weights if weights.repository in errors]
+        hints = [*_suggest_other_flow(failed), *_suggest_clip_for_dreamsim(failed)]
         messages = [_describe_failure(repository, error) for repository, error in errors.items()]
         is_usage_error = any(isinstance(error, ConfigError) for error in errors.values())
         error_class = ConfigError if is_usage_error else BenchError
@@ -120,16 +129,41 @@ def _expand_table_1(names: tuple[str, ...]) -> tuple[str, ...]:
     return (*members, *(name for name in names if name != TABLE_1_GROUP))
 
 
-def _expand_moviegen(names: tuple[str, ...]) -> tuple[str, ...]:
-    """Replace `moviegen-128` with the profile's metrics that need weights, and announce their size."""
+def _expand_profiles(names: tuple[str, ...]) -> tuple[str, ...]:
+    """Replace each name in `PROFILES` with the weights of the profile's metrics, and announce their size."""
+    from bench.config.pretrained_weights import DREAMSIM
     from bench.config.profile import load_profile
     from generators.weights import required_weights
 
-    if MOVIEGEN_PROFILE not in names:
-        return names
-    members = [metric for metric in load_profile(MOVIEGEN_PROFILE).run.metrics if required_weights(metric)]
-    log_message(f"The metrics of {MOVIEGEN_PROFILE} take about {_sum_sizes(members):.0f} GB.")
-    return (*members, *(name for name in names if name != MOVIEGEN_PROFILE))
+    expanded = []
+    for name in dict.fromkeys(names):
+        if name not in PROFILES:
+            expanded.append(name)
+            continue
+        profile = load_profile(name)
+        members = [metric for metric in profile.run.metrics if required_weights(metric)]
+        if any(section.get("between") == DREAMSIM for section in profile.metrics.values()):
+            members.append(DREAMSIM)
+        log_message(f"The metrics of {name} take about {_sum_sizes(members):.0f} GB.")
+        expanded += members
+    return tuple(expanded)
+
+
+def _name_remaining_metrics(fetched: Sequence[Weights], weights_dir: str) -> None:
+    """Name the metrics of the profile `vbench` whose weights this command does not download and the machine lacks."""
+    from bench.config.profile import load_profile
+    from generators.weights import fetch_command, find_weights, required_weights
+
+    remaining = [
+        metric
+        for metric in load_profile(VBENCH).run.metrics
+        if any(entry not in fetched and not find_weights(entry, weights_dir) for entry in required_weights(metric))
+    ]
+    if remaining:
+        log_message(
+            f"note: the profile {VBENCH} also needs {join_words(remaining)} ({_sum_sizes(remaining):.1f} GB). "
+            f"Run `{fetch_command(remaining, weights_dir)}`."
+        )
 
 
 def _sum_sizes(names: Sequence[str]) -> float:
@@ -162,14 +196,14 @@ def _check_names(names: Sequence[str]) -> None:
     for name in names:
         if not required_weights(name):
             listed = {method for weights in weights_table() for method in weights.methods}
-            available = sorted({TABLE_1_GROUP, MOVIEGEN_PROFILE, *listed})
+            available = sorted({TABLE_1_GROUP, *PROFILES, *listed})
             raise ConfigError(
                 f"nothing to fetch for {name!r}. Weights are available for: {', '.join(available)}. "
                 "If a plugin file bases this method on one of them, pass --plugin FILE.py"
             )
 
 
-def _read_custom_models(names: Sequence[str], overrides: Sequence[str]) -> dict[str, str]:
+def _read_custom_models(names: Sequence[str], overrides: Mapping[str, object]) -> dict[str, str]:
     """Return the "hub:" location of each model that `--set` chooses, with the metric that uses the model."""
     from bench.config.pretrained_weights import list_hub_models
     from bench.config.profile import load_profile
@@ -238,3 +272,9 @@ def _suggest_other_flow(missing: Sequence[Weights]) -> list[str]:
     if supported:
         hints.append(f"Without one, `score --flow dis` computes {join_words(supported)}. {DIS_WARNING}")
     return hints
+
+
+def _suggest_clip_for_dreamsim(missing: Sequence[Weights]) -> list[str]:
+    from metrics.features.dreamsim import CLIP_ALTERNATIVE, REPOSITORY
+
+    return [CLIP_ALTERNATIVE] if any(entry.repository == REPOSITORY for entry in missing) else []

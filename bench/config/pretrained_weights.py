@@ -28,6 +28,12 @@ from metrics.features.hub_models import HUB_PREFIX, PINNED_REVISIONS, explain_un
 CLIP_PREFIXES = ("", "clip_")
 """The prefixes that a metric may put before its CLIP settings `model`, `pretrained` and `weights`."""
 
+DREAMSIM = "dreamsim"
+"""The value of `between` that selects DreamSim, and the argument of `fetch` that downloads its weights."""
+
+DREAMSIM_WEIGHTS = {"long_weights": "DreamSim", "dino_weights": "DreamSim's DINO"}
+"""The names of these weights in the table, by the setting that accepts their path."""
+
 SEE_MODEL_CARD = "licence: see its model card"
 
 
@@ -50,15 +56,14 @@ def list_named_weights(metric: str, settings: Settings) -> list[tuple[str, Weigh
         names["flow_weights"] = str(settings.get("flow"))
     if settings.get("head") == "":
         names["head"] = "aesthetic head"
+    entries = required_weights(metric)
+    if settings.get("between") == DREAMSIM:
+        entries += required_weights(DREAMSIM)
+        names |= {setting: name for setting, name in DREAMSIM_WEIGHTS.items() if settings.get(setting) == ""}
     for prefix in CLIP_PREFIXES:
         if settings.get(f"{prefix}weights") == "" and settings.get(f"{prefix}model"):
             names[f"{prefix}pretrained"] = f"{settings[f'{prefix}model']}/{settings.get(f'{prefix}pretrained')}"
-    return [
-        (setting, entry)
-        for setting, name in names.items()
-        for entry in required_weights(metric)
-        if entry.known_as == name
-    ]
+    return [(setting, entry) for setting, name in names.items() for entry in entries if entry.known_as == name]
 
 
 def list_hub_models(settings: Settings) -> dict[str, str]:

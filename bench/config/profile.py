@@ -78,6 +78,8 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
             Generated videos are stored as RGB and need no conversion.
         timeout: The seconds after which a video fails and the run goes on; 0 for no limit. They include loading,
             generating and scoring.
+        clip_encoding: How all metrics that follow VBench-Long encode their clips: "crf23" as with PyAV 14.2 or later,
+            or "1024k" (kbit/s) as with PyAV 13.1 and 14.0.
     """
 
     executor: Literal["serial", "processes", "ray"]
@@ -98,6 +100,7 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
     max_retries: NonNegativeInt = 2
     color_conversion: Literal["exact", "fast"] = "exact"
     timeout: NonNegativeFloat = 0.0
+    clip_encoding: Literal["crf23", "1024k"] = "crf23"
 
     def __post_init__(self) -> None:
         if self.gpus_per_worker > 1 and not self.gpus_per_worker.is_integer():
@@ -274,7 +277,9 @@ def _list_overrides(overrides: Overrides) -> list[tuple[str, Override]]:
 
 
 def _is_dotted_key(key: str) -> bool:
-    return re.fullmatch(r"[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*", key) is not None
+    """Return whether a key is well formed. A title may stand for a method or metric; see `typed_names`."""
+    word = r"[A-Za-z0-9_-]+"
+    return re.fullmatch(rf"{word}(\.{word})*|(methods|metrics)\.[^.=]+(\.[^.=]+)*\.{word}", key) is not None
 
 
 def _parse_override(override: str) -> tuple[str, Override]:

@@ -1,7 +1,7 @@
 """Resolve the settings of methods, metrics and the first chunk, and select those that enter the cache key.
 
-Settings are the fields of a dataclass, and a section of the profile sets them by name. `device`, `dtype` and
-`weights_dir` are inherited from `[run]` unless the section sets them.
+Settings are the fields of a dataclass, and a section of the profile sets them by name. `device`, `dtype`,
+`weights_dir` and `clip_encoding` are inherited from `[run]` unless the section sets them.
 
 Example:
     >>> import dataclasses
@@ -19,6 +19,7 @@ import dataclasses
 import difflib
 import hashlib
 import json
+import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
@@ -45,6 +46,7 @@ from metrics._compat.signatures import rename_arguments
 from metrics.api import MetricInfo, SupportsResolvedSettings
 from metrics.runtime.availability import OMITTED
 from metrics.runtime.standard_input import withhold_stdin
+from metrics.vbench.clips import DEFAULT_ENCODING
 
 OFFLOAD = "offload"
 """A method setting that trades time for GPU memory without changing the frames. See `generators.pipelines`."""
@@ -57,6 +59,11 @@ UNRECORDED_VERSIONS = ("opencv",)
 
 COLOR_CONVERSION = "run.color_conversion"
 """The entry in a score's settings for a color conversion other than "exact". Generated videos never have it."""
+
+CLIP_ENCODING = "clip_encoding"
+
+WEIGHT_SETTINGS = ("weights", "head", "pretrained", "model")
+"""The endings of the names of a metric's settings that may be paths of weights."""
 
 WEIGHT_SCHEMES = ("mini:", "hub:", "unreleased:")
 """Prefixes of settings that name weights; see `generators.weights`."""
@@ -74,7 +81,10 @@ AFFECTS_FRAMES_KEY = "affects_frames"
 
 def shared_settings(run: RunSettings) -> Settings:
     """Return the settings in `[run]` that every class with a field of the same name inherits."""
-    return {"device": run.device, "dtype": run.dtype, "weights_dir": run.weights_dir}
+    shared = {"device": run.device, "dtype": run.dtype, "weights_dir": run.weights_dir}
+    if run.clip_encoding != DEFAULT_ENCODING:  # A plugin may have used this name before `[run]` did.
+        shared[CLIP_ENCODING] = run.clip_encoding
+    return shared
 
 
 def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where: str) -> dict[str, Any]:
@@ -228,7 +238,14 @@ def score_settings(metric: Plugin[MetricInfo], settings: Settings, color_convers
     package = metric.info.package
     version = {package: installed_version(package) or NOT_INSTALLED} if package else {}
     conversion = {} if color_conversion == "exact" else {COLOR_CONVERSION: color_conversion}
+    if metric.info.is_built_in and not reencodes_clips(settings):
+        settings = {name: value for name, value in settings.items() if name != CLIP_ENCODING}
     return resolve_key_settings(metric, drop_added_defaults(metric.cls, settings)) | version | conversion
+
+
+def reencodes_clips(settings: Settings) -> bool:
+    """Return whether a metric scores re-encoded clips, as VBench-Long does."""
+    return bool(settings.get("reencode") or settings.get("clip_seconds"))
 
 
 def reads_frame_rate(info: MetricInfo, settings: Settings) -> bool:
@@ -313,6 +330,8 @@ def with_local_weights(metric: str, settings: Settings, weights_dir: str) -> dic
     for name, value in located.items():
         if isinstance(value, str) and value.startswith(WEIGHT_SCHEMES):
             local[name] = resolve_weights_path(metric, located, name, weights_dir)
+        elif isinstance(value, str) and name.endswith(WEIGHT_SETTINGS):
+            local[name] = os.path.expanduser(value)  # noqa: PTH111 - Path.expanduser raises for a user without a home
     return local
 
 

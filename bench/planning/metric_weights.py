@@ -5,6 +5,7 @@ from collections.abc import Collection, Mapping, Sequence
 from bench._system.console import count_noun, join_words
 from bench._system.portability import chain_commands
 from bench.config.catalog import Plugin
+from bench.config.pretrained_weights import DREAMSIM
 from bench.config.profile import Settings
 from bench.config.settings import construct, with_local_weights
 from bench.planning.readiness import (
@@ -18,6 +19,7 @@ from bench.planning.readiness import (
 from generators.weights import MissingWeightsError, Weights, fetch_command, required_weights
 from metrics.api import MetricInfo
 from metrics.errors import FULL_INSTALL_COMMAND
+from metrics.features.dreamsim import CLIP_ALTERNATIVE
 from metrics.registry import BUILT_IN
 from metrics.runtime.availability import HasOptionalPart, is_torch_installed
 
@@ -73,10 +75,10 @@ def explain_missing_models(
     if to_fetch := _choose_fetch_arguments(downloads):
         commands.append(fetch_command(to_fetch, weights_dir))
     cause = NO_TORCH if lacks_torch else "pretrained weights are missing"
-    return (
-        f"skipped {join_words(videos + skipped_covered + parts)}: {cause}. Run {chain_commands(commands)}.",
-        skipped_covered,
-    )
+    note = f"skipped {join_words(videos + skipped_covered + parts)}: {cause}. Run {chain_commands(commands)}."
+    if DREAMSIM in to_fetch:
+        note += f" {CLIP_ALTERNATIVE}."
+    return note, skipped_covered
 
 
 def predict_missing_models(metrics: Mapping[str, Settings], weights_dir: str, skipped_videos: int = 0) -> list[str]:
@@ -101,9 +103,10 @@ def predict_missing_models(metrics: Mapping[str, Settings], weights_dir: str, sk
 
 
 def _find_downloads(name: str, settings: Settings, weights_dir: str) -> list[Weights]:
-    """Return the missing weights of a metric, or [] unless `fetch NAME` provides all of them."""
+    """Return the missing weights of a metric, or [] unless `fetch NAME` and `fetch dreamsim` provide all of them."""
     entries = [missing.entry for _, missing in missing_weights(name, settings, weights_dir)]
-    fetchable = [entry for entry in entries if entry is not None and name in entry.methods]
+    arguments = {name, DREAMSIM} if settings.get("between") == DREAMSIM else {name}
+    fetchable = [entry for entry in entries if entry is not None and arguments & set(entry.methods)]
     return fetchable if len(fetchable) == len(entries) else []
 
 
@@ -111,6 +114,7 @@ def _choose_fetch_arguments(downloads: Mapping[str, Sequence[Weights]]) -> list[
     """Return the metrics to name in a `fetch` command, leaving out those whose weights an earlier one provides."""
     names: list[str] = []
     for name, entries in downloads.items():
-        if any(set(names).isdisjoint(entry.methods) for entry in entries):
-            names.append(name)
+        for entry in entries:
+            if set(names).isdisjoint(entry.methods):
+                names.append(name if name in entry.methods else DREAMSIM)
     return names

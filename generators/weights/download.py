@@ -6,6 +6,7 @@ before the download starts. A folder is complete only when every file has the ex
 
 from __future__ import annotations
 
+import errno
 import glob
 import importlib
 import json
@@ -20,17 +21,19 @@ from fnmatch import fnmatch
 from http import HTTPStatus
 from http.client import HTTPException
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import TemporaryDirectory, TemporaryFile
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
 from generators.paths import exists, is_file, is_symlink
+from generators.weights.archives import ArchiveError, download_archive, unpack_members
 from generators.weights.completeness import list_missing_files
 from generators.weights.large_files import count_downloaded_bytes, download_in_ranges
 from generators.weights.locations import (
     MissingWeightsError,
     check_repository_name,
+    default_folder,
     describe_checksum_mismatch,
     download_instructions,
     find_damaged_weights,
@@ -55,6 +58,7 @@ UNEXPECTED_RESPONSE = (
 )
 
 GITHUB_FILE_URL = "https://raw.githubusercontent.com/{repository}/{revision}/{name}"
+GITHUB_RELEASE_URL = "https://github.com/{repository}/releases/download/{revision}/{name}"
 
 PROXY_VARIABLES = ("ALL_PROXY", "HTTP_PROXY", "HTTPS_PROXY")
 
@@ -78,8 +82,8 @@ def fetch_weights(entry: Weights, weights_dir: str = "") -> Path:
         raise MissingWeightsError(f"{weights_dir} is a URL, but weights must be local. Fetch them into a folder", entry)
     if entry.renamed_from:
         return _fetch_renamed(entry, weights_dir)
-    fetch = {"hub": _fetch_hub, "torchvision": _fetch_torchvision, "github": _fetch_github}[entry.source]
-    return fetch(entry, weights_dir)
+    fetch = {"hub": _fetch_hub, "torchvision": _fetch_torchvision, "github": _fetch_github, "archive": _fetch_archive}
+    return fetch[entry.source](entry, weights_dir)
 
 
 def repository_info(entry: Weights, weights_dir: str = "") -> ModelInfo:
@@ -271,6 +275,31 @@ def _fetch_github(entry: Weights, weights_dir: str) -> Path:
             return download.replace(folder / name)
 
 
+def _fetch_archive(entry: Weights, weights_dir: str) -> Path:
+    """Download an archive and return the folder of its files. They get their names only after all are verified."""
+    folder = Path(weights_dir) / entry.repository if weights_dir else default_folder(entry)
+    missing = {name: entry.sha256[name] for name in entry.files if not is_file(folder / name)}
+    present = {name: entry.sha256[name] for name in entry.files if name not in missing}
+    verify_checksums(folder, replace(entry, sha256=present))
+    if not missing:
+        return folder
+    max_bytes = int(2 * entry.size_gb * 1e9)  # the archive and its unpacked files
+    _check_disk_space(max_bytes, folder, entry)
+    url = GITHUB_RELEASE_URL.format(repository=entry.repository, revision=entry.revision, name=entry.archive)
+    with _translate_errors(entry, folder):
+        folder.mkdir(parents=True, exist_ok=True)
+        # The archive has no name, so that it disappears even if the process is killed.
+        with TemporaryFile(dir=folder) as archive:
+            download_archive(url, archive, max_bytes, TIMEOUT_SECONDS)
+            with TemporaryDirectory(dir=folder, prefix=".unpacking-") as temporary:
+                unpack_members(archive, missing, Path(temporary), max_bytes)
+                _verify_download(Path(temporary), replace(entry, sha256=missing), missing)
+                for name in missing:
+                    (folder / name).parent.mkdir(exist_ok=True)
+                    Path(temporary, name).replace(folder / name)
+    return folder
+
+
 def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
     """Download torchvision weights and return the file. It gets its final name only after its hash is verified."""
     import torch
@@ -398,6 +427,12 @@ def _translate_errors(entry: Weights, destination: Path, weights_dir: str = "") 
 
     try:
         yield
+    except ArchiveError as error:
+        raise MissingWeightsError(
+            f"could not fetch {entry.repository}: the downloaded {entry.archive} {error}, and was removed. "
+            f"A proxy or a login page may have answered instead: check the network, or {RETRY_HINT}",
+            entry,
+        ) from error
     except (json.JSONDecodeError, UnicodeDecodeError) as error:
         raise MissingWeightsError(f"could not fetch {entry.repository}: {UNEXPECTED_RESPONSE}", entry) from error
     except (HTTPError, HTTPException, OSError, ValueError, RuntimeError) as error:  # Xet's client raises RuntimeError
@@ -419,6 +454,8 @@ def _download_error(error: Exception, entry: Weights, destination: Path, weights
     elif isinstance(cause, urllib.error.HTTPError):
         cause.close()  # It holds the response.
         problem = _describe_http_status(cause.code, cause.reason, entry, destination)
+    elif isinstance(cause, OSError) and cause.errno in (errno.ENOSPC, errno.EDQUOT):
+        problem = f"{cause.strerror} in {destination}. Free some space, or choose another disk with --weights-dir"
     elif isinstance(error, RuntimeError):
         problem = f"{error}; set HF_HUB_DISABLE_XET=1 to download without the Hub's Xet storage, or {RETRY_HINT}"
     else:

@@ -84,8 +84,13 @@ def find_weights(entry: Weights, weights_dir: str = "") -> Path | None:
     """Return the local path of an entry's weights, or None if they are missing or incomplete."""
     local = find_in_weights_dir(entry, weights_dir) if weights_dir and not entry.read_by else None
     if entry.source != "hub":
-        return local or _first_complete(entry, [torch_checkpoints()])
+        return local or _first_complete(entry, [default_folder(entry)])
     return local or _first_complete(entry, _list_snapshots(entry))
+
+
+def default_folder(entry: Weights) -> Path:
+    """Return the folder of weights that are not on the Hub, unless the user chooses another."""
+    return torch_checkpoints() / entry.repository if entry.archive else torch_checkpoints()
 
 
 def _list_snapshots(entry: Weights) -> list[Path]:
@@ -114,10 +119,10 @@ def find_in_weights_dir(entry: Weights, weights_dir: str) -> Path | None:
 
 
 def _first_complete(entry: Weights, folders: Sequence[Path]) -> Path | None:
-    """Return the first folder that has all of an entry's files. If they are not on the Hub, return the file itself."""
+    """Return the first folder that has all of an entry's files. For a single download, return the file itself."""
     for folder in folders:
         if not missing_patterns(folder, entry.files) and not list_missing_files(folder, entry):
-            return folder if entry.source == "hub" else folder / entry.files[0]
+            return folder if entry.source in ("hub", "archive") else folder / entry.files[0]
     return None
 
 

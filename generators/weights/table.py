@@ -40,7 +40,10 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         parameters: billions of parameters by pipeline component; empty if they have not been counted.
         revision: branch, tag or commit.
         sha256: SHA-256, or a prefix of it, by file name, where known.
-        source: where the weights are downloaded from. Entries that are not on the Hub have exactly one file.
+        source: where the weights are downloaded from. An entry on "torchvision" or "github" has exactly one file. With
+            "archive", the files are members of `archive`.
+        archive: the name of a ZIP file in the GitHub release whose tag is `revision`.
+        original_sha256: SHA-256 of the authors' own file, if the repository has its tensors in another format.
         gated: True if the license must be accepted on the model page first.
         renamed_from: the repository's former name. Folders that were downloaded earlier still have it.
         read_by: third-party Python package that loads these weights by itself, in addition to a method's own weights.
@@ -62,13 +65,15 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     parameters: Mapping[str, float] = {}
     revision: str = "main"
     sha256: Mapping[str, str] = {}
-    source: Literal["hub", "torchvision", "github"] = "hub"
+    source: Literal["hub", "torchvision", "github", "archive"] = "hub"
     gated: bool = False
     renamed_from: str = ""
     read_by: str = ""
     known_as: str = ""
     on_request: bool = False
     converted_gb: float = 0
+    archive: str = ""
+    original_sha256: str = ""
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -43,7 +43,7 @@ Network = Callable[[Tensor], Tensor]
 
 def load(weights: str, device: str, preprocess: str) -> Loaded:
     """Load a DINO model as a feature. See `preprocess_frames` for `preprocess`."""
-    network = load_dino(weights, device)
+    network = load_dino(weights, device, fetch="vbench" if preprocess == "vbench" else "subject_consistency_long")
 
     def features(frames: Frames) -> Tensor:
         with torch.inference_mode(), full_float32():
@@ -66,8 +66,8 @@ def preprocess_frames(frames: Frames, preprocess: str, device: str) -> Tensor:
     return normalize_pixels(resized, MEAN, STD)
 
 
-def load_dino(weights: str, device: str) -> Network:
-    """Return a network in evaluation mode.
+def load_dino(weights: str, device: str, fetch: str = "vbench") -> Network:
+    """Return a network in evaluation mode. `fetch` is the argument of the command that downloads its weights.
 
     If `config.json` has the model type "dinov2" or "clip_vision_model", the folder is loaded with transformers. This
     lets the toy image encoder replace DINO. Any other checkpoint must use DINO's parameter names.
@@ -75,7 +75,7 @@ def load_dino(weights: str, device: str) -> Network:
     file = resolve_weights_file(weights)
     if not file.is_file():
         raise WeightsError(
-            f'no DINO weights at "{weights}": run `python -m bench fetch vbench`, or pass a folder with '
+            f'no DINO weights at "{weights}": run `python -m bench fetch {fetch}`, or pass a folder with '
             "model.safetensors as `weights`"
         )
     import transformers

@@ -22,7 +22,7 @@ from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.features.wrapped import WrappedFeatureReader
 from metrics.per_frame import Columns, SeriesMean
 from metrics.vbench.clip_features import PerClip, split_clips
-from metrics.vbench.clips import ClipFormat
+from metrics.vbench.clips import ClipFormat, EncodingSettings
 
 NO_FRAME_RATE_REASON = "the video states no frame rate, which is needed to cut it into clips"
 
@@ -34,7 +34,7 @@ ClipScores = Mapping[tuple[int, int], Score]
 
 
 @dataclass
-class ClipwiseSettings:
+class ClipwiseSettings(EncodingSettings):
     """The setting of a VBench metric that selects VBench-Long's way of computing it.
 
     Attributes:
@@ -45,6 +45,7 @@ class ClipwiseSettings:
     clip_seconds: int = field(default=0, kw_only=True, metadata={"added": "0.6.0"})
 
     def __post_init__(self) -> None:
+        super().__post_init__()
         if self.clip_seconds < 0:
             raise SettingError(f"`clip_seconds` must be 0 for the whole video, or positive, not {self.clip_seconds}")
 
@@ -64,7 +65,8 @@ class ClipwiseReader(ClipwiseSettings, WrappedFeatureReader):
             return self.features()
         if isinstance(fps, AssumedFps):
             return ()
-        return tuple(PerClip(feature, ClipFormat.for_video(self.clip_seconds, fps)) for feature in self.features())
+        clip_format = ClipFormat.for_video(self.clip_seconds, fps, self.clip_encoding)
+        return tuple(PerClip(feature, clip_format) for feature in self.features())
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         computed = [tables[feature] for feature in self.features_at(video.fps)]

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from metrics.features.base import Arrays, FeaturePass
 from metrics.features.wrapped import PassFactory, WrappedFeature
-from metrics.vbench.clips import Clip, ClipFormat, ClipStream, EncodedVideo
+from metrics.vbench.clips import DEFAULT_ENCODING, Clip, ClipFormat, ClipStream, EncodedVideo
 
 CACHE_VERSION = 1
 """Part of the name of cached features. Raise it if a change in this module alters them."""
@@ -26,7 +26,10 @@ class ReencodedFeature(WrappedFeature):
     def _describe(self, prompt: str) -> str:
         import av
 
-        return f"{self.clip_format.seconds} {self.clip_format.fps} {av.__version__} {self.feature.identity(prompt)}"
+        encoder = av.__version__
+        if self.clip_format.encoding != DEFAULT_ENCODING:  # Earlier releases cached the default without its name.
+            encoder += f" {self.clip_format.encoding}"
+        return f"{self.clip_format.seconds} {self.clip_format.fps} {encoder} {self.feature.identity(prompt)}"
 
 
 class PerClip(ReencodedFeature):
@@ -50,6 +53,16 @@ class FirstFrames(ReencodedFeature):
 
     def wrap(self, new_pass: PassFactory) -> FeaturePass:
         return _FirstFramesPass(self.clip_format, new_pass())
+
+
+class OriginalFirstFrames(ReencodedFeature):
+    """The feature of each clip's first frame as it is in the video, for a network that is too slow for every frame."""
+
+    def identity(self, prompt: str) -> str:
+        return f"original first frames {CACHE_VERSION} {self._describe(prompt)}"
+
+    def wrap(self, new_pass: PassFactory) -> FeaturePass:
+        return _OriginalFirstFramesPass(self.clip_format, new_pass())
 
 
 class _PerClipPass(ClipStream):
@@ -84,7 +97,7 @@ class _FirstFramesPass(ClipStream):
     def __init__(self, clip_format: ClipFormat, feature_pass: FeaturePass) -> None:
         super().__init__(clip_format, self._add_clip)
         self._pass = feature_pass
-        self._video = EncodedVideo(clip_format.fps)
+        self._video = EncodedVideo(clip_format.fps, clip_format.encoding)
 
     def _add_clip(self, clip: Clip) -> None:
         self._video.write(next(clip.read())[0])
@@ -93,6 +106,16 @@ class _FirstFramesPass(ClipStream):
         self.finish()
         for frames in self._video.read():
             self._pass.update(frames)
+        return self._pass.arrays()
+
+
+class _OriginalFirstFramesPass(ClipStream):
+    def __init__(self, clip_format: ClipFormat, feature_pass: FeaturePass) -> None:
+        super().__init__(clip_format, lambda clip: feature_pass.update(clip.first_frame[None]))
+        self._pass = feature_pass
+
+    def arrays(self) -> Arrays:
+        self.finish()
         return self._pass.arrays()
 
 

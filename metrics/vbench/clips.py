@@ -1,7 +1,7 @@
 """Cut a stream of frames into clips and re-encode them, as VBench-Long does before it scores a video.
 
 The lossy encoding changes the scores, so it is part of the published protocol. VBench-Long writes each clip with
-torchvision's `write_video`, which uses the defaults of PyAV and x264.
+torchvision's `write_video`, which uses the defaults of PyAV and x264. These depend on the version of PyAV.
 
 Example: a video of 5 frames at 1 fps. The last clip overlaps the previous one.
     >>> spans = []
@@ -19,21 +19,34 @@ from __future__ import annotations
 import io
 from collections import deque
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from types import MappingProxyType
-from typing import Any
+from typing import Any, Literal, get_args
 
 import numpy as np
 
 from metrics.api import Frames
+from metrics.errors import SettingError
 from metrics.features.base import iter_batches
+
+ClipEncoding = Literal["crf23", "1024k"]
+
+DEFAULT_ENCODING: ClipEncoding = "crf23"
+
+ENCODINGS: tuple[ClipEncoding, ...] = get_args(ClipEncoding)
 
 ENCODER_OPTIONS = MappingProxyType({"crf": "23", "x264-params": "cpu-independent=1"})
 """x264's default quality, with the same output on every CPU. With AVX-512, it would even vary from run to run.
 
 The encoder's input does depend on the CPU, as in VBench-Long: FFmpeg's conversion to YUV rounds differently on ARM.
 """
+
+BIT_RATE = 1_024_000
+"""The bits per second of the encoding "1024k". PyAV 13.1 and 14.0 request this rate, and PyAV 14.2 no longer does."""
+
+OPENCV_AVX512 = 13
+"""OpenCV's `CV_CPU_AVX_512F`, which its Python package does not export."""
 
 ENCODER_THREADS = 32
 """x264 divides a frame into one slice per thread, up to one slice per 64 rows, and the slices change the pixels.
@@ -45,17 +58,34 @@ FRAMES_PER_CHUNK = 16
 """The number of frames that are decoded at a time."""
 
 
+@dataclass
+class EncodingSettings:
+    """The setting of every metric that can score re-encoded clips.
+
+    Attributes:
+        clip_encoding: "crf23" as VBench-Long with PyAV 14.2 or later, or "1024k" (kbit/s) as with PyAV 13.1 and 14.0.
+            In a profile, `run.clip_encoding` sets it for all metrics.
+    """
+
+    clip_encoding: ClipEncoding = field(default=DEFAULT_ENCODING, kw_only=True, metadata={"added": "0.22.0"})
+
+    def __post_init__(self) -> None:
+        if self.clip_encoding not in ENCODINGS:
+            raise SettingError(f"`clip_encoding` must be 'crf23' or '1024k', not {self.clip_encoding!r}")
+
+
 @dataclass(frozen=True)
 class ClipFormat:
-    """The duration of the clips, and the frame rate at which they are cut and encoded."""
+    """The duration of the clips, the frame rate at which they are cut and encoded, and their encoding."""
 
     seconds: int
     fps: int
+    encoding: ClipEncoding = DEFAULT_ENCODING
 
     @classmethod
-    def for_video(cls, seconds: int, fps: float) -> ClipFormat:
+    def for_video(cls, seconds: int, fps: float, encoding: ClipEncoding = DEFAULT_ENCODING) -> ClipFormat:
         """Return the format for a video. As in VBench-Long, the frame rate is rounded down."""
-        return cls(seconds, max(1, int(fps)))
+        return cls(seconds, max(1, int(fps)), encoding)
 
     @property
     def num_frames(self) -> int:
@@ -63,17 +93,33 @@ class ClipFormat:
         return self.seconds * self.fps
 
 
+def select_encoder_options(encoding: ClipEncoding) -> dict[str, str]:
+    """Return x264's options for an encoding.
+
+    At a fixed bit rate, `cpu-independent` would move the pixels further from those of VBench-Long. So only AVX-512 is
+    avoided, with which the output depends on uninitialized memory. All CPUs with AVX2 then run the same code.
+    """
+    if encoding == DEFAULT_ENCODING:
+        return dict(ENCODER_OPTIONS)
+    import cv2
+
+    options = {"b": str(BIT_RATE)}
+    if cv2.checkHardwareSupport(OPENCV_AVX512):
+        options["x264-params"] = "asm=AVX2"
+    return options
+
+
 class EncodedVideo:
     """An H.264 video in memory. Write all frames first, and then read them any number of times."""
 
-    def __init__(self, fps: int) -> None:
+    def __init__(self, fps: int, encoding: ClipEncoding = DEFAULT_ENCODING) -> None:
         import av
         from av.video.reformatter import VideoReformatter
 
         self._converter = VideoReformatter()  # The encoder's own would start `ENCODER_THREADS` more threads.
         self._file = io.BytesIO()
         self._container = av.open(self._file, "w", format="mp4")
-        self._stream = self._container.add_stream("libx264", rate=fps, options=dict(ENCODER_OPTIONS))
+        self._stream = self._container.add_stream("libx264", rate=fps, options=select_encoder_options(encoding))
         self._stream.codec_context.pix_fmt = "yuv420p"
         self._stream.codec_context.thread_type = "SLICE"
         self._stream.codec_context.thread_count = ENCODER_THREADS
@@ -119,13 +165,21 @@ class EncodedVideo:
 
 
 class Clip:
-    """The frames start <= i < stop of a video. They are encoded and decoded once, when they are first read."""
+    """The frames start <= i < stop of a video. They are encoded and decoded once, when they are first read.
 
-    def __init__(self, start: int, frames: Sequence[Frames], fps: int) -> None:
+    Attributes:
+        first_frame: The frame at `start`, which has not been re-encoded.
+    """
+
+    def __init__(
+        self, start: int, frames: Sequence[Frames], fps: int, encoding: ClipEncoding = DEFAULT_ENCODING
+    ) -> None:
         self.start = start
         self.stop = start + len(frames)
+        self.first_frame = frames[0]
         self._frames = frames
         self._fps = fps
+        self._encoding = encoding
 
     def read(self) -> Iterator[Frames]:
         """Yield the re-encoded frames in chunks. All readers share them, and must not modify them."""
@@ -133,7 +187,7 @@ class Clip:
 
     @cached_property
     def _chunks(self) -> list[Frames]:
-        video = EncodedVideo(self._fps)
+        video = EncodedVideo(self._fps, self._encoding)
         for frame in self._frames:
             video.write(frame)
         self._frames = ()
@@ -144,7 +198,7 @@ class ClipCutter:
     """Cuts one video into clips. Several streams can share a cutter if they receive each chunk in turn."""
 
     def __init__(self, clip_format: ClipFormat) -> None:
-        self._fps = clip_format.fps
+        self._format = clip_format
         self._length = clip_format.num_frames
         self._recent: deque[Frames] = deque(maxlen=self._length)
         self._num_frames = 0
@@ -172,7 +226,7 @@ class ClipCutter:
         return self._cut() if self._num_frames % self._length else None
 
     def _cut(self) -> Clip:
-        return Clip(self._num_frames - len(self._recent), tuple(self._recent), self._fps)
+        return Clip(self._num_frames - len(self._recent), tuple(self._recent), self._format.fps, self._format.encoding)
 
 
 class ClipStream:

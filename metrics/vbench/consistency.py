@@ -97,7 +97,8 @@ class SubjectConsistency(_Consistency):
         one_way: Only used to detect breaks; see `metrics.appearance.directional_change`.
 
     Attributes:
-        weights: folder with `model.safetensors` of DINO ViT-B/16, or a `.pth` file.
+        weights: folder with `model.safetensors` of DINO ViT-B/16, or a `.pth` file. If empty, the weights that `fetch`
+            downloads.
         device: a torch device.
 
     Source: VBench 45e79ec, `vbench/subject_consistency.py:54-68`.

@@ -24,11 +24,13 @@ from metrics.api import AssumedFps, Part, Score, Series, mean_or_none, metric
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
+from metrics.features.dreamsim import DreamSimFeatures
 from metrics.features.networks import DinoFeatures
 from metrics.features.wrapped import WrappedFeatureReader
+from metrics.flow.raft import HASH_PREFIX
 from metrics.vbench.clip_average import select_clips
-from metrics.vbench.clip_features import FirstFrames, PerClip, split_clips
-from metrics.vbench.clips import ClipFormat
+from metrics.vbench.clip_features import FirstFrames, OriginalFirstFrames, PerClip, split_clips
+from metrics.vbench.clips import ClipFormat, EncodingSettings
 from metrics.vbench.consistency import consistency, similarities
 from metrics.vbench.dynamic_degree import CLIP_DYNAMIC, is_dynamic
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
@@ -56,7 +58,7 @@ Source: `configs/slow_fast_params.yaml`, read with `--dev_flag`.
 
 
 @dataclass
-class _Reencoding:
+class _Reencoding(EncodingSettings):
     """The setting that both consistency metrics share.
 
     Attributes:
@@ -76,9 +78,9 @@ class _LongConsistency(_Reencoding, WrappedFeatureReader):
     def _within(self) -> DinoFeatures | ClipFeatures:
         """Return the feature that is compared within clips."""
 
-    def _between(self) -> DinoFeatures | ClipFeatures:
-        """Return the feature compared between clips."""
-        return self._within()
+    @abstractmethod
+    def _between(self) -> Feature:
+        """Return the feature that is compared between clips."""
 
     def features(self) -> tuple[Feature, ...]:
         return tuple(dict.fromkeys((self._within(), self._between())))
@@ -88,7 +90,7 @@ class _LongConsistency(_Reencoding, WrappedFeatureReader):
             return self.features()
         if isinstance(fps, AssumedFps):
             return ()
-        clip_format = ClipFormat.for_video(CLIP_SECONDS, fps)
+        clip_format = ClipFormat.for_video(CLIP_SECONDS, fps, self.clip_encoding)
         return PerClip(self._within(), clip_format), FirstFrames(self._between(), clip_format)
 
     def _split_features(
@@ -100,7 +102,10 @@ class _LongConsistency(_Reencoding, WrappedFeatureReader):
             return {span: arrays["image"] for span, arrays in split_clips(per_clip).items()}, first_frames["image"]
         within = tables[self._within()]["image"]
         clips = {(start, stop): within[start:stop] for start, stop in clip_spans(len(within), video.fps)}
-        return clips, tables[self._between()]["image"][[start for start, _ in clips]]
+        between = self.features_at(video.fps)[-1]
+        if isinstance(between, OriginalFirstFrames):
+            return clips, tables[between]["image"][: len(clips)]
+        return clips, tables[between]["image"][[start for start, _ in clips]]
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Return the score of the clips within frames start <= i < stop, or None if there are none.
@@ -173,6 +178,7 @@ class SubjectConsistencyLong(_LongConsistency):
     Attributes:
         weights: as `metrics.vbench.consistency.SubjectConsistency`.
         long_weights: folder with `model.safetensors` of DINOv2 ViT-B/14, or a `.pth` file; unused with "dino".
+            If empty, the weights that `fetch` downloads.
         between: The model that compares clips, "dinov2" or "dino". Both scores have weight 0.5 with either model.
             Without `--dev_flag`, the official code gives the clip-to-clip score weight 0, which equals `in_clip` in
             `parts`.
@@ -190,6 +196,7 @@ class SubjectConsistencyLong(_LongConsistency):
     device: str = "cpu"
 
     def __post_init__(self) -> None:
+        super().__post_init__()
         if self.between not in ("dinov2", "dino"):
             raise SettingError(f"`between` must be 'dinov2' or 'dino', not {self.between!r}")
 
@@ -211,23 +218,49 @@ class SubjectConsistencyLong(_LongConsistency):
 )
 @dataclass
 class BackgroundConsistencyLong(ClipSettings, _LongConsistency):
-    """VBench-Long's background consistency, measured with CLIP both within and between clips.
-
-    With `--dev_flag` the published code compares clips by DreamSim, which is not offered here.
+    """VBench-Long's background consistency, measured with CLIP within clips, and with CLIP or DreamSim between them.
 
     Series: as `SubjectConsistencyLong`.
 
     Attributes:
         published_zero: Reproduce an official bug that treats a clip-to-clip score of 0 (total collapse) as missing.
+        between: The model that compares clips, "clip" or "dreamsim". With `--dev_flag`, the official code uses
+            DreamSim, which sees only the first frame of each clip.
+        long_weights: The path of `ensemble_lora/adapter_model.safetensors` in DreamSim's unpacked archive. If empty,
+            the weights that `fetch dreamsim` downloads.
+        dino_weights: DreamSim's DINO ViT-B/16, like `weights` of `metrics.vbench.consistency.SubjectConsistency`.
 
     Source: VBench 45e79ec, `vbench2_beta_long/background_consistency.py`.
     """
 
     table = BACKGROUND
     published_zero: bool = False
+    between: Literal["clip", "dreamsim"] = field(default="clip", kw_only=True, metadata={"added": "0.22.0"})
+    long_weights: str = field(default="", kw_only=True, metadata={"added": "0.22.0"})
+    dino_weights: str = field(default="", kw_only=True, metadata={"added": "0.22.0"})
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if self.between not in ("clip", "dreamsim"):
+            raise SettingError(f"`between` must be 'clip' or 'dreamsim', not {self.between!r}")
+
+    def resolved(self) -> Mapping[str, str]:
+        digest = self._dreamsim().hash_custom_weights() if self.between == "dreamsim" else ""
+        return {"long_weights": f"{HASH_PREFIX}{digest[:16]}"} if digest else {}
+
+    def features_at(self, fps: float) -> tuple[Feature, ...]:
+        if self.reencode or self.between == "clip":
+            return super().features_at(fps)
+        return self._within(), OriginalFirstFrames(self._between(), ClipFormat.for_video(CLIP_SECONDS, fps))
 
     def _within(self) -> ClipFeatures:
         return self.clip_feature("vbench")
+
+    def _between(self) -> Feature:
+        return self._dreamsim() if self.between == "dreamsim" else self._within()
+
+    def _dreamsim(self) -> DreamSimFeatures:
+        return DreamSimFeatures(self.long_weights, self.dino_weights, self.device)
 
 
 def clip_spans(num_frames: int, fps: float) -> list[tuple[int, int]]:

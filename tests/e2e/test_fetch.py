@@ -23,9 +23,12 @@ from msgspec.structs import replace
 
 from baselines.svd import Svd
 from bench.cli import cli, main
+from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.settings import with_local_weights
 from bench.errors import ConfigError
+from bench.planning.grid import metric_settings
+from bench.planning.readiness import missing_weights
 from generators.api import InitialChunk, Request
 from generators.weights import MissingWeightsError, Weights, find_weights, required_weights, resolve_weights
 from generators.weights.download import fetch_weights
@@ -478,6 +481,26 @@ def test_fetch_moviegen_128_downloads_the_weights_of_its_metrics(monkeypatch, ca
     needed = [entry for metric in load_profile("moviegen-128").run.metrics for entry in required_weights(metric)]
     assert fetched == needed
     assert f"about {sum(entry.size_gb for entry in fetched):.0f} GB" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("profile", "num_downloads"), [("vbench-long", 8), ("vbench-long-quality", 9)])
+def test_fetch_of_a_profile_leaves_no_weights_missing(profile, num_downloads, monkeypatch, tmp_path):
+    fetched = []
+    with use_hub(Hub({}), tmp_path):
+        monkeypatch.setattr("generators.weights.download.fetch_weights", lambda entry, _: fetched.append(entry))
+        assert call("fetch", profile) == 0
+        settings = metric_settings(find_plugins(), load_profile(profile))
+        needed = {error.entry.repository for name in settings for _, error in missing_weights(name, settings[name], "")}
+    assert sorted(entry.repository for entry in fetched) == sorted(needed)
+    assert len(needed) == num_downloads
+
+
+@pytest.mark.usefixtures("without_downloaded_weights")
+@pytest.mark.parametrize(("others", "has_note"), [([], True), (["overall_consistency"], False)])
+def test_fetch_vbench_names_what_its_profile_still_lacks(others, has_note, monkeypatch, capsys):
+    monkeypatch.setattr("generators.weights.download.fetch_weights", lambda entry, _: Path("weights"))
+    assert call("fetch", "vbench", *others) == 0
+    assert ("`python -m bench fetch overall_consistency`" in capsys.readouterr().err) == has_note
 
 
 def test_metrics_load_pretrained_weights_from_the_weights_dir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,7 +5,9 @@ Most official files do not specify the architecture, so `patch_small_metric_mode
 
 from __future__ import annotations
 
+import io
 import json
+import zipfile
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import cache, partial
@@ -22,8 +24,10 @@ from transformers import Dinov2Config, Dinov2Model
 from metrics.features import musiq, viclip
 from metrics.features.amt import AmtS
 from metrics.features.dino import VisionTransformer
+from metrics.features.dreamsim import PUBLISHED_SHA256
 from metrics.flow.raft import RAFT_MINI, build_raft
 from tests.mock_hub.table1 import UNUSED_FILE, Files, pickle_bytes, safetensors_bytes
+from tests.support import seeded_dreamsim
 
 CLIP_CONFIG = {"embed_dim": 768, "quick_gelu": True}
 VISION = {"image_size": 32, "layers": 1, "width": 64, "patch_size": 16}
@@ -81,11 +85,22 @@ def dinov2_files() -> Files:
         return {name: Path(folder, name).read_bytes() for name in ("config.json", "model.safetensors")}
 
 
+def dreamsim_files() -> Files:
+    """Return DreamSim's release. Its networks have the width and depth of the mock DINO."""
+    archive = io.BytesIO()
+    with TemporaryDirectory() as folder, zipfile.ZipFile(archive, "w") as members:
+        seeded_dreamsim.write_weights(Path(folder), width=64, depth=1)
+        for name in PUBLISHED_SHA256:
+            members.write(Path(folder, name), name)
+    return {"dreamsim_ensemble_checkpoint.zip": archive.getvalue()}
+
+
 METRIC_REPOSITORIES: Mapping[str, Callable[[], Files]] = {
     "timm/vit_base_patch32_clip_224.openai": lambda: clip_files("ViT-B-32-quickgelu"),
     "timm/vit_large_patch14_clip_224.openai": lambda: clip_files("ViT-L-14-quickgelu"),
     "timm/vit_base_patch16_224.dino": lambda: timm_files(VisionTransformer(64, 1, 1, 16, 14, 64)),
     "facebook/dinov2-small": dinov2_files,
+    "ssundaram21/dreamsim": dreamsim_files,
     "timm/vit_base_patch14_dinov2.lvd142m": lambda: timm_files(VisionTransformer(64, 1, 1, 14, 37, 64, scaled=True)),
     "chaofengc/IQA-PyTorch-Weights": lambda: {
         "musiq_spaq_ckpt-358bb6af.pth": pickle_bytes(randomize(SmallMusiq()).state_dict()),

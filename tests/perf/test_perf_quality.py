@@ -19,11 +19,13 @@ from torchvision.models.optical_flow import raft_large
 from metrics.appearance.exposure import Exposure
 from metrics.features.clip import ClipFeatures
 from metrics.features.dino import VisionTransformer
+from metrics.features.dreamsim import DreamSimFeatures
 from metrics.features.networks import DinoFeatures
 from metrics.flow.estimators import VBENCH_UPDATES
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.scoring import VideoScorer
 from metrics.vbench.flickering import Flickering
+from tests.support import seeded_dreamsim
 
 pytestmark = pytest.mark.slow
 
@@ -183,3 +185,27 @@ def test_flickering_and_exposure_in_one_pass(benchmark):
     assert scores["flickering"].value == pytest.approx((255 - np.mean(differences)) / 255, abs=1e-5)
     np.testing.assert_allclose(scores["exposure"].series["luma"], [row[0] for row in exposure], atol=1e-5)
     assert speedup >= PIXEL_SPEEDUP, speedup
+
+
+@pytest.mark.by_hand
+def test_dreamsim_adds_little_to_the_time_of_a_clip(benchmark, tmp_path):
+    """Compare with only two of the profile's other networks, so that the measured fraction is an upper bound."""
+    frames_per_clip, frames = 32, make_pan(2)
+    settings = seeded_dreamsim.write_weights(tmp_path, width=768)
+    dreamsim = DreamSimFeatures(settings["long_weights"], settings["dino_weights"]).load()
+    dino = DinoFeatures(settings["dino_weights"]).load()
+    large_clip = open_clip.create_model("ViT-L-14-quickgelu", pretrained=None).visual.eval()
+
+    def run(network):
+        feature_pass = network.begin("")
+        feature_pass.update(frames)
+        return feature_pass.arrays()
+
+    dreamsim_seconds, _ = time_call(lambda: run(dreamsim))
+    dino_seconds, _ = time_call(lambda: run(dino))
+    with torch.inference_mode():
+        clip_seconds, _ = time_call(lambda: large_clip(torch.rand(len(frames), 3, 224, 224)))
+    fraction = dreamsim_seconds / (frames_per_clip * (dino_seconds + clip_seconds))
+    benchmark.extra_info |= {"fraction": fraction, "seconds per clip": dreamsim_seconds / len(frames)}
+    benchmark.pedantic(lambda: None, rounds=1)
+    assert fraction <= 0.05

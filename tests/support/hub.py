@@ -90,6 +90,7 @@ def use_hub(hub: Hub, home: Path) -> Iterator[Hub]:
         patch.setattr(constants, "HF_HUB_DISABLE_XET", not hub.blocks)
         github_url = hub.address + "/{repository}/resolve/{revision}/{name}"
         patch.setattr("generators.weights.download.GITHUB_FILE_URL", github_url)
+        patch.setattr("generators.weights.download.GITHUB_RELEASE_URL", github_url)
         patch.setattr(torch.hub, "get_dir", lambda: str(home / "torch" / "hub"))
         yield hub
 
@@ -104,7 +105,7 @@ def serve(hub: Hub) -> Iterator[Hub]:
     """Run the mock server at `hub.address` inside the block."""
     handler = type("BoundHandler", (HubRequestHandler,), {"hub": hub})
     server = ThreadingHTTPServer(("127.0.0.1", 0), handler)
-    thread = threading.Thread(target=server.serve_forever, daemon=True)
+    thread = threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True)
     thread.start()
     hub.address = f"http://127.0.0.1:{server.server_port}"
     try:

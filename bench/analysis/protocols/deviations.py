@@ -13,13 +13,15 @@ from typing import Any
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.hardware import hardware_name, includes_loading
+from bench.analysis.protocols.local_weights import identify_local_weights
 from bench.analysis.protocols.suites import OTHER_SUITES, get_suite
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.config.catalog import Catalog, find_plugins
+from bench.config.pretrained_weights import DREAMSIM
 from bench.config.profile import Settings, load_profile, packaged_profiles
 from bench.config.prompt import DIMENSION_PREFIX, Prompt
-from bench.config.protocol import Protocol, VideoRequirements
-from bench.config.settings import get_added_defaults, get_color_conversion, resolve_key_settings
+from bench.config.protocol import Column, Protocol, VideoRequirements
+from bench.config.settings import CLIP_ENCODING, get_added_defaults, get_color_conversion, resolve_key_settings
 from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.planning.grid import Grid, metric_settings
 from bench.store.external_videos import stated_rate
@@ -35,8 +37,17 @@ DURATION_RTOL = 0.02
 VideoShape = tuple[int, float, tuple[int, int]]
 """A video's number of frames, frame rate (0 if unknown), and (width, height)."""
 
-LOCATION_SETTINGS = ("device", "flow_weights", "weights", "long_weights", "head")
+LOCATION_SETTINGS = ("device", "flow_weights", "weights", "long_weights", "dino_weights", "head")
 """Settings that only specify where a model runs or where its weights are stored."""
+
+FREE_SETTINGS = frozenset({("mawe", "mode"), ("background_consistency_long", "between")})
+"""The settings in which a metric may differ from its profile.
+
+Every score of MAWE contains both formulas, and each column names its own. `CLIP_NOTE` covers the comparison of clips.
+"""
+
+CLIP_NOTE = "VBench-Long compares clips with DreamSim; we use CLIP"
+"""The note of the Background column in the built-in profiles and in results folders. It depends on the scores."""
 
 
 def find_deviations(
@@ -67,7 +78,7 @@ def find_deviations(
         yield from protocol.differs
         yield from _dimension_deviations(protocol, [record.prompt for record in records])
     for name in measured:
-        if note := protocol.columns[name].note:
+        if note := get_column_note(protocol.columns[name], records):
             yield f"{protocol.columns[name].title}: {note}"
     yield from _column_deviations(protocol, records, values)
     yield from _speed_deviations(protocol, records, values)
@@ -91,6 +102,16 @@ def predict_deviations(protocol: Protocol, grid: Grid, catalog: Catalog) -> Iter
     yield from _color_deviations(protocol, {native.color_conversion for native in grid.native_formats.values()})
     used = {name: [resolve_key_settings(catalog.metrics[name], settings)] for name, settings in grid.metrics.items()}
     yield from _setting_deviations(protocol, used, verb="is")
+
+
+def get_column_note(column: Column, records: Sequence[Record]) -> str:
+    """Return a column's note, unless it says that CLIP compared the clips of these videos and CLIP did not."""
+    if column.note != CLIP_NOTE:
+        return column.note
+    scores = [record.scores[column.metric] for record in records if column.metric in record.scores]
+    own_scores = [score for score in scores if score.value is not None and "imported" not in score.settings]
+    uses_clip = column.part != "in_clip" and any(score.settings.get("between") != DREAMSIM for score in own_scores)
+    return column.note if uses_clip else ""
 
 
 def has_dimension_tags(prompt: Prompt) -> bool:
@@ -271,7 +292,7 @@ def _list_used_settings(records: Sequence[Record]) -> dict[str, list[Settings]]:
     for record in records:
         for name, score in record.scores.items():
             if score.value is not None:
-                used.setdefault(name, []).append(score.settings)
+                used.setdefault(name, []).append(identify_local_weights(name, score))
     return used
 
 
@@ -285,8 +306,8 @@ def _setting_deviations(protocol: Protocol, used: Mapping[str, Sequence[Settings
         if name not in metrics:
             continue
         required = resolve_key_settings(catalog.metrics[name], protocol_settings)
-        if name == "mawe":  # Every score contains both formulas, and each column names its own.
-            required = {key: value for key, value in required.items() if key != "mode"}
+        required = {key: value for key, value in required.items() if (name, key) not in FREE_SETTINGS}
+        required.pop(CLIP_ENCODING, None)  # No source states it.
         unrecorded = get_added_defaults(catalog.metrics[name].cls)
         differences: list[str] = []
         for settings in used.get(name, ()):

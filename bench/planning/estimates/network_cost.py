@@ -18,6 +18,7 @@ from bench.planning.estimates.video_shapes import VideoShape
 from metrics.api import Metric
 from metrics.features.base import Feature, FeatureReader
 from metrics.features.clip import ClipFeatures
+from metrics.features.dreamsim import DreamSimFeatures
 from metrics.features.flow_statistics import FlowStatistics
 from metrics.features.networks import DinoFeatures, InterpolationErrors, MusiqScores, ShotBoundaries, ViClipFeatures
 from metrics.features.sampled_flow import SampledFlow
@@ -29,7 +30,7 @@ from metrics.stability.features.embeddings import Embeddings
 from metrics.stability.features.image_statistics import ImageStatistics
 from metrics.stability.features.sampling import SAMPLES_PER_SECOND
 from metrics.stability.variants import DINOV2, variant_of
-from metrics.vbench.clip_features import FirstFrames, PerClip, ReencodedFeature
+from metrics.vbench.clip_features import FirstFrames, OriginalFirstFrames, PerClip, ReencodedFeature
 from metrics.vbench.dynamic_degree import DynamicDegree, VBenchFlow, sampling_step
 from metrics.vbench.resizing import ResizedFeature, resized_height
 
@@ -143,7 +144,7 @@ def _estimate_feature(feature: object, shape: VideoShape) -> NetworkCost | None:
     match feature:
         case PerClip():
             return _estimate_per_clip(feature, shape)
-        case FirstFrames():
+        case FirstFrames() | OriginalFirstFrames():
             return _estimate_feature(feature.feature, shape._replace(num_frames=_count_clips(feature, shape)))
         case ResizedFeature():
             height = resized_height(shape.height, shape.width, feature.width)
@@ -158,6 +159,8 @@ def _estimate_feature(feature: object, shape: VideoShape) -> NetworkCost | None:
             aspect_ratio = max(shape.width, shape.height) / min(shape.width, shape.height)
             tokens = aspect_ratio * (IMAGE_SIDE / 16) ** 2
             return NetworkCost(frames * _estimate_transformer("base", tokens), feature.device)
+        case DreamSimFeatures():  # an ensemble of three networks
+            return NetworkCost(3 * frames * _estimate_transformer("base", (IMAGE_SIDE / 16) ** 2), feature.device)
         case ViClipFeatures():
             return NetworkCost(_estimate_transformer("large", VICLIP_FRAMES * (IMAGE_SIDE / 14) ** 2), feature.device)
         case MusiqScores():

@@ -232,6 +232,7 @@ def test_unknown_profile_is_named_in_the_error() -> None:
         score_frames(make_moving_frames(4), fps=8, profile="minni")
 
 
+@pytest.mark.usefixtures("without_downloaded_weights")
 @pytest.mark.parametrize("feature", [MusiqScores(), DinoFeatures()])
 def test_feature_identity_works_without_weights(feature: Feature) -> None:
     assert feature.identity("").count("missing") == 2

@@ -1,5 +1,8 @@
 """VBench-Long's clips: cutting, re-encoding and averaging."""
 
+import os
+import subprocess
+import sys
 import weakref
 
 import av
@@ -47,13 +50,17 @@ def score_one(metric, frames, fps=FPS):
 
 @pytest.fixture
 def reencode(tmp_path):
-    """A function that writes frames to a file with x264's default quality, and reads them back."""
+    """A function that writes frames to a file with x264's default quality or a bit rate, and reads them back."""
 
-    def round_trip(frames):
+    def round_trip(frames, bit_rate=0):
         with av.open(tmp_path / "clip.mp4", "w") as container:
             stream = container.add_stream("libx264", rate=FPS, height=frames.shape[1], width=frames.shape[2])
-            stream.codec_context.options = {"x264-params": "cpu-independent=1"}
+            parameters = (
+                clips.select_encoder_options("1024k").get("x264-params", "") if bit_rate else "cpu-independent=1"
+            )
+            stream.codec_context.options = {"x264-params": parameters} if parameters else {}
             stream.codec_context.thread_count = 16
+            stream.codec_context.bit_rate = bit_rate
             for frame in frames:
                 container.mux(stream.encode(av.VideoFrame.from_ndarray(np.array(frame), format="rgb24")))
             container.mux(stream.encode())
@@ -83,6 +90,43 @@ def test_score_is_the_mean_over_reencoded_clips(reencode, cls, settings):
     assert actual.value == pytest.approx(np.mean(expected), abs=1e-12)
     assert metric.window(actual.series, 0, 14) == pytest.approx(actual.value, abs=1e-12)
     assert metric.window(actual.series, 6, 12) == expected[1]
+
+
+def test_clips_and_their_first_frames_have_the_chosen_encoding(reencode):
+    frames, plain = make_video(), SubjectConsistency(weights=ENCODER)
+    encoded = [reencode(frames[start:stop], 1_024_000) for start, stop in SPANS]
+    first_frames = reencode(np.stack([clip[0] for clip in encoded]), 1_024_000)
+    metrics = {
+        "subject": SubjectConsistencyLong(weights=ENCODER, between="dino", reencode=True, clip_encoding="1024k"),
+        "1024k": Flickering(clip_seconds=2, clip_encoding="1024k"),
+        "crf23": Flickering(clip_seconds=2),
+    }
+    actual = score(metrics, frames)
+    assert actual["1024k"].series["clip_score"] == [score_one(Flickering(), clip).value for clip in encoded]
+    assert actual["crf23"] == score_one(metrics["crf23"], frames) != actual["1024k"]
+    assert actual["subject"].parts["clip_to_clip"] == pytest.approx(score_one(plain, first_frames).value, abs=1e-9)
+
+
+@pytest.mark.slow
+def test_dynamic_degree_follows_the_encoding():
+    metrics = {name: DynamicDegree("mini", RAFT, clip_seconds=2, clip_encoding=name) for name in clips.ENCODINGS}
+    actual = score(metrics, make_video()[:3])
+    assert actual["crf23"].value != actual["1024k"].value
+
+
+@pytest.mark.slow
+def test_the_pixels_do_not_depend_on_uninitialized_memory():
+    """glibc fills new memory with the byte that `MALLOC_PERTURB_` selects. x264's code for AVX-512 would read it."""
+    program = """
+import hashlib, numpy as np
+from metrics.vbench.clips import ENCODINGS, Clip
+texture = np.random.default_rng(0).integers(0, 256, (16, 48, 3), np.uint8).repeat(8, 0).repeat(8, 1)
+frames = [texture[:, 3 * index : 3 * index + 144] for index in range(12)]
+print([hashlib.sha256(next(Clip(0, frames, 16, encoding).read())).hexdigest() for encoding in ENCODINGS])
+"""
+    command = [sys.executable, "-c", program]
+    first, second = (subprocess.check_output(command, env=os.environ | {"MALLOC_PERTURB_": n}) for n in ("255", "85"))
+    assert first == second
 
 
 def test_per_frame_metrics_keep_one_value_per_frame(reencode):
@@ -128,7 +172,7 @@ def test_each_clip_is_encoded_once_for_all_metrics(monkeypatch):
     separately = {name: score_one(metric, frames) for name, metric in metrics.items()}
     videos = []
     encoded_video = clips.EncodedVideo
-    monkeypatch.setattr(clips, "EncodedVideo", lambda fps: videos.append(encoded_video(fps)) or videos[-1])
+    monkeypatch.setattr(clips, "EncodedVideo", lambda *settings: videos.append(encoded_video(*settings)) or videos[-1])
     assert score(metrics, frames, chunk=13) == separately
     assert len(videos) == len(SPANS)
 
@@ -166,6 +210,9 @@ def test_features_of_clips_are_cached_by_frame_rate(tmp_path):
     again.add("it", metrics["it"])
     assert again.compute()["it"] == expected
     assert not cached.find(metrics, FPS + 1)
+    assert not cached.find({"it": Flickering(clip_seconds=2, clip_encoding="1024k")}, FPS)
+    (feature,) = scorer.tables
+    assert feature.identity("") == f"per clip 1 2 {FPS} {av.__version__} {feature.feature.identity('')}"  # as in 0.21.0
     assert not cached.find({"it": Flickering()}, FPS)
 
 
@@ -194,9 +241,12 @@ def test_videos_without_frame_rate_or_frame_pairs_are_undefined(metric):
         assert metric.window(actual.series, 0, num_frames) is None
 
 
+@pytest.mark.usefixtures("without_downloaded_weights")
 def test_errors_come_before_the_first_frame():
     with pytest.raises(SettingError, match="clip_seconds"):
         Flickering(clip_seconds=-2)
+    with pytest.raises(SettingError, match="clip_encoding"):
+        SubjectConsistencyLong(clip_encoding="1024")
     with pytest.raises(WeightsError, match="fetch vbench"):
         ImagingQuality(clip_seconds=2).begin("", FPS)
 

@@ -49,7 +49,7 @@ def test_consistency_does_not_depend_on_chunking():
     [
         (SubjectConsistency(), "fetch vbench"),
         (SubjectConsistency(weights="nowhere"), "nowhere"),
-        (SubjectConsistencyLong(weights=ENCODER), "fetch vbench"),
+        (SubjectConsistencyLong(weights=ENCODER), "fetch subject_consistency_long"),
         (ImagingQuality(), "fetch vbench"),
         (AestheticQuality(), "LAION-AI"),
     ],

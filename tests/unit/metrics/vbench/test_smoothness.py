@@ -83,6 +83,7 @@ class CodeRunningPickle:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_downloaded_weights")
 def test_invalid_weight_files_are_rejected_without_running_code(tmp_path, capsys):
     cases = {
         "code.pth": ({"state_dict": CodeRunningPickle()}, "cannot be read as weights"),

@@ -117,6 +117,7 @@ def test_style_is_part_of_the_cache_key_and_survives_copying():
         assert (duplicate, duplicate.style) == (text, text.style)
 
 
+@pytest.mark.usefixtures("without_downloaded_weights")
 def test_missing_weights_are_reported_before_the_first_frame():
     with pytest.raises(WeightsError, match="fetch overall_consistency"):
         OverallConsistency().begin("a boat", 8.0)

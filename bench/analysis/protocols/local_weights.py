@@ -1,0 +1,57 @@
+"""Tell whether the local weights behind a score are the published ones, from the fingerprints that the score stores."""
+
+from collections.abc import Iterable
+from pathlib import PurePath
+from typing import Any
+
+from bench.config.importing.file_versions import HASH_DIGITS, Fingerprint, get_best_hash
+from bench.config.pretrained_weights import DREAMSIM
+from bench.config.settings import WEIGHT_SCHEMES
+from bench.identity.comparison import is_checkpoint, strip_location
+from bench.store.records import StoredScore
+from generators.weights import Weights, required_weights
+from metrics.flow.raft import HASH_PREFIX
+
+FILE_SETTINGS = ("weights", "long_weights", "dino_weights", "head", "pretrained")
+"""The settings that may name a local checkpoint or its folder. A metric resolves `flow_weights` to a hash itself."""
+
+
+def identify_local_weights(metric: str, score: StoredScore) -> dict[str, Any]:
+    """Return a score's settings without the paths of published weights, and with a hash in place of other paths."""
+    settings = dict(score.settings)
+    if not score.fingerprints:
+        return settings
+    entries = required_weights(metric)
+    if settings.get("between") == DREAMSIM:
+        entries += required_weights(DREAMSIM)
+    published = _list_published_hashes(entries)
+    for name in FILE_SETTINGS:
+        hashes = _list_checkpoint_hashes(score, str(settings.get(name, "")))
+        if any(digest.startswith(published) for digest in hashes):
+            del settings[name]
+        elif hashes:
+            settings[name] = f"{HASH_PREFIX}{hashes[0]}"
+    return settings
+
+
+def _list_checkpoint_hashes(score: StoredScore, location: str) -> list[str]:
+    """Return the first digits of the SHA-256 of the file at a location, or of the checkpoints in that folder."""
+    if not location or location.startswith(WEIGHT_SCHEMES):
+        return []
+    hashes = []
+    for name, fingerprint in sorted(score.fingerprints.items()):
+        path = PurePath(strip_location(name))
+        is_named = path == PurePath(location) or (path.parent == PurePath(location) and is_checkpoint(name))
+        if is_named and _has_whole_hash(fingerprint):
+            hashes.append(get_best_hash(fingerprint))
+    return hashes
+
+
+def _has_whole_hash(fingerprint: str) -> bool:
+    """Return False for a folder, and for a file of which an early release hashed only samples."""
+    return len(get_best_hash(fingerprint)) == HASH_DIGITS and not Fingerprint.parse(fingerprint).has_only_samples
+
+
+def _list_published_hashes(entries: Iterable[Weights]) -> tuple[str, ...]:
+    digests = [digest for entry in entries for digest in (*entry.sha256.values(), entry.original_sha256)]
+    return tuple(digest[:HASH_DIGITS] for digest in digests if digest)
