@@ -6,6 +6,8 @@ starts with an empty cache.
 
 from __future__ import annotations
 
+import re
+import shlex
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -17,8 +19,10 @@ from click.testing import CliRunner
 from huggingface_hub import constants, snapshot_download
 from transformers import AutoTokenizer
 
+import metrics
 from bench.cli import cli
 from bench.config.catalog import find_plugins
+from bench.config.pretrained_weights import DREAMSIM
 from bench.config.profile import load_profile
 from bench.store.records import Record
 from bench.store.store import Store
@@ -26,7 +30,8 @@ from generators.video_files import write_clip
 from generators.weights import find_entry, weights_table
 from generators.weights.download import fetch_weights
 from metrics.decoding import read_frames
-from metrics.registry import GROUPS
+from metrics.registry import GROUPS, resolve_metrics
+from tests.conftest import REPOSITORY
 from tests.mock_hub.pipelines import checker_files, load_layouts, pipeline_files
 from tests.mock_hub.scorers import METRIC_REPOSITORIES, patch_small_metric_models
 from tests.mock_hub.table1 import REPOSITORIES, Files, patch_toy_sizes, table1_files
@@ -36,6 +41,7 @@ from tests.support.hub import Hub, accept_mock_files, use_hub
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
 SMALL_PROFILE = str(Path(__file__).with_name("small.toml"))
+TABLE_GUIDE = "docs/guides/published-tables.md"
 CATALOG = find_plugins().with_sections(load_profile(SMALL_PROFILE).methods)
 CHECKER_REPOSITORIES = [entry.repository for entry in weights_table() if entry.read_by]
 WEIGHT_USERS = sorted({name for entry in weights_table() for name in entry.methods} - {"first_chunk"})
@@ -46,7 +52,7 @@ METHODS = [name for name in WEIGHT_USERS if name in CATALOG.methods and name not
 COMMAND = "breaks"
 # These metrics accept only the real checkpoints. tests/e2e/score/test_degradation_variants.py downloads them.
 FITTED_METRICS = ("degradation", "stable_time", "subject_drift")
-METRICS = [name for name in WEIGHT_USERS if name not in (*CATALOG.methods, COMMAND, *FITTED_METRICS)]
+METRICS = [name for name in WEIGHT_USERS if name not in (*CATALOG.methods, COMMAND, DREAMSIM, *FITTED_METRICS)]
 
 
 FIDELITY = ("fidelity", *GROUPS["fidelity"])
@@ -168,6 +174,38 @@ def test_metric_scores_a_video_with_fetched_weights(
     (record,) = (r for r in Store(str(tmp_path / "run")).records() if Path(r.source) == tmp_path / "video.mp4")
     assert record.scores
     assert {metric: score.reason for metric, score in record.scores.items() if score.value is None} == {}
+
+
+@pytest.mark.parametrize("name", [name for name in METRICS if name in metrics.BUILT_IN and name not in FIDELITY])
+def test_score_in_python_finds_fetched_weights(name: str, hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
+    bench("fetch", name)
+    monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
+    (metric,) = resolve_metrics(name).values()
+    metric.begin("a red ball", 8.0)  # This loads the networks, or raises WeightsError.
+
+
+def test_the_guide_leads_from_videos_to_a_table(hub: Hub, workdir: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Follow "From the videos alone". Only the device differs, and no worker process, which would lack the patches."""
+    Path("prompts.txt").write_text("a red ball\n")
+    for seed, model in enumerate(("base", "ours")):
+        Path("videos", model).mkdir(parents=True)
+        blocks = np.random.default_rng(seed).integers(0, 256, (8, 16, 16, 3), np.uint8)
+        write_clip(Path("videos", model, "0.mp4"), blocks.repeat(8, 1).repeat(8, 2), 2)
+    page = (REPOSITORY / TABLE_GUIDE).read_text(encoding="utf-8")
+    block = re.search(r"From the videos alone.*?```bash\n(.*?)```", page, re.DOTALL)[1]
+    block = block.replace("videos/*", "videos/base videos/ours").replace("--device cuda", "--executor serial")
+    fetch, score, report = (shlex.split(line)[3:] for line in block.replace("\\\n", "").splitlines())
+    bench(*fetch)
+    monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
+    bench(*score)
+    assert "we use CLIP" not in bench(*report, "--details")
+    for record in Store(report[1]).records():
+        assert record.scores["background_consistency_long"].settings["between"] == "dreamsim"
+        assert record.scores["background_consistency_long"].parts["clip_to_clip"] is not None
+    table = Path(report[1], "report", "protocol.tex").read_text(encoding="utf-8")
+    for model in ("base", "ours"):
+        (row,) = (line for line in table.splitlines() if line.lstrip().startswith(model))
+        assert len(re.findall(r"\d\.\d\d", row)) >= row.count("&") >= 8, row  # seven columns and their total
 
 
 def estimate_served_gb(repository: str, sent: list[str]) -> float:

@@ -19,7 +19,11 @@ from click.testing import CliRunner
 
 from bench import load, score
 from bench.cli import cli
+from bench.config.catalog import find_plugins
+from bench.config.profile import load_profile
+from bench.config.protocol import get_protocol
 from bench.inputs.prompt_lists import load_prompts
+from bench.planning.grid import metric_settings
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.mini.grammar import parse
@@ -182,19 +186,28 @@ def test_published_tables() -> None:
     write_models("my_videos", "base", "ours")
     for model in ("base", "ours"):
         score(model, "prompts.txt", profile="reward-forcing-60s", out=f"results/{model}")
-        for name, dimensions in (("eval_results", LONG), ("background", ["background_consistency"])):
-            videos = [{"video_path": f"{model}/{number}.mp4", "video_results": 0.9} for number in range(2)]
-            results = {
-                dimension: [0.009 if dimension == "imaging_quality" else 0.9, videos, videos]
-                for dimension in dimensions
-            }
-            Path(f"{model}_{name}.json").write_text(json.dumps(results))
-    needs_weights = "--profile reward-forcing|--out results/(measured|mixed)"
-    output = follow(page, skip="--import [A-Za-z_]+.json|audit", fails=needs_weights)
+        videos = [{"video_path": f"{model}/{number}.mp4", "video_results": 0.9} for number in range(2)]
+        results = {dimension: [0.009 if dimension == "imaging_quality" else 0.9, videos, videos] for dimension in LONG}
+        Path(f"{model}_eval_results.json").write_text(json.dumps(results))
+    needs_weights = "vbench-long-quality|report results/paper$"  # tests/mock_hub follows these commands.
+    output = follow(page, skip=f"--import [A-Za-z_]+.json|audit|{needs_weights}", fails="--profile reward-forcing")
     assert "No clear winner in Total: base has +0.00 against ours" in output
     assert 'id="scorecard"' in Path("results/vbench-long/report/index.html").read_text(encoding="utf-8")
     assert [line for line in shown_output(page) if line not in output.replace("of 2 s", "of 6 s")] == []
     assert "Ours" in Path("results/paper/protocol.tex").read_text(encoding="utf-8")
+
+
+def test_measure_vbench_long(run_command) -> None:
+    write_models("videos/base", "ours")
+    output = follow("docs/guides/measure-vbench-long.md")  # Six columns lack their weights.
+    assert 'between = "clip"' in output
+    scores = [record.scores["flickering"] for record in Store("results/1024k").records()]
+    assert [score.settings["clip_encoding"] for score in scores] == ["1024k", "1024k"]
+    run_command("score ours --prompts prompts.txt --profile vbench-long-quality --metrics flickering --out crf23")
+    assert "not compared on" in run_command("report crf23 results/1024k --out mixed --details").out
+    columns = get_protocol(load_profile("in-clip.toml")).columns
+    assert [column.title for column in columns.values() if column.part == "in_clip"] == ["Subject", "Background"]
+    assert "~" in metric_settings(find_plugins(), load_profile("reuse.toml"))["imaging_quality"]["weights"]
 
 
 def test_regression_gate_fails_on_frozen_videos() -> None:
