@@ -42,11 +42,13 @@ def doctor(
     from bench.cli import machine_report
     from bench.config.catalog import find_plugins
     from bench.config.profile import load_profile, merge_overrides
+    from bench.config.typed_names import resolve_overrides
     from bench.planning.scoring_settings import scoring_profile
 
     changes = merge_overrides(overrides, {"run.weights_dir": weights_dir} if weights_dir else {})
-    settings = load_profile(profile, changes)
     catalog = find_plugins(plugins)
+    changes = resolve_overrides(changes, catalog, profile)
+    settings = load_profile(profile, changes)
     if names:
         print_output("\n".join(machine_report.describe_readiness(catalog, settings, names)))
         return

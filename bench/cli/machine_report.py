@@ -17,21 +17,20 @@ from bench.execution.executors.budget import estimate_worker_bytes
 from bench.execution.executors.local_workers import describe_worker_ram
 from bench.planning.downloads import find_downloads
 from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
-from bench.planning.metric_weights import predict_missing_models
-from bench.planning.programs import describe_interpreter, list_program_problems
-from bench.planning.readiness import (
+from bench.planning.hardware import (
     BFLOAT16_CAPABILITY,
     GIGABYTE,
     Machine,
     disk_gb,
     estimate_ram_gb,
-    list_obstacles,
     list_pipeline_memory,
-    methods_without_torch,
     simulated_gpu_memory,
     warn_of_tight_memory,
     warn_of_unfused_attention,
 )
+from bench.planning.metric_weights import predict_missing_models
+from bench.planning.programs import describe_interpreter, list_program_problems
+from bench.planning.readiness import list_obstacles, methods_without_torch
 from bench.planning.scoring_settings import has_default_metrics
 from bench.planning.unusable_metrics import find_unusable_metrics, lacks_network
 from bench.planning.variants import select_variant, with_dinov2_metrics

@@ -56,6 +56,7 @@ from bench.store.external_videos import describe_inaccessible
 from bench.store.files import path_exists
 from bench.store.findings.hidden_videos import describe_hidden_videos
 from bench.store.records import Record
+from metrics.names import find_name
 
 WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}
 """The CSV file that each sheet of the workbook repeats, by sheet name."""
@@ -205,12 +206,11 @@ def find_highlighted_model(report: Report, name: str) -> str:
     if not name:
         return ""
     shown = {row.method for row in report.rows}
-    methods = {title: method for title, method in report.results.sources.stored_titles.items() if method in shown}
-    methods |= {row.title: row.method for row in report.rows}
-    methods |= {row.method: row.method for row in report.rows}  # A name takes precedence over another model's title.
-    for spelling in (name, make_method_name(name)):
-        if spelling in methods:
-            return methods[spelling]
+    aliases = {name: make_method_name(name), **report.results.sources.stored_titles}
+    aliases = {alias: method for alias, method in aliases.items() if method in shown}
+    method = find_name(name, [(row.method, row.title) for row in report.rows], aliases, error=ConfigError)
+    if method in shown:
+        return method
     titles = ", ".join(row.title for row in report.rows)
     raise ConfigError(f"--highlight {name}: unknown model. Available: {titles}")
 

@@ -26,14 +26,18 @@ from bench.analysis.leaderboard.main_columns import (
     has_own_main_table,
     omit_diagnostics,
 )
-from bench.analysis.leaderboard.options import ReportOptions, find_sort_column
+from bench.analysis.leaderboard.options import (
+    ReportOptions,
+    find_sort_column,
+    find_sort_name,
+    requests_appendix_formula,
+)
 from bench.analysis.leaderboard.printed_marks import match_marks_and_digits
 from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
 from bench.analysis.leaderboard.stability_curves import select_curve_rows
 from bench.analysis.leaderboard.table_1 import Table1, build_table_1
 from bench.analysis.metric_names import (
     HEADLINE_METRICS,
-    MAWE_APPENDIX,
     STABILITY_METRICS,
     TIME_TO_FAILURE,
     is_derived_formula,
@@ -556,7 +560,7 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
     sources = with_time_to_failure(sources)
     common = keep_common_duration(sources, classes)
-    is_requested = MAWE_APPENDIX in options.metrics or options.sort == MAWE_APPENDIX
+    is_requested = requests_appendix_formula(options)
     all_results = Results(with_formula_scores(common.sources, is_requested=is_requested), classes, method_infos)
     whole_results = all_results
     if common.note:
@@ -573,7 +577,8 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
             info = replace(info, metrics=(*info.metrics, *(metric for metric in formulas if metric.name not in named)))
         results = Results(replace(all_results.sources, info=info), classes, method_infos)
     reading = options.drift or options.scale or VIDEO
-    report = build_short_report(results, reading, options.sort, all_results=all_results, named=named)
+    sort = find_sort_name(options.sort, results, reading)
+    report = build_short_report(results, reading, sort, all_results=all_results, named=named)
     report = _apply_user_order(report, options)
     report = set_variants_apart(report, find_variants(catalog), are_chosen=bool(options.methods))
     if common.note:

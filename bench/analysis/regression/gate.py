@@ -51,6 +51,7 @@ from bench.analysis.regression.metric_comparison import Change, Margin, MarginTe
 from bench.analysis.regression.new_events import compare_model_events
 from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
 from bench.analysis.regression.overview import Overview, build_overview
+from bench.analysis.regression.requested_metrics import list_compared_titles, resolve_titles
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.totals import Totals, compare_totals, find_totals
 from bench.analysis.regression.verdicts import compare_scores
@@ -204,6 +205,7 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
         ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
     aligned = _align_versions(versions)
+    options = resolve_titles(options, list_compared_titles(aligned.results))
     tests = _test_versions(aligned, options)
     notes = _collect_notes(aligned, tests, options)
 
