@@ -147,7 +147,7 @@ def test_a_users_metrics_get_their_own_table_if_they_do_not_fit(columns):
 def test_the_wide_tables_name_the_formula_of_mawe_at_their_top():
     files = build_text_files(build_from_videos(make_scored_videos("svd", (28, 7, 0, 30), range(2))))
     for name in ("table1.md", "table1.tex"):
-        assert "MAWE uses the formula of the authors' script." in "".join(files[name].splitlines()[:5])
+        assert "The column MAWE uses the formula of the authors' script." in "".join(files[name].splitlines()[:5])
 
 
 @pytest.mark.slow
