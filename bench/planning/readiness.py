@@ -29,18 +29,7 @@ from bench.planning.estimates.pipeline_memory import (
 )
 from bench.planning.estimates.pipeline_memory import name_section
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
-from bench.planning.hardware import (  # noqa: F401
-    BFLOAT16_CAPABILITY,
-    GIGABYTE,
-    Machine,
-    describe_missing_hardware,
-    disk_gb,
-    estimate_ram_gb,
-    list_pipeline_memory,
-    simulated_gpu_memory,
-    warn_of_tight_memory,
-    warn_of_unfused_attention,
-)
+from bench.planning.hardware import Machine, describe_missing_hardware
 from generators.weights import (
     MissingWeightsError,
     companion_weights,

@@ -1,5 +1,6 @@
 """Every command and function that takes the name of a model or a metric also takes its title, in any letter case."""
 
+import csv
 import shutil
 from pathlib import Path
 
@@ -134,3 +135,38 @@ def test_check_takes_the_title_of_the_plugin(workdir, run_command):
 def test_the_scores_of_a_video_take_titles():
     scores = metrics.score_frames(FRAMES, 8, metrics="flickering")
     assert scores.over_time("FLICKER-FREE").equals(scores.over_time("flickering"))
+
+
+def test_metrics_score_takes_titles():
+    assert list(metrics.score_frames(FRAMES, 8, metrics="Flicker-free,SCUTS")) == ["flickering", "scuts"]
+
+
+def test_a_setting_may_have_a_title_with_spaces_and_dots():
+    resolved = resolve_overrides(["methods.Wan 2.1 I2V 14B.call.guidance_scale=3"], find_plugins(), "table1")
+    assert resolved == {"methods.wan21_i2v_14b.call.guidance_scale": 3}
+    with pytest.raises(ConfigError, match="invalid setting name"):
+        resolve_overrides(["metrics.No such metric.size=3"], find_plugins())
+
+
+def test_the_loaded_scores_take_titles(out):
+    scores = bench.load(out)
+    assert set(scores.select_models("BASE")["method"]) == {"second"}
+    assert scores.series("Flicker-free").equals(scores.series("flickering"))
+
+
+def test_the_gate_takes_the_titles_of_metrics(out):
+    by_title = bench.compare("out:second", "out:first", "SCuts", margin={"Flicker-free": 0.1})
+    assert by_title.table.equals(bench.compare("out:second", "out:first", "scuts", margin={"flickering": 0.1}).table)
+
+
+@pytest.mark.slow
+def test_report_takes_titles(out):
+    bench.report(out, methods="OURS, large,base", metrics="FLICKER-FREE", sort="flicker-Free", highlight="BASE")
+    with Path("out/report/table1.csv").open() as file:
+        rows = list(csv.DictReader(file))
+    assert [row["method"] for row in rows] == ["second", "first"]
+    assert "scuts_mean" not in rows[0]
+
+
+def test_doctor_takes_titles(run_command):
+    assert run_command("doctor SVD --set methods.SVD.num_frames=9").out.startswith("svd: can run here")
