@@ -66,8 +66,9 @@ import_option = grouped_option(
     "--import",
     "imports",
     multiple=True,
-    metavar="[MODEL=]FILE",
-    help="Add scores that VBench or Helios computed for the same videos as columns. Repeatable.",
+    metavar="[MODEL=]PATH",
+    help="Add scores that VBench or Helios computed for the same videos as columns. PATH is a result file, a pattern, "
+    "or a folder with *eval_results.json files. Repeatable.",
 )
 set_option = grouped_option(
     SETTINGS,

@@ -1,7 +1,11 @@
 """Results folders under a small protocol with one total, built from arrays of scores."""
 
+import hashlib
 import json
+import zlib
 from dataclasses import replace
+from itertools import product
+from pathlib import Path
 
 import numpy as np
 
@@ -9,6 +13,7 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.protocols.imports import save_results
 from bench.analysis.records.sources import gather
+from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -82,3 +87,56 @@ def import_long_results(store, model, dimensions, stated=None):
 
 def build_report(store, **options):
     return build_full_report(gather([store], options.get("methods", "")), ReportOptions(**options))
+
+
+LEVELS = {
+    "subject_consistency": 0.94,
+    "background_consistency": 0.95,
+    "temporal_flickering": 0.96,
+    "motion_smoothness": 0.97,
+    "dynamic_degree": 0.5,
+    "aesthetic_quality": 0.6,
+    "imaging_quality": 66.0,
+}
+"""A typical value of a clip in each quality dimension."""
+
+NAMES = tuple(f"{number}-0" for number in range(8))
+
+
+def write_long_files(folder, names=NAMES, *, gain=0.0, videos=None, dev_flag=True, without=()):
+    """Write one file per dimension as VBench-Long does, with two clips per video. `videos` is their folder."""
+    folder = Path(folder)
+    folder.mkdir(parents=True, exist_ok=True)
+    rng = np.random.default_rng(zlib.crc32(folder.name.encode()))
+    for minute, (dimension, level) in enumerate(LEVELS.items()):
+        clips, last = [], []
+        for name, clip in product(names, range(2)):
+            value = bool(clip) if dimension == "dynamic_degree" else level * (1 + gain + rng.normal(0, 0.001))
+            subfolder, _, stem = f"/data/{videos or folder.name}/{name}".rpartition("/")
+            path = f"{subfolder}/split_clip/{stem}/{stem}_{clip:03}.mp4"
+            clips.append({"video_path": path, "video_results": value})
+            last.append({"video_path": f"{path}/{stem.split('_')[0]}.mp4", "video_results": float(value)})
+            if "consistency" in dimension:
+                mapped = 0.0 if "_" in stem else 0.975
+                fused = (value + mapped) / 2 if mapped and dev_flag else value
+                last[-1] |= {"inclip_score": value, "mapped_clip2clip_score": mapped, "video_results": fused}
+        mean = np.mean([entry["video_results"] for entry in last]) / (100 if level > 1 else 1)
+        if dimension not in without:
+            content = {dimension: [mean, last] if "consistency" in dimension else [mean, clips, last]}
+            (folder / f"results_{minute}_eval_results.json").write_text(json.dumps(content))
+            (folder / f"results_{minute}_full_info.json").write_text("[]")
+    return folder
+
+
+def write_unscored_run(folder, models=("base", "ours"), profile="vbench-long-quality", version="", **fields):
+    """Write a run whose videos have `NAMES`, only `scuts`, and these fields. `version` tells their content apart."""
+
+    def change(video):
+        sha256 = hashlib.sha256(f"{video.key} {version}".encode()).hexdigest()
+        return replace(video, key=sha256[:16], video_sha256=sha256, **fields)
+
+    scores = {model: {"scuts": np.zeros(len(NAMES))} for model in models}
+    loaded = load_profile(profile)
+    store = write_protocol_run(folder, scores, loaded.table, loaded.published, change=change)
+    store.open(replace(store.info(), name=folder.name))
+    return store

@@ -9,10 +9,12 @@ Source: VBench 45e79ec, `vbench2_beta_long/utils.py`, for the paths of clips.
 """
 
 import json
+import math
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
+from pathlib import Path, PurePosixPath
+from statistics import fmean
 from typing import Any
 
 from bench._system.console import escape_surrogates, to_one_line
@@ -48,6 +50,15 @@ NOT_EVALUATED = -1.0
 MAX_PERCENT = 100.0
 """The largest possible imaging quality of a single video."""
 
+MEAN_TOLERANCE = 5e-5
+"""The difference between two means, as fractions, below which tables print the same percentage."""
+
+LAST_FRAME = "cur_sim"
+"""The appearance style of a video's last frame. On several GPUs, VBench averages it instead of `video_results`."""
+
+UNDERSCORE, NO_DEV_FLAG, ZERO_SCORE = "underscore", "no dev_flag", "zero"
+"""The reasons why a consistency of VBench-Long lacks its clip-to-clip score. Bundles store these values."""
+
 
 @dataclass(frozen=True)
 class ResultsFile:
@@ -60,6 +71,9 @@ class ResultsFile:
         videos: Per-video values by dimension and video path. The clips of a video are averaged.
         is_long: Whether the file has the format of VBench-Long.
         suites: The suite that computed each dimension. Empty for Helios.
+        last_frames: The videos' `LAST_FRAME`, for a dimension whose mean follows only from these values.
+        clip_gaps: The reason why a video's value lacks the clip-to-clip score, by dimension and video path.
+        fingerprint: Equal for files with the same results. None if two models could have these results by chance.
     """
 
     file: str
@@ -68,6 +82,9 @@ class ResultsFile:
     videos: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
     is_long: bool = False
     suites: Mapping[str, str] = field(default_factory=dict)
+    last_frames: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
+    clip_gaps: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    fingerprint: int | None = None
 
     def fits_protocols(self, dimension: str) -> bool:
         """Return whether a protocol's table may show a dimension."""
@@ -82,12 +99,14 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
     """
     file = escape_surrogates(file)
     if isinstance(content.get("summary"), dict):
-        return ResultsFile(file, MAX_RATING, {"": _read_ratings(content["summary"])})
+        return ResultsFile(file, MAX_RATING, {"": _read_ratings(content["summary"])}, fingerprint=hash(repr(content)))
     if isinstance(content.get("models"), dict):
         ratings = {name: _numeric_fields(model) for name, model in content["models"].items()}
         return ResultsFile(file, MAX_RATING, ratings)
     means: dict[str, float] = {}
     videos: dict[str, dict[str, float]] = {}
+    last_frames = {}
+    clip_gaps = {}
     for name, entry in content.items():
         if not isinstance(entry, list) or not entry or type(entry[0]) not in (int, float):
             raise ConfigError(
@@ -97,6 +116,9 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
         dimension = normalize_dimension(name)
         means[dimension] = float(entry[0])
         videos[dimension] = _average_by_video(entry)
+        clip_gaps[dimension] = _find_clip_gaps(entry)
+        if values := _read_last_frames(entry, videos[dimension], means[dimension]):
+            last_frames[dimension] = values
         if name in VBENCH_2_DIMENSIONS:
             videos[dimension] = {path: value for path, value in videos[dimension].items() if value != NOT_EVALUATED}
     if not means:
@@ -107,7 +129,35 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
         normalize_dimension(name): identify_suite(name, is_long=is_long, is_image_to_video=is_image_to_video)
         for name in content
     }
-    return ResultsFile(file, MAX_FRACTION, {"": means}, videos, is_long, suites)
+    # Two models may well move in the same clips, but their other scores differ.
+    is_distinctive = any(values for dimension, values in videos.items() if dimension != "dynamic_degree")
+    fingerprint = hash(repr(videos)) if is_distinctive else None
+    return ResultsFile(file, MAX_FRACTION, {"": means}, videos, is_long, suites, last_frames, clip_gaps, fingerprint)
+
+
+def _read_last_frames(entry: Sequence[object], videos: Mapping[str, float], mean: float) -> dict[str, float]:
+    """Return each video's `LAST_FRAME` if the file's mean follows from these values, and not from `videos`."""
+    last_frames = _average_by_video(entry, LAST_FRAME)
+    if not videos or last_frames.keys() != videos.keys() or abs(fmean(videos.values()) - mean) < MEAN_TOLERANCE:
+        return {}
+    return last_frames if abs(fmean(last_frames.values()) - mean) < MEAN_TOLERANCE else {}
+
+
+def _find_clip_gaps(entry: Sequence[object]) -> dict[str, str]:
+    """Return the videos whose value is only the consistency within their clips, each with the reason."""
+    gaps = {}
+    for item in _list_items(entry[-1], "inclip_score"):
+        value, mapped = item.get("video_results"), item.get("mapped_clip2clip_score")
+        if not isinstance(value, int | float) or not isinstance(mapped, int | float):
+            continue
+        if not math.isclose(value, item["inclip_score"]) or math.isclose(value, mapped):
+            continue
+        video = _find_source_video(item["video_path"]) or item["video_path"]
+        if mapped:
+            gaps[video] = NO_DEV_FLAG
+        else:
+            gaps[video] = UNDERSCORE if "_" in PurePosixPath(video).name else ZERO_SCORE
+    return gaps
 
 
 def _has_i2v_format(content: Mapping[str, Sequence[object]]) -> bool:
@@ -123,27 +173,27 @@ def _has_long_format(entry: Sequence[object]) -> bool:
     return has_two_lists or any("inclip_score" in item or _find_source_video(item["video_path"]) for item in items)
 
 
-def _average_by_video(entry: Sequence[object]) -> dict[str, float]:
+def _average_by_video(entry: Sequence[object], key: str = "video_results") -> dict[str, float]:
     """Return the value of each video in a dimension, which is [mean, videos] or [mean, clips, videos].
 
     The clips are preferred, because VBench-Long's last list cuts the name of a video at its first underscore.
     """
-    items = _list_items(entry[1]) if len(entry) > 1 else []
+    items = _list_items(entry[1], key) if len(entry) > 1 else []
     if not any(_find_source_video(item["video_path"]) for item in items):
-        items = _list_items(entry[-1])
+        items = _list_items(entry[-1], key)
     values_by_video: dict[str, list[float]] = {}
     for item in items:
         video = _find_source_video(item["video_path"]) or item["video_path"]
-        values_by_video.setdefault(video, []).append(float(item["video_results"]))
+        values_by_video.setdefault(video, []).append(float(item[key]))
     return {video: sum(values) / len(values) for video, values in values_by_video.items()}
 
 
-def _list_items(results: object) -> list[dict[str, Any]]:
-    """Return the items of a list of results that have a path and a number."""
+def _list_items(results: object, key: str = "video_results") -> list[dict[str, Any]]:
+    """Return the items of a list of results that have a path, and a number under `key`."""
     if not isinstance(results, list):
         return []
     with_path = [item for item in results if isinstance(item, dict) and isinstance(item.get("video_path"), str)]
-    return [item for item in with_path if isinstance(item.get("video_results"), int | float)]
+    return [item for item in with_path if isinstance(item.get(key), int | float)]
 
 
 def _find_source_video(path: str) -> str:

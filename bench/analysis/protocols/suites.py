@@ -18,6 +18,7 @@ VBENCH = "VBench"
 VBENCH_LONG = "VBench-Long"
 VBENCH_I2V = "VBench-I2V"
 VBENCH_2 = "VBench-2.0"
+HELIOS = "HeliosBench"
 UNKNOWN_SUITE = "an unknown suite"
 
 OTHER_SUITES = (VBENCH_I2V, VBENCH_2, UNKNOWN_SUITE)

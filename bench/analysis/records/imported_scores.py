@@ -1,16 +1,25 @@
-"""Add the result files of other benchmarks (`--import`) to a run, and save them in its results folder."""
+"""Add the result files of other benchmarks (`--import`) to a run, and save them in its results folder.
+
+A saved file is assigned to a model before folders are merged, because two folders may use one name for different
+models. Its scores are added after the merge, because the shards of a run share their models.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench._system.console import log_message
+from bench._system.console import join_words, log_message
+from bench._system.containers import group_by
+from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.protocols.import_arguments import expand_imports, parse_import_argument
+from bench.analysis.protocols.import_warnings import ModelFolders, describe_wrong_files, summarize_problems
 from bench.analysis.protocols.imports import (
     ImportedResults,
+    ModelResults,
     SavedResults,
+    assign_results,
     load_saved_results,
     merge_results,
-    parse_import_argument,
     save_results,
 )
 from bench.analysis.protocols.result_files import check_scale, load_results
@@ -19,39 +28,73 @@ from bench.analysis.records.results_folder import RunRecords, read_results_folde
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
-from bench.store.run_info import RunInfo, list_aliases
+from bench.store.run_info import list_aliases
 from bench.store.store import Store
+from metrics.names import find_name
 
 
-def merge_imports(
-    run: RunRecords, stores: Sequence[Store], files: Sequence[str]
-) -> tuple[ImportedResults | None, tuple[str, ...]]:
-    """Add the imported results saved in the folders, if they still match, and the results in `files`.
+def attach_saved_imports(run: RunRecords, store: Store) -> RunRecords:
+    """Return the run of one folder with those of its saved result files that still describe one of its models."""
+    imports = []
+    warnings = []
+    expired: dict[str, list[tuple[SavedResults, str]]] = {}
+    for saved in load_saved_results(store.path):
+        try:
+            owners = assign_results(run.records, _find_current_name(saved.model, run), saved.results)
+        except ConfigError as error:
+            warnings.append(f"Imported results are not shown: {error}.")
+            continue
+        videos = [record for record in run.records if any(record.method == owner.method for owner in owners)]
+        if replaced := _follow_moves(saved, store).find_replaced_video(videos):
+            expired.setdefault(videos[0].title, []).append((saved, replaced))
+        else:
+            imports += [owner._replace(time=saved.time) for owner in owners]
+    for title, files in expired.items():
+        first, replaced = files[0]
+        warnings.append(
+            f"Imported results are not shown: {first.results.file} ({title}) describes an earlier version of "
+            f"{replaced}. Import new results, and delete {join_words([saved.name for saved, _ in files])} from the "
+            "results folder."
+        )
+    return replace(run, imports=tuple(imports), import_warnings=tuple(warnings))
+
+
+def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedResults | None, tuple[str, ...]]:
+    """Add the scores of the run's saved result files, and then of those that the values of `--import` name.
 
     Returns:
         The run with the imported scores, or None if there are none, and warnings on numbers that are not shown as their
         file states them.
+
+    Raises:
+        ConfigError: An argument names no valid result file, or a file that matches no model.
     """
-    saved_files = [_follow_moves(saved, store) for store in stores for saved in load_saved_results(store.path)]
-    if not saved_files and not files:
-        return None, ()
-    info, records = with_long_dynamics(run.info, run.records)  # An import must not replace these scores.
-    merged = ImportedResults(info, records, {})
-    omitted = []
-    for saved in saved_files:
-        try:
-            saved.check_videos(records)
-            merged = merge_results(merged, _find_current_name(saved.model, info), saved.results)
-        except ConfigError as error:
-            omitted.append(f"Imported results are not shown: {error}.")
-    for model, path in map(parse_import_argument, files):
-        merged = merge_results(merged, _find_current_name(model, info), load_results(path))
-    has_matching_file = bool(merged.means)
-    merged = omit_imports_of_longer_files(merged)
-    warnings = tuple(dict.fromkeys(map(without_backticks, (*omitted, *merged.warnings))))
-    if not has_matching_file:
-        return None, warnings
-    return merged, warnings
+    # The latest import counts, in any order of the folders.
+    files: list[ModelResults] = sorted(run.imports, key=lambda file: (file.time, file.results.file))
+    for model, path in map(parse_import_argument, expand_imports(arguments)):
+        files += assign_results(run.records, _find_current_name(model, run), load_results(path))
+    warnings = list(run.import_warnings)
+    merged = None
+    if files:
+        info, records = with_long_dynamics(run.info, run.records)  # An import must not replace these scores.
+        merged = ImportedResults(info, records, {})
+        for file in files:
+            merged = merge_results(merged, file.method, file.results)
+        merged = omit_imports_of_longer_files(merged)
+        warnings += describe_wrong_files([(file.method, file.results) for file in files], _list_model_folders(run))
+        warnings += [*summarize_problems(merged.problems), *merged.warnings]
+    return merged, tuple(dict.fromkeys(map(without_backticks, warnings)))
+
+
+def _list_model_folders(run: RunRecords) -> dict[str, ModelFolders]:
+    """Return the names of each model in its own results folder, and those of the folders that hold its videos."""
+    models = {}
+    for method, records in group_by(run.records, lambda record: record.method).items():
+        _, stored = run.places[records[0].key]
+        parents = {parse_stored_path(record.source).parent.name for record in records}
+        common_parent = parents if len(parents) == 1 else set()  # Other subfolders name prompts or seeds.
+        models[method] = ModelFolders(records[0].title, [stored.method, stored.title, *(common_parent - {""})])
+    return models
 
 
 def _follow_moves(saved: SavedResults, store: Store) -> SavedResults:
@@ -62,30 +105,33 @@ def _follow_moves(saved: SavedResults, store: Store) -> SavedResults:
     return replace(saved, hashes=hashes)
 
 
-def _find_current_name(model: str, info: RunInfo) -> str:
-    """Return the new name of a model that was renamed, and otherwise the given name or title."""
-    return list_aliases(info).get(make_method_name(model), model)
+def _find_current_name(model: str, run: RunRecords) -> str:
+    """Return the method that a name or a title refers to, also after it was renamed. Unknown text stays as it is."""
+    aliases = list_aliases(run.info)
+    titles = {(record.method, record.title) for record in run.records}
+    return aliases.get(make_method_name(model)) or (model and find_name(model, sorted(titles), error=ConfigError))
 
 
-def check_imports(files: Sequence[str], store: Store) -> None:
+def check_imports(arguments: Sequence[str], store: Store) -> None:
     """Raise ConfigError if a file contains no valid results, or if the store cannot save imports."""
-    for row, path in map(parse_import_argument, files):
+    for row, path in map(parse_import_argument, expand_imports(arguments)):
         check_scale(load_results(path), row)
-    if files and store.is_remote:
+    if arguments and store.is_remote:
         raise ConfigError(f"{store} is in object storage, where imports cannot be saved. Pass --import to `report`")
 
 
-def save_imports(files: Sequence[str], store: Store) -> None:
+def save_imports(arguments: Sequence[str], store: Store) -> None:
     """Copy result files of other benchmarks into a results folder.
 
     Raises:
         ConfigError: A file does not match the videos of the run.
     """
-    if not files:
+    if not arguments:
         return
-    run = read_results_folder(store)
-    _, warnings = merge_imports(run, [store], files)
+    run = attach_saved_imports(read_results_folder(store), store)
+    _, warnings = merge_imports(run, arguments)
     for warning in warnings:
         log_message(f"warning: {warning}")
-    for file in files:
-        save_results(file, store.path, run.records)
+    for argument in expand_imports(arguments):
+        model, _ = parse_import_argument(argument)
+        save_results(argument, store.path, run.records, _find_current_name(model, run))

@@ -109,7 +109,12 @@ def _merge_two_runs(first: RunRecords, other: RunRecords, first_label: str, othe
     notes = (*first.notes, *other.notes, *warnings, *_describe_merge(first, other, names, first_label, other_label))
     definitions = {names[row]: other.definitions[row] for row in names if row in other.definitions}
     merged = RunRecords(info, tuple(records.values()), places, notes, definitions={**definitions, **first.definitions})
-    return replace(merged, merge_warnings=(*first.merge_warnings, *warnings))
+    return replace(
+        merged,
+        merge_warnings=(*first.merge_warnings, *warnings),
+        imports=(*first.imports, *(file._replace(method=names[file.method]) for file in other.imports)),
+        import_warnings=(*first.import_warnings, *other.import_warnings),
+    )
 
 
 def _choose_title(

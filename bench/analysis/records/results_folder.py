@@ -16,7 +16,7 @@ from bench._compat.moviegen_format import with_moviegen_format
 from bench._compat.native_formats import with_stated_formats
 from bench._system.console import escape_surrogates, pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.protocols.imports import name_suites
+from bench.analysis.protocols.imports import ModelResults, name_suites
 from bench.analysis.protocols.table_1 import upgrade_table_1
 from bench.analysis.records.setting_titles import RowDefinition, define_rows
 from bench.execution.reference_scoring import drop_outdated_scores
@@ -49,6 +49,8 @@ class RunRecords:
         merge_warnings: The notes on models that were not merged because their files differ.
         hidden: The finished videos that `records` leaves out.
         definitions: The method and the settings of each generated model.
+        imports: The saved result files of other benchmarks, by model. Their scores are not yet in `records`.
+        import_warnings: The notes on imported numbers that are not shown as their file states them.
     """
 
     info: RunInfo
@@ -58,6 +60,8 @@ class RunRecords:
     merge_warnings: tuple[str, ...] = field(default=(), kw_only=True)
     hidden: tuple[HiddenVideo, ...] = field(default=(), kw_only=True)
     definitions: Mapping[str, RowDefinition] = field(default_factory=dict, kw_only=True)
+    imports: tuple[ModelResults, ...] = field(default=(), kw_only=True)
+    import_warnings: tuple[str, ...] = field(default=(), kw_only=True)
 
 
 def read_results_folder(store: Store, *, all_runs: bool = False, hidden_rows: Collection[str] = ()) -> RunRecords:
