@@ -12,7 +12,7 @@ PAPER_FILES = {
     "mawe-scuts-clip.tex": "Table 1, with the paper's three metrics",
     "curves.pdf": "its stability curves, two columns wide",
     "curves-column.pdf": "the same curves, one column wide",
-    "protocol.tex": "your results beside the published table",
+    "protocol.tex": "the protocol's table with your results",
     "paper-table.tex": "the table, with one number per cell",
     "survival.pdf": "how long each model lasts",
     "window-degradation.pdf": "degradation over time",

@@ -1,4 +1,7 @@
-"""Build a report with one block per length, for `report --seconds 30,60` and `--frames`."""
+"""Build a report with one block per length, for `report --seconds 30,60` and `--frames`.
+
+Each length may have its own results folder, so a block of the protocol's table has only the models that belong there.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -7,27 +10,94 @@ from bench._system.console import join_words, muted_messages
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.report import Report, build_full_report
 from bench.analysis.protocols.deviations import DURATION_RTOL
+from bench.analysis.records.imported_lengths import is_nearly_whole
+from bench.analysis.records.selection import select_models
 from bench.analysis.records.sources import Sources
-from bench.analysis.sentences.names import format_range
+from bench.analysis.sentences.names import format_model_list, format_range
 from bench.store.external_videos import stated_rate
+from bench.store.records import Record
 
 
 def add_shorter_lengths(report: Report, sources: Sources, options: ReportOptions) -> Report:
     """Return the report of the longest length with those of the shorter ones. `sources` has the whole videos."""
     if not options.shorter_lengths:
         return report
-    shorter = []
+    block_options = []
     for length in options.shorter_lengths:
         alone = replace(options, seconds=length) if options.frames is None else replace(options, frames=int(length))
-        with muted_messages():  # The tables have notes on the values that a block lacks.
-            block = build_full_report(select_frames(sources, alone), alone)
-        shorter.append(replace(block, length=_name_length(block, alone)))
+        block_options.append(alone)
+    shorter = tuple(_build_block(sources, alone) for alone in block_options)
     longest = _name_length(report, options)
     tables = "The protocol's table and paper-table.tex have" if report.protocol else "paper-table.tex has"
     note = f"Scores and figures without a stated length describe the longest one, {longest}."
     warning = f"{tables} a block per length. {note} So do all CSV files."
+    report = replace(report, length=longest, shorter=shorter, length_note=note, warnings=(*report.warnings, warning))
+    if report.protocol is None:
+        return report
+    return _add_protocol_blocks(report, sources, [*block_options, options], warning)
+
+
+def _build_block(sources: Sources, options: ReportOptions) -> Report:
+    with muted_messages():  # The tables have notes on the values that a block lacks.
+        block = build_full_report(select_frames(sources, options), options)
+    return replace(block, length=_name_length(block, options))
+
+
+def _add_protocol_blocks(report: Report, sources: Sources, options: Sequence[ReportOptions], warning: str) -> Report:
+    """Return the report with separate blocks for the protocol's table, unless every block has every model."""
+    blocks = [*report.shorter, report]
+    methods = [row.method for row in report.rows if row.ok]
+    members = _assign_models(blocks, sources, options)
+    if all(set(block_methods) == set(methods) for block_methods in members):
+        return report
+    selections = [_select_models(sources, block_methods) if block_methods else None for block_methods in members]
+    titles = [dict.fromkeys(record.title for record in selected.records) if selected else {} for selected in selections]
+    own_blocks = []
+    notes = [warning]
+    for index, (block, selected) in enumerate(zip(blocks, selections, strict=True)):
+        if selected is not None:
+            block = _build_block(selected, options[index])
+            own_blocks.append(block)
+        later = dict.fromkeys(title for own in titles[index:] for title in own if title not in titles[index])
+        if later:
+            notes.append(f"{block.length}: no row for {format_model_list([*later])}, whose scores cannot be shortened.")
+    return replace(report, protocol_blocks=tuple(own_blocks), protocol_block_notes=tuple(notes))
+
+
+def _assign_models(blocks: Sequence[Report], sources: Sources, options: Sequence[ReportOptions]) -> list[list[str]]:
+    """Return the methods in each block: those that have values there, unless an earlier block has their whole videos.
+
+    If no video is longer than the previous block, a block repeats it. A model without any value stays in the last one.
+    """
+    finished = [record for record in sources.records if record.status == "ok"]
+    members = []
+    for block, previous in zip(blocks, [None, *options], strict=False):
+        longer = {record.method for record in finished if previous is None or not _ends_within(record, previous)}
+        rows = block.protocol.rows if block.protocol else ()
+        members.append([row.method for row in rows if row.values and (row.method in longer or not longer)])
+    assigned = {method for methods in members for method in methods}
+    members[-1] += dict.fromkeys(record.method for record in finished if record.method not in assigned)
+    return members
+
+
+def _ends_within(record: Record, options: ReportOptions) -> bool:
+    frames = (options.frames or 0) if options.seconds is None else round(options.seconds * stated_rate(record))
+    return is_nearly_whole(frames, record.num_frames)
+
+
+def _select_models(sources: Sources, methods: Sequence[str]) -> Sources:
+    """Keep some models. A title loses the folder's name that told it apart from a model of another block."""
+    info, records = select_models(
+        sources.info, sources.records, ",".join(sorted(methods, key=sources.info.methods.index))
+    )
+    titles = {record.method: record.title for record in records}
+    for record in records:
+        _, stored = sources.places[record.key]
+        has_folder_name = any(record.title == f"{stored.title} ({name})" for name in info.run_names)
+        if has_folder_name and stored.title not in titles.values():
+            titles[record.method] = stored.title
     return replace(
-        report, length=longest, shorter=tuple(shorter), length_note=note, warnings=(*report.warnings, warning)
+        sources, info=info, records=tuple(replace(record, title=titles[record.method]) for record in records)
     )
 
 

@@ -12,15 +12,16 @@ from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.leaderboard.answer import qualify_leaders
 from bench.analysis.leaderboard.protocol_ranking import ProtocolRanking
+from bench.analysis.leaderboard.protocol_warnings import list_protocol_warnings
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import is_time_to_failure
+from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.marks import Ranking, rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import Scorecard
 from bench.analysis.scorecard.verdict import describe_scope
-from bench.analysis.sentences.caveats import MOTION_METRICS, list_skipped_checks, warn_about_scores
 from bench.analysis.sentences.names import format_model_list
-from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
+from bench.analysis.sentences.scope import describe_prompt_count
 from bench.analysis.temporal.windows import VIDEO
 from metrics.api import MetricInfo
 
@@ -53,35 +54,38 @@ def build_protocol_lead(report: Report) -> ProtocolLead | None:
     """Return the opening of a report under a protocol, or None if the report opens with another table."""
     if report.protocol is None or not _leads_with_protocol(report):
         return None
-    metrics = {values.metric for row in report.protocol.rows for values in row.columns.values()}
-    columns = [column for column in report.columns if column.name in metrics]
-    records = report.results.records
-    caveats = [describe_toys(report.rows, columns, records), *warn_about_scores(report.rows, columns, records)]
-    # A column for motion usually exposes frozen videos, but it weighs too little in a total.
-    without_motion = [column for column in columns if column.name not in MOTION_METRICS]
-    caveats += list_skipped_checks(report.rows, without_motion, records, advise=True)
-    warnings = list(dict.fromkeys(filter(None, [*caveats, *report.warnings])))
+    warnings = list_protocol_warnings(report)
     failures = None
     if any(map(is_time_to_failure, report.columns)):
         failures = report.build_scorecard(main_columns=())
         notes = tuple(note for note in failures.all_notes if note not in warnings)
         failures = replace(failures, all_notes=notes)
     shown = {*warnings, *(failures.review_sentences + failures.all_notes if failures else ())}
-    other_notes = (*report.scorecard.review_sentences, *report.scorecard.all_notes)
+    other_notes: tuple[str, ...] = ()
+    if report.protocol.has_videos and not report.protocol_blocks:  # The scorecard has the models of all lengths.
+        other_notes = (*report.scorecard.review_sentences, *report.scorecard.all_notes)
 
-    answer = write_protocol_answer(report)
-    scope = describe_scope(report.with_whole_videos.results)
-    if report.shorter:
-        answer = f"{report.length}: {answer}"
-        scope = describe_prompt_count(report.results)
+    *shorter, longest = report.protocol_reports
+    answer = write_protocol_answer(longest)
     return ProtocolLead(
-        title=f"{report.protocol.protocol.title} ({scope})",
-        answer=answer,
-        shorter_answers=[f"{block.length}: {write_protocol_answer(block)}" for block in report.shorter],
+        title=describe_protocol(report),
+        answer=f"{longest.length}: {answer}" if shorter else answer,
+        shorter_answers=[f"{block.length}: {write_protocol_answer(block)}" for block in shorter],
         warnings=warnings,
         failures=failures,
         further_notes=[note for note in other_notes if note not in shown],
     )
+
+
+def describe_protocol(report: Report) -> str:
+    """Return the title of a report's protocol, with the number of prompts and the length if these are known."""
+    assert report.protocol is not None
+    title = report.protocol.protocol.title
+    *shorter, longest = report.protocol_reports
+    results = longest.with_whole_videos.results
+    if not any(record.num_frames or record.prompt.text for record in results.records):
+        return title
+    return f"{title} ({describe_prompt_count(report.results) if shorter else describe_scope(results)})"
 
 
 def _leads_with_protocol(report: Report) -> bool:
@@ -105,15 +109,25 @@ def write_protocol_answer(report: Report) -> str:
         has_unranked = any(row.unranked for row in ranking.rows.values())
         return f"No overall winner: there {fact}{', not counting unranked models' if has_unranked else ''}."
 
+    has_prompts = all(record.prompt.text for record in report.results.records)
+    if has_prompts and all(row.has_flag(FlagKind.NO_SHARED_PROMPTS) for row in report.rows):
+        return "No overall winner: there is no test, because the models share no prompt."
+
     answer = f"No overall winner: {'no total was tested' if ranking.totals else 'the models have no total'}."
     leaders = _find_marked_leaders(ranking)
     for total in ranking.totals:
         tests = ranking.comparisons[ranking.comparisons["metric"] == total.name]
-        if len(tests):
-            order = rank_models(list(ranking.rows.values()), total, tests)
-            answer = _describe_test(ranking, total, order, tests)
-            leaders = [ranking.rows[method] for method in order.best or order.methods[:1]]
-            break
+        if not len(tests):
+            continue
+        order = rank_models(list(ranking.tested_rows.values()), total, tests)
+        tests = tests[tests["first"].isin(order.methods) & tests["second"].isin(order.methods)]
+        if not len(tests):
+            return f"No overall winner: the models cannot be compared in {total.title}."
+        answer = _describe_test(ranking, total, order, tests)
+        leaders = [ranking.rows[method] for method in order.best or order.methods[:1]]
+        break
+    if not report.results.sources.has_videos:
+        return answer
     return " ".join([answer, *qualify_leaders(leaders, models, report.scorecard.rows, report.results)])
 
 
@@ -128,10 +142,9 @@ def _find_marked_leaders(ranking: ProtocolRanking) -> list[TableRow]:
 
 def _describe_test(ranking: ProtocolRanking, total: MetricInfo, order: Ranking, tests: pd.DataFrame) -> str:
     """Return the sentence on the two best models that share prompts. The best must beat all others to be the winner."""
-    tests = tests[tests["first"].isin(order.methods) & tests["second"].isin(order.methods)]
     oriented = _orient_tests(tests, order.methods)
     test = oriented.iloc[0]
-    best, second = ranking.rows[test["first"]], ranking.rows[test["second"]]
+    best, second = ranking.tested_rows[test["first"]], ranking.tested_rows[test["second"]]
     decimals = max(MIN_DECIMALS, best.decimals[total.name])
     difference = f"{test['difference']:+z.{decimals}f}"
     if not pd.isna(test["low"]):

@@ -3,9 +3,10 @@
 A total is corrected only for the pairs of models, so it changes no test of a metric.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import combinations
+from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -25,6 +26,7 @@ from bench.analysis.leaderboard.protocol_values import (
 from bench.analysis.ranking.mismatches import find_incomparable_metrics
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
+from bench.analysis.sentences.clip_to_clip import find_clip_gaps
 from bench.analysis.sentences.names import format_model_list
 from bench.analysis.stats.intervals import NO_SUMMARY, Array, Summary, summarize
 from bench.analysis.stats.totals import WeightedSum, split_for_paired_test, split_total
@@ -42,6 +44,7 @@ class ProtocolRanking:
         comparisons: The paired tests of these totals. See `bench.analysis.dataframes.comparisons`.
         notes: Why a total has no test, or no rows in the data files.
         data_columns: The totals that the data files list. A metric of the same name takes precedence.
+        tested_rows: `rows` with the totals on the common duration of the videos, which the tests cover.
     """
 
     rows: Mapping[str, TableRow]
@@ -49,6 +52,14 @@ class ProtocolRanking:
     comparisons: pd.DataFrame
     notes: tuple[str, ...]
     data_columns: tuple[MetricInfo, ...]
+    tested_rows: Mapping[str, TableRow]
+
+
+class RankedValues(NamedTuple):
+    """The models' values in a protocol's columns, by method: the means with the totals, and the values per video."""
+
+    means: Mapping[str, Mapping[str, float]]
+    videos: Mapping[str, ModelValues]
 
 
 def rank_protocol(
@@ -57,8 +68,8 @@ def rank_protocol(
     rows: Sequence[TableRow],
     columns: Mapping[str, Column],
     better: Mapping[str, Direction],
-    means: Mapping[str, Mapping[str, float]],
-    values: Mapping[str, ModelValues],
+    shown: RankedValues,
+    tested: RankedValues,
 ) -> ProtocolRanking:
     """Return the ranking of some models.
 
@@ -68,9 +79,10 @@ def rank_protocol(
         rows: The models that have videos.
         columns: The columns that the table shows.
         better: The direction of each column for which it is known.
-        means: The values in the table, including the totals, by method and column.
-        values: The values of the videos, by method.
+        shown: The values in the table, which cover the whole videos.
+        tested: The values on the common duration of the videos.
     """
+    means, values = shown
     sums = {name: expand_column(protocol, name) for name in columns if any(name in row for row in means.values())}
     infos = {name: describe_column(name, columns[name], better.get(name, "neither")) for name in sums}
     totals = [infos[name] for name in sort_totals(protocol, sums)]
@@ -81,21 +93,27 @@ def rank_protocol(
     pairs = {}
     obstacles = {}
     for name, column_sum in sums.items():
-        obstacles[name] = {method: explain_untestable(protocol, column_sum, values[method]) for method in values}
+        obstacles[name] = {
+            method: explain_untestable(protocol, column_sum, values[method])
+            or explain_untestable(protocol, column_sum, tested.videos[method])
+            for method in values
+        }
         testable = [row for row in rows if not obstacles[name][row.method]]
-        aligned = align_values(results, [values[row.method] for row in testable], column_sum.columns)
-        by_method = dict(zip([row.method for row in testable], aligned, strict=True))
+        by_method = _align_models(results, testable, values, column_sum)
         for method, by_column in summaries.items():
             summary = NO_SUMMARY
             if infos[name] in totals and column_sum.formula is not None and method in by_method:
                 summary = _summarize_total(column_sum.formula, by_method[method], prompts)
             by_column[name] = replace(summary, mean=means[method].get(name))
-        competitors = {row.method: by_method[row.method] for row in testable if _competes(row, name)}
-        pairs[name] = _split_pairs(column_sum, competitors, prompts)
+        competitors = [row for row in testable if _competes(row, name)]
+        pairs[name] = _split_pairs(column_sum, _align_models(results, competitors, tested.videos, column_sum), prompts)
     comparisons = compare_values(pairs, prompts)
 
     decimals = {name: columns[name].decimals for name in sums}
     rows = [replace(row, scores=summaries[row.method], decimals=decimals, marks={}) for row in rows]
+    # This follows the tests, so the data files keep them.
+    unequal = [gap for gap in find_clip_gaps(results.sources, protocol) if gap.is_unequal]
+    rows = [_exclude(row, {gap.dimension for gap in unequal if gap.method == row.method}, sums) for row in rows]
     places = [_find_places(rows, info, comparisons, obstacles[name]) for name, info in infos.items()]
     metric_names = {metric.name for metric in results.info.metrics}
     notes = _explain_untested(rows, totals, obstacles)
@@ -106,12 +124,39 @@ def rank_protocol(
     ]
     is_total = comparisons["metric"].isin([total.name for total in totals])
     return ProtocolRanking(
-        rows={row.method: mark_places(row, places) for row in rows},
+        rows={row.method: _mark_row(row, places) for row in rows},
         totals=tuple(totals),
         comparisons=comparisons[is_total & (comparisons["prompts"] > 0)],
         notes=tuple(notes),
         data_columns=tuple(total for total in totals if total.name not in metric_names),
+        tested_rows={row.method: _with_means(row, tested.means[row.method]) for row in rows},
     )
+
+
+def _align_models(
+    results: Results, rows: Sequence[TableRow], values: Mapping[str, ModelValues], column_sum: ColumnSum
+) -> dict[str, Array]:
+    """Return the terms of a column or total as [columns, videos], by method."""
+    methods = [row.method for row in rows]
+    aligned = align_values(results, [values[method] for method in methods], column_sum.columns)
+    return dict(zip(methods, aligned, strict=True))
+
+
+def _with_means(row: TableRow, means: Mapping[str, float]) -> TableRow:
+    return replace(row, scores={name: replace(summary, mean=means.get(name)) for name, summary in row.scores.items()})
+
+
+def _mark_row(row: TableRow, places: Sequence[Places]) -> TableRow:
+    """Return a row with its marks. The second of two models is not marked."""
+    marks = mark_places(row, places).marks
+    with_third = {column.column.name for column in places if len(column.losses) > 2}
+    return replace(row, marks={name: mark for name, mark in marks.items() if mark == "best" or name in with_third})
+
+
+def _exclude(row: TableRow, columns: Collection[str], sums: Mapping[str, ColumnSum]) -> TableRow:
+    """Return a row that is also not compared in some columns, nor in their totals."""
+    affected = {name for name, column_sum in sums.items() if any(term in columns for term in column_sum.columns)}
+    return replace(row, incomparable=row.incomparable | affected)
 
 
 def sort_totals(protocol: Protocol, columns: Mapping[str, object]) -> list[str]:
@@ -140,8 +185,7 @@ def _flag_incomparable(
             is_measured_speed = bool(protocol.columns[name].speed) and not column.is_imported
             if not by_metric.is_comparable(column.metric) or (is_measured_speed and not has_one_hardware):
                 excluded.add(name)
-        incomparable = frozenset(name for name, column_sum in sums.items() if excluded.intersection(column_sum.columns))
-        flagged.append(replace(row, incomparable=incomparable, has_other_duration=False))
+        flagged.append(_exclude(replace(row, incomparable=frozenset(), has_other_duration=False), excluded, sums))
     return flagged
 
 

@@ -6,13 +6,14 @@ Example:
     (78.1, '98 of 128 prompts')
 """
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+import math
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
-from msgspec.structs import replace
+from msgspec import structs
 
 from bench._system.console import count_noun
-from bench.analysis.leaderboard.protocol_ranking import ProtocolRanking, rank_protocol
+from bench.analysis.leaderboard.protocol_ranking import ProtocolRanking, RankedValues, rank_protocol
 from bench.analysis.leaderboard.protocol_values import (
     ColumnValues,
     Direction,
@@ -27,15 +28,19 @@ from bench.analysis.protocols.imports import ImportedResults
 from bench.analysis.protocols.result_files import MAX_RATING
 from bench.analysis.protocols.suites import VBENCH_I2V, get_suite
 from bench.analysis.protocols.table_1 import is_table_1
+from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
+from bench.analysis.titles import list_column_titles
 from bench.config.profile import load_profile
-from bench.config.protocol import Column, Protocol, get_protocol, is_same_table, read_protocol
-from bench.store.run_info import settings_of_runs
+from bench.config.protocol import Column, Protocol, VideoRequirements, get_protocol, is_same_table, read_protocol
+from bench.errors import ConfigError
+from bench.store.run_info import RunInfo, settings_of_runs
 from metrics.aggregation.totals import totals
 from metrics.motion.mawe_formulas import Formula
+from metrics.names import find_name
 from metrics.vbench.totals import QUALITY
 
 MEASURED = "measured"
@@ -87,6 +92,7 @@ class ProtocolTable:
         ranking: The marks of the measured models, and the tests of the totals. None for StreamingT2V's Table 1, which
             the report ranks by itself.
         has_chosen_columns: Whether the user chose the columns.
+        has_videos: False if only result files were read.
     """
 
     protocol: Protocol
@@ -96,15 +102,19 @@ class ProtocolTable:
     deviations: tuple[str, ...]
     ranking: ProtocolRanking | None = None
     has_chosen_columns: bool = False
+    has_videos: bool = True
 
     @property
     def caveats(self) -> tuple[str, ...]:
-        """A sentence on why the measured models are not comparable with the published ones. Empty if they are."""
+        """A sentence on how the measured models deviate from the protocol. Empty if they do not."""
         if not self.deviations:
             return ()
         first, *others = self.deviations
         suffix = f", and {count_noun(len(others), 'more difference')}" if others else ""
-        return (f"Not comparable with the published results of {self.protocol.title}: {first}{suffix}.",)
+        verdict = (
+            "Not comparable with the published results of" if self.protocol.published else "Differs from the protocol"
+        )
+        return (f"{verdict} {self.protocol.title}: {first}{suffix}.",)
 
     @property
     def lines(self) -> list[ProtocolRow]:
@@ -138,7 +148,11 @@ def _implies_protocol(imported: ImportedResults) -> bool:
 
 
 def protocol_table(
-    protocol: Protocol, results: Results, rows: Sequence[TableRow], column_titles: Mapping[str, str]
+    protocol: Protocol,
+    results: Results,
+    rows: Sequence[TableRow],
+    column_titles: Mapping[str, str],
+    common: Results | None = None,
 ) -> ProtocolTable:
     """Build the table of a protocol.
 
@@ -147,13 +161,18 @@ def protocol_table(
         results: The results of the run, with all its metrics.
         rows: The measured models, in order. Those without videos are left out.
         column_titles: The titles of the columns to show, by name. Empty for all columns that have a value.
+        common: The results on the common duration of the videos, which the tests cover. Defaults to `results`.
     """
+    has_videos = results.sources.has_videos
     finished_rows = [row for row in rows if row.ok]
+    if not has_videos and all(row.has_flag(FlagKind.NO_SHARED_PROMPTS) for row in finished_rows):
+        finished_rows = [replace(row, flags=()) for row in finished_rows]  # The answer says so, once.
+    required = protocol if has_videos else _keep_sample_requirement(protocol)
     measured = tuple(protocol_row(protocol, results, row) for row in finished_rows)
     titles_by_deviation: dict[str, list[str]] = {}
     for row, measured_row in zip(finished_rows, measured, strict=True):
         records = results.finished(row.method)
-        for deviation in find_deviations(protocol, results.info, records, measured_row.values, measured_row.imported):
+        for deviation in find_deviations(required, results.info, records, measured_row.values, measured_row.imported):
             titles_by_deviation.setdefault(deviation, []).append(row.title)
     deviations = []
     for deviation, titles in titles_by_deviation.items():
@@ -163,10 +182,47 @@ def protocol_table(
     better = find_directions(protocol, results.info.metrics)
     ranking = None
     if not is_table_1(protocol):
-        means = {row.method: row.values for row in measured}
-        values = {row.method: row.columns for row in measured}
-        ranking = rank_protocol(protocol, results, finished_rows, columns, better, means, values)
-    return ProtocolTable(protocol, columns, better, measured, tuple(deviations), ranking, bool(column_titles))
+        tested = measured
+        if common is not None and common is not results:
+            tested = tuple(protocol_row(protocol, common, row) for row in finished_rows)
+        shown, compared = _collect_values(measured), _collect_values(tested)
+        ranking = rank_protocol(protocol, results, finished_rows, columns, better, shown, compared)
+    table = ProtocolTable(protocol, columns, better, measured, tuple(deviations), ranking)
+    return replace(table, has_chosen_columns=bool(column_titles), has_videos=has_videos)
+
+
+def _keep_sample_requirement(protocol: Protocol) -> Protocol:
+    """Return a protocol that asks only for what file names can show. They may shorten a prompt, or only number it."""
+    return replace(protocol, asked=VideoRequirements(per_prompt=protocol.asked.per_prompt), published=())
+
+
+def _collect_values(rows: Sequence[ProtocolRow]) -> RankedValues:
+    return RankedValues({row.method: row.values for row in rows}, {row.method: row.columns for row in rows})
+
+
+def find_protocol_column(protocol: Protocol | None, info: RunInfo, text: str) -> str:
+    """Return the protocol's column or total with a name or title, or "". A metric of the run takes precedence."""
+    if protocol is None or not text:
+        return ""
+    if find_name(text, list_column_titles(info), error=ConfigError) in {metric.name for metric in info.metrics}:
+        return ""
+    name = find_name(text, [(name, column.title) for name, column in protocol.columns.items()], error=ConfigError)
+    return name if name in protocol.columns else ""
+
+
+def sort_by_column(table: ProtocolTable, column: str) -> ProtocolTable:
+    """Return a table with the best value of a column first. Models without a value come last."""
+    sign = 1 if table.better.get(column) == "lower" else -1
+    rows = sorted(table.rows, key=lambda row: sign * row.values[column] if column in row.values else math.inf)
+    return replace(table, rows=tuple(rows))
+
+
+def keep_named_totals(table: ProtocolTable, names: Collection[str]) -> ProtocolTable:
+    """Return a table that adds only these totals to the data files."""
+    if table.ranking is None:
+        return table
+    named = tuple(total for total in table.ranking.data_columns if total.name in names)
+    return replace(table, ranking=replace(table.ranking, data_columns=named))
 
 
 def _select_columns(
@@ -182,7 +238,7 @@ def _select_columns(
     selected = {}
     for name, title in column_titles.items():
         if name in filled:
-            selected[name] = replace(protocol.columns[name], title=title)
+            selected[name] = structs.replace(protocol.columns[name], title=title)
     if selected:
         return selected
     return {name: column for name, column in protocol.columns.items() if name in filled}

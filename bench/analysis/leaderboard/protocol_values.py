@@ -13,9 +13,9 @@ from bench._system.console import join_words
 from bench.analysis.broken import penalize_broken
 from bench.analysis.dataframes.comparisons import prompt_codes
 from bench.analysis.protocols.deviations import has_dimension_tags
-from bench.analysis.protocols.imports import MEAN_TOLERANCE, ImportedResults, is_imported, is_measured
-from bench.analysis.protocols.result_files import MAX_RATING, get_video_scale
-from bench.analysis.protocols.suites import OTHER_SUITES, get_suite
+from bench.analysis.protocols.imports import ImportedResults, is_imported, is_measured
+from bench.analysis.protocols.result_files import LAST_FRAME, MAX_RATING, MEAN_TOLERANCE, get_video_scale
+from bench.analysis.protocols.suites import HELIOS, OTHER_SUITES, VBENCH, get_suite
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import Array
 from bench.analysis.stats.totals import WeightedSum
@@ -40,13 +40,25 @@ class ColumnValues:
         mean: The value in the table. An imported column has the mean that its file states.
         by_video: The value of each video, by the index of its record. Empty for a rating or a speed.
         metric: The name under which the records store these values.
-        is_imported: Whether the values were imported instead of measured.
+        suite: The tool that computed the values, or "" if they were measured here.
+        num_unmatched: The number of further videos in an imported mean, which match no record.
     """
 
     mean: float
     by_video: Mapping[int, float] = field(default_factory=dict)
     metric: str = ""
-    is_imported: bool = False
+    suite: str = ""
+    num_unmatched: int = 0
+
+    @property
+    def is_imported(self) -> bool:
+        """True if the values were imported instead of measured."""
+        return bool(self.suite)
+
+    @property
+    def num_videos(self) -> int:
+        """The number of videos in the mean, or 0 if it is unknown."""
+        return len(self.by_video) + self.num_unmatched
 
 
 ModelValues = Mapping[str, ColumnValues]
@@ -55,20 +67,33 @@ ModelValues = Mapping[str, ColumnValues]
 
 def read_model_values(protocol: Protocol, results: Results, method: str) -> dict[str, ColumnValues]:
     """Return a model's values without its measured speeds. Imports fill the columns that were not measured."""
-    stated_means = _scale_imported_means(protocol, results.sources.imported, method)
-    finished = results.finished(method)
-    values = {}
-    for name, column in protocol.columns.items():
-        videos = select_videos(results, method, name if protocol.own_prompts else "")
-        found = _read_column(results, column, without_other_suites(results, videos, column.metric))
-        if found is None or not any(is_measured(record.scores.get(column.metric)) for record in finished):
-            imported = _read_import(protocol, results, method, name, stated_means.get(name))
-            if imported and found and name not in stated_means and imported.metric == found.metric:
-                imported = replace(found, is_imported=True)  # A bundle's column keeps its digits in protocol.csv.
-            found = imported or found
-        if found is not None:
-            values[name] = found
-    return values
+    values = {name: _read_values(protocol, results, method, name) for name in protocol.columns}
+    return {name: column for name, column in values.items() if column is not None}
+
+
+def _read_values(protocol: Protocol, results: Results, method: str, name: str) -> ColumnValues | None:
+    """Return a model's values in one column: measured, or else from a result file, or else from a bundle."""
+    column = protocol.columns[name]
+    videos = select_videos(results, method, name if protocol.own_prompts else "")
+    scored = _read_column(results, column, without_other_suites(results, videos, column.metric))
+    scores = [record.scores.get(column.metric) for record in results.finished(method)]
+    if scored is not None and any(map(is_measured, scores)):
+        return scored
+
+    imported = _read_imported_videos(protocol, results, method, name)
+    stated = _read_stated_mean(protocol, results.sources.imported, method, name)
+    if stated is not None and imported is not None:
+        return replace(imported, mean=stated.mean, num_unmatched=stated.num_unmatched)
+    if stated is not None:
+        return stated
+
+    is_other_dimension = imported is not None and imported.metric != name and imported.metric in protocol.columns
+    if imported is None or is_other_dimension:
+        return scored
+    has_last_frames = any(score is not None and LAST_FRAME in score.parts for score in scores)
+    if scored is not None and scored.metric == imported.metric and not has_last_frames:
+        return replace(scored, suite=imported.suite)  # This keeps the column's digits in protocol.csv.
+    return imported
 
 
 def _read_column(results: Results, column: Column, videos: Sequence[int]) -> ColumnValues | None:
@@ -121,22 +146,22 @@ def _replace_with_part(scores: pd.DataFrame, results: Results, column: Column) -
     return penalize_broken(scores.assign(value=values), results.records, results.info.metrics)
 
 
-def _read_import(
-    protocol: Protocol, results: Results, method: str, name: str, stated_mean: float | None
-) -> ColumnValues | None:
-    """Return a model's imported values in a column, or None. A bundle has those of the videos, but no stated mean."""
-    if name in DIMENSIONS and protocol.full != MAX_RATING:
-        for metric in (name, protocol.columns[name].metric):  # The second applies if another model was measured.
-            by_video = {}
-            for index in without_other_suites(results, select_videos(results, method, ""), metric):
-                score = results.records[index].scores.get(metric)
-                if score is not None and score.value is not None and is_imported(score):
-                    by_video[index] = protocol.full * score.value / get_video_scale(name)
-            is_other_dimension = metric != name and metric in protocol.columns and stated_mean is None
-            if by_video and not is_other_dimension:
-                mean = fmean(by_video.values()) if stated_mean is None else stated_mean
-                return ColumnValues(mean, by_video, metric, is_imported=True)
-    return None if stated_mean is None else ColumnValues(stated_mean, is_imported=True)
+def _read_imported_videos(protocol: Protocol, results: Results, method: str, name: str) -> ColumnValues | None:
+    """Return the imported values of a model's videos in a column, or None."""
+    if name not in DIMENSIONS or protocol.full == MAX_RATING:
+        return None
+    for metric in (name, protocol.columns[name].metric):  # The second applies if another model was measured.
+        by_video = {}
+        suite = ""
+        for index in without_other_suites(results, select_videos(results, method, ""), metric):
+            score = results.records[index].scores.get(metric)
+            if score is not None and score.value is not None and is_imported(score):
+                value = float(score.parts.get(LAST_FRAME) or score.value)
+                by_video[index] = protocol.full * value / get_video_scale(name)
+                suite = get_suite(score)
+        if by_video:
+            return ColumnValues(fmean(by_video.values()), by_video, metric, suite)
+    return None
 
 
 def get_import_scale(protocol: Protocol, imported: ImportedResults) -> float:
@@ -148,14 +173,18 @@ def get_import_scale(protocol: Protocol, imported: ImportedResults) -> float:
     return protocol.full / imported.full
 
 
-def _scale_imported_means(protocol: Protocol, imported: ImportedResults | None, method: str) -> dict[str, float]:
-    """Return a model's imported means on the scale of a protocol. Empty if they do not fit that scale."""
-    if imported is None or not imported.full:
-        return {}
+def _read_stated_mean(
+    protocol: Protocol, imported: ImportedResults | None, method: str, name: str
+) -> ColumnValues | None:
+    """Return the mean that a model's result files state, or None if there is none on the protocol's scale."""
+    if imported is None or not imported.full or name not in imported.means.get(method, {}):
+        return None
     scale = get_import_scale(protocol, imported)
     if not scale:
-        return {}
-    return {name: scale * mean for name, mean in imported.means.get(method, {}).items()}
+        return None
+    suite = HELIOS if imported.full == MAX_RATING else imported.suites.get((method, name), VBENCH)
+    num_unmatched = len(imported.unmatched_gaps.get((method, name), ()))
+    return ColumnValues(scale * imported.means[method][name], suite=suite, num_unmatched=num_unmatched)
 
 
 def select_videos(results: Results, method: str, dimension: str) -> list[int]:
@@ -210,7 +239,7 @@ def expand_column(protocol: Protocol, name: str) -> ColumnSum:
     if name not in terms:
         return ColumnSum(columns, WeightedSum(np.ones(1), 0.0))
 
-    def evaluate(unit_column: str) -> float:
+    def evaluate(unit_column: str) -> float:  # The total is linear, so a single column at 1 reveals its weight.
         means = {column: float(column == unit_column) for column in columns}
         return totals(means, protocol.totals)[name].value or 0.0
 

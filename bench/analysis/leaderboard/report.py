@@ -33,7 +33,14 @@ from bench.analysis.leaderboard.options import (
     requests_appendix_formula,
 )
 from bench.analysis.leaderboard.printed_marks import match_marks_and_digits
-from bench.analysis.leaderboard.protocol_table import ProtocolTable, find_protocol, protocol_table
+from bench.analysis.leaderboard.protocol_table import (
+    ProtocolTable,
+    find_protocol,
+    find_protocol_column,
+    keep_named_totals,
+    protocol_table,
+    sort_by_column,
+)
 from bench.analysis.leaderboard.stability_curves import select_curve_rows
 from bench.analysis.leaderboard.table_1 import Table1, build_table_1
 from bench.analysis.metric_names import (
@@ -53,6 +60,7 @@ from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods, table_
 from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
 from bench.analysis.records.common_duration import describe_uncut, keep_common_duration
 from bench.analysis.records.formula_scores import with_formula_scores
+from bench.analysis.records.imported_lengths import mention_imports
 from bench.analysis.records.plugins import describe_changed_directions, load_report_catalog
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
@@ -63,6 +71,7 @@ from bench.analysis.scorecard.build import build_scorecard
 from bench.analysis.scorecard.card import Scorecard
 from bench.analysis.scorecard.review import ReviewSummary, summarize_review
 from bench.analysis.sentences.caveats import warn_about_scores, write_caveats
+from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
 from bench.analysis.sentences.detector import (
     describe_accuracy_by_length,
     describe_checks,
@@ -129,6 +138,8 @@ class Report:
         length: The title of this report's block if there are several lengths, such as "60 s". Otherwise empty.
         shorter: The reports of the shorter lengths, in ascending order. See `bench.analysis.leaderboard.lengths`.
         length_note: The sentence for a caption that names the length, if there are shorter ones.
+        protocol_blocks: The reports behind the blocks of the protocol's table, if these have different models.
+        protocol_block_notes: The sentences on such blocks.
         original: The report that this one only reorders or retitles. Both share its scorecard and its Table 1.
         event_cache: `model_events` by results and models. Copies of a report share it, because pooling is slow.
     """
@@ -154,6 +165,8 @@ class Report:
     length: str = ""
     shorter: tuple[Report, ...] = field(default=(), repr=False)
     length_note: str = ""
+    protocol_blocks: tuple[Report, ...] = field(default=(), repr=False)
+    protocol_block_notes: tuple[str, ...] = ()
     original: Report | None = field(default=None, repr=False)
     event_cache: dict[tuple[Results, frozenset[str]], list[ModelEvent]] = field(default_factory=dict, repr=False)
 
@@ -166,6 +179,11 @@ class Report:
     def blocks(self) -> dict[str, Report]:
         """The report of each length by its title, the shortest first. A single length has an empty title."""
         return {report.length: report for report in (*self.shorter, self)}
+
+    @property
+    def protocol_reports(self) -> tuple[Report, ...]:
+        """The report behind each block of the protocol's table, the shortest first."""
+        return self.protocol_blocks or (*self.shorter, self)
 
     def hides(self, metric: str) -> bool:
         """Return whether a metric is one of `hidden_formulas`, which get no figures of their own."""
@@ -223,7 +241,8 @@ class Report:
     @property
     def shortening_note(self) -> str:
         """The sentence for a caption if videos were shortened, whether by an option or to their common duration."""
-        shortening = self.duration_note or describe_shortening(self.rows, self.results.records)
+        records = self.results.records
+        shortening = self.duration_note or mention_imports(describe_shortening(self.rows, records), records)
         return f"{shortening} {self.length_note}".strip()
 
     @cached_property
@@ -577,7 +596,8 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
             info = replace(info, metrics=(*info.metrics, *(metric for metric in formulas if metric.name not in named)))
         results = Results(replace(all_results.sources, info=info), classes, method_infos)
     reading = options.drift or options.scale or VIDEO
-    sort = find_sort_name(options.sort, results, reading)
+    sort_column = find_protocol_column(protocol, all_results.info, options.sort)
+    sort = "" if sort_column else find_sort_name(options.sort, results, reading)
     report = build_short_report(results, reading, sort, all_results=all_results, named=named)
     report = _apply_user_order(report, options)
     report = set_variants_apart(report, find_variants(catalog), are_chosen=bool(options.methods))
@@ -587,10 +607,12 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
 
     outdated = tuple(describe_outdated_scores(results.records))
     warnings = (*describe_mixed_weights(sources.info, sources.records), *(note.full_text for note in outdated))
-    published = None
+    warnings = (*describe_clip_gaps(find_clip_gaps(sources, protocol)), *warnings)
     if protocol is not None:
-        published = protocol_table(protocol, whole_results, report.rows, column_titles)
-        warnings = (*published.caveats, *warnings)
+        table = protocol_table(protocol, whole_results, report.rows, column_titles, all_results)
+        table = keep_named_totals(table, column_titles) if options.metrics else table
+        report = _sort_by_column(report, table, sort_column) if sort_column else replace(report, protocol=table)
+        warnings = (*table.caveats, *warnings)
     setting_notes = (*describe_inherited_settings(sources), *describe_joined_clips(common.sources))
     warnings = (*describe_identical_models(sources), *setting_notes, *sources.hidden_notes, *warnings)
     remarks = [
@@ -602,7 +624,15 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
         remarks.append(Note(NoteKind.WHOLE_VIDEOS, describe_uncut([metric]), metrics=(metric.name,)))
     footnotes = (*report.footnotes, *outdated, *select_notes(remarks, report.columns))
     review = summarize_review(results, report.rows)
-    return replace(report, protocol=published, footnotes=footnotes, warnings=warnings, review=review)
+    return replace(report, footnotes=footnotes, warnings=warnings, review=review)
+
+
+def _sort_by_column(report: Report, table: ProtocolTable, column: str) -> Report:
+    """Return a report with a protocol's table, in which all tables start with the best value in one of its columns."""
+    table = sort_by_column(table, column)
+    places = {row.method: place for place, row in enumerate(table.rows)}
+    rows = sorted(report.rows, key=lambda row: (BLOCKS.index(row.block), places.get(row.method, len(places))))
+    return replace(report, protocol=table, rows=tuple(rows), has_row_order=True)
 
 
 def _apply_user_order(report: Report, options: ReportOptions) -> Report:

@@ -13,6 +13,7 @@ from bench._system.console import join_words, log_message, pluralize
 from bench.analysis.broken import name_video
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.first_frames import MIN_FRAMES, count_frames, list_rates, shorten_sources
+from bench.analysis.records.imported_lengths import mention_imports
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import cap_time_to_failure, with_time_to_failure
 from bench.analysis.titles import display_title
@@ -52,10 +53,11 @@ def keep_common_duration(sources: Sources, classes: Mapping[str, type[Any]]) -> 
         classes: The metric classes by name.
     """
     sources = with_time_to_failure(sources)
-    limits = find_common_lengths(sources.records)
+    limits = find_common_lengths(sources.records) if sources.has_videos else {}
     if not limits:
         return CommonDuration(sources)
-    return _cut_videos(sources, limits, classes, _describe_cut(_list_finished(sources.records)))
+    note = mention_imports(_describe_cut(_list_finished(sources.records)), sources.records)
+    return _cut_videos(sources, limits, classes, note)
 
 
 def find_common_lengths(records: Sequence[Record]) -> dict[str, int]:

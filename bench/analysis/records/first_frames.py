@@ -13,8 +13,8 @@ from typing import Any
 from bench._system.console import join_words, log_message
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY
-from bench.analysis.protocols.imports import ImportedResults
-from bench.analysis.records.imported_lengths import omit_imports
+from bench.analysis.protocols.imports import ImportedResults, is_imported
+from bench.analysis.records.imported_lengths import is_nearly_whole, mention_imports, omit_imports
 from bench.analysis.records.sources import Sources
 from bench.analysis.temporal import switch_scores
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE_LONG
@@ -125,11 +125,13 @@ def _shorten_with_notes(
     longer = [record for record in sources.records if record.num_frames > limits.get(record.key, record.num_frames)]
     if not longer:
         return sources
-    sources = _without_imports(sources, {record.method for record in longer})
+    clearly_longer = [record for record in longer if not is_nearly_whole(limits[record.key], record.num_frames)]
+    sources = _without_imports(sources, {record.method for record in clearly_longer})
     errors: list[PluginError] = []
     shortened = shorten_sources(sources, limits, classes, errors)
     if errors:
         raise errors[0]
+    shortened = replace(shortened, records=tuple(map(_restore_imports, sources.records, shortened.records)))
     lost_metrics: set[str] = set()
     for record in shortened.records:
         reason = NOT_DERIVABLE.format(record.num_frames)
@@ -142,15 +144,22 @@ def _shorten_with_notes(
     else:
         option = "--frames N"
         explanation = f", where N is the number of frames in {extent} of a video"
-    notes = [
+    coverage = (
         f"The scores of longer videos cover their first {extent}, and come from the stored series. A metric "
         f"that looks ahead can differ slightly from `score {option}`. Costs cover the whole videos."
-    ]
+    )
+    notes = [mention_imports(coverage, shortened.records)]
     metrics = shortened.info.metrics
     lost_titles = [without_backticks(display_title(metric)) for metric in metrics if metric.name in lost_metrics]
     if lost_titles:
         notes.append(f"For {join_words(lost_titles)}, score the videos again with `{option}`{explanation}.")
     return replace(shortened, notes=(*sources.notes, *notes))
+
+
+def _restore_imports(whole: Record, shortened: Record) -> Record:
+    """Return a shortened record with the imported scores that its model has kept. They have no series to cut."""
+    imported = {name: score for name, score in whole.scores.items() if is_imported(score)}
+    return replace(shortened, scores={**shortened.scores, **imported})
 
 
 def _without_imports(sources: Sources, methods: Collection[str]) -> Sources:

@@ -1,6 +1,7 @@
 """Leave out the imported scores of models whose videos are shortened, because an import measured the whole files.
 
-`--frames` and `--seconds` shorten videos. The lengths at the time of scoring count.
+`--frames` and `--seconds` shorten videos. The lengths at the time of scoring count. `report` tolerates a tiny cut,
+because video autoencoders give 4n + 1 frames, so that 30 s at 16 fps are often 481 frames.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -13,6 +14,22 @@ from bench.store.external_videos import truncation_flag
 from bench.store.records import Record
 
 OTHER_LENGTH = "the imported score covers the whole video"
+
+COVERS_WHOLE_VIDEOS = "Imported scores cover the whole videos."
+
+MAX_CUT_FRACTION = 0.02
+"""An import stays if `report` cuts at most this fraction of a video, or one frame."""
+
+
+def is_nearly_whole(kept_frames: float, num_frames: int) -> bool:
+    """Return whether the beginning of a video can stand for all of it."""
+    return num_frames - kept_frames <= max(1, MAX_CUT_FRACTION * num_frames)
+
+
+def mention_imports(shortening: str, records: Sequence[Record]) -> str:
+    """Complete a sentence on shortened videos, if any video has an imported score."""
+    has_imports = any(is_imported(score) for record in records for score in record.scores.values())
+    return f"{shortening} {COVERS_WHOLE_VIDEOS}" if shortening and has_imports else shortening
 
 
 def omit_imports(imported: ImportedResults, shortened: Collection[str]) -> ImportedResults:

@@ -56,6 +56,7 @@ from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.totals import Totals, compare_totals, find_totals
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
+from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
 from bench.analysis.sentences.detector import warn_about_bars
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
@@ -441,6 +442,7 @@ def assemble_comparison(
     table = pd.DataFrame([comparison.to_row() for comparison in comparisons]).astype({"prompts_needed": "Int64"})
     table["failures"] = [list(comparison.failures) for comparison in comparisons]
     scope_notes = (*describe_unpaired_broken_videos(results), *results.sources.hidden_notes)
+    scope_notes += tuple(describe_clip_gaps(find_clip_gaps(results.sources, find_totals(results).protocol)))
     bars_note = warn_about_bars([video for pair in pairs for video in pair])
     all_notes = (bars_note, *results.sources.notes, *results.notes, *notes, *scope_notes)
     return VersionComparison(

@@ -11,7 +11,8 @@ Example:
     Ours         –      97.10                …
 """
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -20,10 +21,13 @@ import pandas as pd
 from bench._system.console import count_noun, join_words
 from bench._system.containers import group_by
 from bench.analysis.leaderboard.lengths import merge_sentences
-from bench.analysis.leaderboard.protocol_answer import write_protocol_answer
+from bench.analysis.leaderboard.protocol_answer import describe_protocol, write_protocol_answer
 from bench.analysis.leaderboard.protocol_table import MEASURED, ProtocolRow, ProtocolTable
+from bench.analysis.leaderboard.protocol_values import expand_column
+from bench.analysis.leaderboard.protocol_warnings import list_protocol_warnings
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import MAWE
+from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.scorecard.card import NO_VALUE
 from bench.analysis.sentences.footnotes import LEGEND, NOT_COMPARED
 from bench.analysis.sentences.names import format_model_list
@@ -36,12 +40,22 @@ from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
 from bench.reporting.templates import load_markdown_template
 from bench.reporting.terminal.screen import PIPE, Screen
 from metrics.motion.mawe_formulas import get_formula_by_mode
+from metrics.vbench.totals import LONG, QUALITY
 
 MAX_TERMINAL_COLUMNS = 7
 """Maximum number of score columns beside the published results in a terminal. The files have all columns."""
 
 IMPORTED_MARK = "‡"
-"""The mark on a value that was imported rather than measured in this run. A wholly imported row has it on its name."""
+"""The mark on an imported value beside measured ones. A wholly imported row has it on its name."""
+
+OWN_ROWS = "This work"
+"""The heading of this run's rows below the published ones."""
+
+INTERVAL = re.compile(r"\[[+−]")
+"""The start of a confidence interval in a typeset sentence."""
+
+SMALL_P_VALUE = re.compile(r"p = [\d.]+e-\d+")
+"""A p-value that Python writes with an exponent, which it does below 0.0001."""
 
 LATEX_MARKS = {"best": r"\textbf{{{}}}", "second": r"\underline{{{}}}"}
 
@@ -61,6 +75,11 @@ class Line(NamedTuple):
     cells: dict[str, Cell]
     row: ProtocolRow
 
+    @property
+    def source(self) -> str:
+        """The origin of the row's values."""
+        return "imported" if self.row.is_wholly_imported else self.row.source
+
 
 @dataclass(frozen=True)
 class ProtocolLayout:
@@ -74,6 +93,8 @@ class ProtocolLayout:
         legend: The sentences on imported values, and on models and totals that are not compared.
         remarks: `legend`, followed by the protocol's own notes.
         deviations: The deviations from the protocol.
+        warnings: See `list_protocol_warnings`.
+        omits_published: Whether the user has selected the models, and none of the published ones.
     """
 
     table: ProtocolTable
@@ -83,6 +104,18 @@ class ProtocolLayout:
     legend: list[str]
     remarks: list[str]
     deviations: list[str]
+    warnings: list[str]
+    omits_published: bool = False
+
+    def for_paper(self) -> "ProtocolLayout":
+        """Return the layout of `protocol.tex` and `protocol.md`, which have only the selected rows."""
+        if not self.omits_published:
+            return self
+        columns = {name: self.table.columns[name] for name in self.measured_headers or self.headers}
+        blocks = {}
+        for length, lines in self.blocks.items():
+            blocks[length] = [line._replace(cells={name: line.cells[name] for name in columns}) for line in lines]
+        return replace(self, table=replace(self.table, columns=columns), published=[], blocks=blocks)
 
     @property
     def headers(self) -> dict[str, str]:
@@ -119,7 +152,8 @@ class ProtocolLayout:
         if "second" in marks:
             words += f" and {second.format('second-best')}"
         scope = " at each length" if len(self.blocks) > 1 else ""
-        return f"{words} measured value{scope}; these marks are not tests."
+        owner = f" of {OWN_ROWS.lower()}" if self.published and not self.omits_published else ""
+        return f"{words} value{owner}{scope}; these marks are not tests."
 
 
 def lay_out_protocol(report: Report) -> ProtocolLayout | None:
@@ -134,39 +168,54 @@ def lay_out_protocol(report: Report) -> ProtocolLayout | None:
         columns = {name: columns[name] for name in report.protocol.protocol.columns if name in columns}
     longest = replace(report.protocol, columns=columns)
 
+    marks_imports = _has_measured_values(list(tables.values()))
     blocks = {}
     for length, table in tables.items():
-        blocks[length] = [_format_line(replace(table, columns=columns), row) for row in table.rows]
-    legend = merge_sentences({length: list(_list_legend(table, longest)) for length, table in tables.items()})
+        blocks[length] = [_format_line(replace(table, columns=columns), row, marks_imports) for row in table.rows]
+    by_length = {length: list(_list_legend(table, longest, marks_imports)) for length, table in tables.items()}
+    legend = merge_sentences(by_length)
+    answers = [write_protocol_answer(block) for block in report.protocol_reports]
     return ProtocolLayout(
         table=longest,
         published=[_format_line(longest, row) for row in longest.lines if row.source != MEASURED],
         blocks=blocks,
-        answers={length: write_protocol_answer(block) for length, block in report.blocks.items()},
+        answers=dict(zip(tables, answers, strict=True)),
         legend=legend,
         remarks=[*legend, *_list_protocol_notes(longest)],
         deviations=merge_sentences({length: table.deviations for length, table in tables.items()}),
+        warnings=list_protocol_warnings(report),
+        omits_published=report.results.sources.omits_published,
     )
 
 
 def _get_tables(report: Report) -> dict[str, ProtocolTable]:
-    return {length: block.protocol for length, block in report.blocks.items() if block.protocol is not None}
+    """Return the table of each block by its length. A single block has an empty title."""
+    blocks = report.protocol_reports
+    return {block.length if len(blocks) > 1 else "": block.protocol for block in blocks if block.protocol is not None}
 
 
-def _format_line(table: ProtocolTable, row: ProtocolRow) -> Line:
+def _has_measured_values(tables: Sequence[ProtocolTable]) -> bool:
+    return any(not values.is_imported for table in tables for row in table.rows for values in row.columns.values())
+
+
+def _name_suites(rows: Sequence[ProtocolRow]) -> str:
+    return join_words(sorted({row.columns[name].suite for row in rows for name in row.imported}))
+
+
+def _format_line(table: ProtocolTable, row: ProtocolRow, marks_imports: bool = False) -> Line:
     ranked_row = table.ranking.rows.get(row.method) if table.ranking else None
     cells = {}
     for name, column in table.columns.items():
         if name not in row.values:
             cells[name] = Cell(NO_VALUE)
             continue
-        sign = IMPORTED_MARK if name in row.imported and not row.is_wholly_imported else ""
+        sign = IMPORTED_MARK if marks_imports and name in row.imported and not row.is_wholly_imported else ""
         if ranked_row is not None and not ranked_row.is_compared_on(name):
             sign += NOT_COMPARED
         mark = ranked_row.marks.get(name, "") if ranked_row else ""
         cells[name] = Cell(f"{row.values[name]:.{column.decimals}f}", mark, sign)
     name = add_count_label(row.title, row.count_label)
-    return Line(f"{name} {IMPORTED_MARK}" if row.is_wholly_imported else name, cells, row)
+    return Line(f"{name} {IMPORTED_MARK}" if marks_imports and row.is_wholly_imported else name, cells, row)
 
 
 def format_protocol_headers(table: ProtocolTable) -> dict[str, str]:
@@ -178,14 +227,19 @@ def format_protocol_headers(table: ProtocolTable) -> dict[str, str]:
     return headers
 
 
-def _list_legend(table: ProtocolTable, longest: ProtocolTable) -> Iterator[str]:
+def _list_legend(table: ProtocolTable, longest: ProtocolTable, marks_imports: bool) -> Iterator[str]:
     """Yield the notes on imported values, on missing values and totals, and on what the ranking leaves out."""
     get_title = table.protocol.get_title
     imported_rows = [row for row in table.rows if row.imported]
-    for columns, rows in group_by(imported_rows, lambda row: () if row.is_wholly_imported else row.imported).items():
-        titles = ", ".join(map(get_title, columns)) or "all columns"
-        models = "all models" if len(rows) == len(table.rows) > 1 else join_words([row.title for row in rows])
-        yield f"{IMPORTED_MARK} Imported, not measured in this run: {models}, {titles}."
+    if marks_imports:
+        by_columns = group_by(imported_rows, lambda row: () if row.is_wholly_imported else row.imported)
+        for columns, rows in by_columns.items():
+            titles = ", ".join(map(get_title, columns)) or "all columns"
+            models = "all models" if len(rows) == len(table.rows) > 1 else join_words([row.title for row in rows])
+            yield f"{IMPORTED_MARK} Imported from {_name_suites(rows)}: {models}, {titles}."
+    elif imported_rows:
+        yield f"The scores were computed with {_name_suites(imported_rows)}, and imported."
+    yield from _describe_fewer_videos(table)
 
     lost = set()
     longest_rows = {row.method: row for row in longest.rows}
@@ -200,10 +254,31 @@ def _list_legend(table: ProtocolTable, longest: ProtocolTable) -> Iterator[str]:
             models_by_gap.setdefault((total, missing), []).append(row.title)
     for (total, missing), lacking in models_by_gap.items():
         missing_titles = join_words([get_title(name) for name in missing])
-        yield f"No {get_title(total)} for {format_model_list(lacking)}. Missing scores: {missing_titles}."
+        sentence = f"No {get_title(total)} for {format_model_list(lacking)}. Missing scores: {missing_titles}."
+        is_quality = set(expand_column(table.protocol, total).columns) == set(QUALITY)
+        if is_quality and set(missing).isdisjoint(LONG):
+            sentence += " The total of the profile vbench-long needs only the other six."
+        yield sentence
 
     yield from table.ranking.notes if table.ranking else ()
     yield from _list_exclusions(table)
+
+
+def _describe_fewer_videos(table: ProtocolTable) -> Iterator[str]:
+    """Yield a sentence for each model whose means cover fewer videos than those of another model."""
+    largest: dict[str, int] = {}
+    for row in table.rows:
+        for name in row.columns.keys() & table.columns.keys():
+            largest[name] = max(largest.get(name, 0), row.columns[name].num_videos)
+    for row in table.rows:
+        counts = {name: values.num_videos for name, values in row.columns.items() if name in largest}
+        fewer = [name for name, count in counts.items() if 0 < count < largest[name]]
+        clauses = []
+        for (count, most), names in group_by(fewer, lambda name: (counts[name], largest[name])).items():  # noqa: B023
+            columns = join_words([table.columns[name].title for name in names])
+            clauses.append(f"{count} of {most} videos" + (f" in {columns}" if len(names) < len(counts) else ""))
+        if clauses:
+            yield f"{row.title} has only {join_words(clauses)}."
 
 
 def _list_exclusions(table: ProtocolTable) -> list[str]:
@@ -227,30 +302,38 @@ def format_protocol_text(table: ProtocolTable, screen: Screen = PIPE) -> str:
     headers = format_protocol_headers(table)
     rows = [("model", *(headers[name] for name in names), "source", "")]
     for row in table.lines:
-        cells = _format_line(table, row).cells
-        values = [cells[name].number + (IMPORTED_MARK if name in row.imported else "") for name in names]
-        rows.append((row.title, *values, _shorten_source(row.source), row.count_label))
+        line = _format_line(table, row)
+        values = [line.cells[name].number + (IMPORTED_MARK if name in row.imported else "") for name in names]
+        rows.append((row.title, *values, _shorten_source(line.source), row.count_label))
     parts = [screen.wrap(table.protocol.title), screen.format_table(rows)]
     num_hidden = len(table.columns) - len(names)
     if num_hidden:
         parts.append(f"{count_noun(num_hidden, 'more column is', 'more columns are')} in the report.")
-    notes = [*filter(None, _list_legend(table, table)), *_list_protocol_notes(table), describe_comparability(table)]
+    notes = [
+        *filter(None, _list_legend(table, table, True)),
+        *_list_protocol_notes(table),
+        describe_comparability(table),
+    ]
     notes += [f"- {sentence}" for sentence in table.deviations]
     return "\n".join([*parts, *map(screen.wrap, notes)])
 
 
 def describe_comparability(table: ProtocolTable) -> str:
-    """Return a sentence on whether the measured results are comparable with the published ones."""
-    if table.deviations:
+    """Return a sentence on whether the results follow the protocol, and so are comparable with the published ones."""
+    if table.deviations and table.protocol.published:
         return "The measured results are not comparable with the published ones:"
+    if table.deviations:
+        return "The results deviate from the protocol:"
     if not table.rows:
         return "No model in this run has a finished video."
-    return "The measured results follow every known detail of the protocol."
+    if not table.has_videos:
+        return "The result files show no deviation from the protocol."
+    return "The results follow every known detail of the protocol."
 
 
 def format_protocol_markdown(layout: ProtocolLayout) -> str:
     """Return `protocol.md`."""
-    return load_markdown_template("protocol.md.j2").render(layout=layout)
+    return load_markdown_template("protocol.md.j2").render(layout=layout.for_paper())
 
 
 def tabulate_protocol(table: ProtocolTable) -> pd.DataFrame:
@@ -272,48 +355,74 @@ def tabulate_protocol(table: ProtocolTable) -> pd.DataFrame:
 
 
 def format_protocol_latex(layout: ProtocolLayout, report: Report) -> str:
-    """Return `protocol.tex`."""
+    """Return `protocol.tex`. The caption is for the paper's readers, and the comments are for its author."""
+    layout = layout.for_paper()
     groups = []
     for source, lines in group_by(layout.published, lambda line: line.row.source).items():
         groups.append((source, [_format_latex_row(line) for line in lines]))
     for length, lines in layout.blocks.items():
-        title = f"Measured here: {length}" if length else "Measured here"
+        title = ": ".join(filter(None, [OWN_ROWS if layout.published else "", length]))
         if lines:
             groups.append((title, [_format_latex_row(line) for line in lines]))
-    notes = [*layout.remarks, layout.comparability, *(f"- {sentence}" for sentence in layout.deviations)]
     caption = _write_caption(layout, report)
-    return render_tex_tables([TexTable(caption, list(layout.headers.values()), groups, notes, "protocol")])
+    comments = [note for note in (*layout.warnings, *layout.remarks) if escape_latex(note) not in caption]
+    comments += [layout.comparability, *(f"- {sentence}" for sentence in layout.deviations)]
+    return render_tex_tables([TexTable(caption, list(layout.headers.values()), groups, comments, "protocol")])
 
 
 def _format_latex_row(line: Line) -> TexRow:
     cells = [escape_latex(line.name)]
     for cell in line.cells.values():
-        cells.append(LATEX_MARKS.get(cell.mark, "{}").format(escape_latex(cell.number)) + escape_latex(cell.sign))
+        number = escape_latex(_typeset_numbers(cell.number))
+        cells.append(LATEX_MARKS.get(cell.mark, "{}").format(number) + escape_latex(cell.sign))
     return cells
 
 
+def _typeset_numbers(text: str) -> str:
+    """Replace the hyphen before a number with a minus sign, and a p-value that has an exponent with a bound."""
+    return re.sub(r"(?<![^\s\[])-(?=\d)", "−", SMALL_P_VALUE.sub("p < 0.0001", text))
+
+
 def _write_caption(layout: ProtocolLayout, report: Report) -> str:
-    """Return the source of a caption with the title, the marks, the tests, the signs and the number of deviations."""
+    """Return the source of a caption with the title, the tools, the marks, the tests, the signs and the caveats."""
     tables = _get_tables(report)
-    sentences = []
+    sentences: list[str] = []
     if len(layout.measured) > len(layout.blocks):  # A single model has no test.
-        sentences += layout.tests
+        sentences += map(_typeset_numbers, layout.tests)
     tests = [table.ranking.comparisons for table in tables.values() if table.ranking]
-    if with_intervals := [comparisons for comparisons in tests if comparisons["low"].notna().any()]:
-        is_corrected = any((comparisons["family_size"] > 1).any() for comparisons in with_intervals)
+    if any(INTERVAL.search(sentence) for sentence in sentences):
+        is_corrected = any((comparisons["family_size"] > 1).any() for comparisons in tests)
         correction = ", with Holm's correction for all pairs of models" if is_corrected else ""
         sentences.append(f"Brackets: 95% confidence interval from a paired sign-flip test over prompts{correction}.")
-    if any(line.row.imported for line in layout.measured):
-        sentences.append(f"{IMPORTED_MARK}: imported, not measured here.")
-    sentences += merge_sentences({length: _list_exclusions(table) for length, table in tables.items()})
-    if layout.deviations:
-        sentences.append(f"Measured with {count_noun(len(layout.deviations), 'deviation')} from the protocol.")
-    if report.shorter:
-        sentences.append("Each block scores the beginning of the same videos.")
-    else:
-        sentences.append(describe_shortening(report.rows, report.with_whole_videos.results.records))
-    title = escape_latex(f"{layout.table.protocol.title}.")
-    return " ".join(filter(None, [title, layout.explain_marks(**LATEX_MARKS), *map(escape_latex, sentences)]))
+    for describe in (_describe_fewer_videos, _list_exclusions):
+        sentences += merge_sentences({length: list(describe(table)) for length, table in tables.items()})
+    sentences += list_protocol_warnings(report, advise=False)
+    if layout.deviations and layout.published:
+        sentences.append(f"Our evaluation has {count_noun(len(layout.deviations), 'deviation')} from the protocol.")
+
+    has_measured_values = _has_measured_values(list(tables.values()))
+    suites = _name_suites([line.row for line in layout.measured])
+    origin = ""
+    if suites and has_measured_values:
+        sentences.append(f"{IMPORTED_MARK}: computed with {suites}.")
+    elif suites:
+        scores = f"The scores of {OWN_ROWS.lower()}" if layout.published else "All scores"
+        origin = f"{scores} were computed with {suites}."
+    if has_measured_values and (shortening := _describe_shortening(report)):
+        sentences += [shortening, COVERS_WHOLE_VIDEOS if suites else ""]
+
+    opening = map(escape_latex, [f"{describe_protocol(report)}.", origin])
+    closing = map(escape_latex, dict.fromkeys(sentences))
+    return " ".join(filter(None, [*opening, layout.explain_marks(**LATEX_MARKS), *closing]))
+
+
+def _describe_shortening(report: Report) -> str:
+    *shorter, longest = report.protocol_reports
+    if not shorter:
+        return describe_shortening(longest.rows, longest.with_whole_videos.results.records)
+    if report.protocol_blocks:
+        return "A block scores the beginning of any longer video."
+    return "Each block scores the beginning of the same videos."
 
 
 def _shorten_source(source: str) -> str:

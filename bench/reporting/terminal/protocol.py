@@ -8,6 +8,7 @@ from itertools import zip_longest
 from bench.analysis.leaderboard.protocol_answer import ProtocolLead
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
+from bench.analysis.sentences.caveats import list_skipped_checks
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.reporting.tables.protocol import Cell, ProtocolLayout, lay_out_protocol
 from bench.reporting.terminal.scorecard import RESERVED_LINES, align_right, format_card, format_scorecard
@@ -32,21 +33,33 @@ def format_protocol_lead(report: Report, lead: ProtocolLead, screen: Screen) -> 
     marks = layout.explain_marks(f"{MARKS['best']} {{}}", f"{MARKS['second']} {{}}")
     legend = " ".join(filter(None, [f"{lead.title}.", marks]))
     notes = [*lead.shorter_answers, *layout.legend]
+    logged = report.results.sources.import_warnings  # These are already on standard error.
+    warnings = [warning for warning in lead.warnings if warning not in logged]
+    if not layout.table.has_videos:
+        return format_card(lead.answer, table, [*notes, *warnings], screen, legend)
     if screen.width is None:
         verdict = f"Failures: {lead.failures.verdict}" if lead.failures else ""
-        scorecard = format_scorecard(replace(report.scorecard, verdict=""), screen)
+        card = report.scorecard
+        added = [warning for warning in warnings if warning not in card.all_notes]
+        if added:  # They repeat the scorecard's warning on frozen videos, with the protocol's columns.
+            skipped = list_skipped_checks(report.rows, card.columns, report.results.records, advise=True)
+            card = replace(
+                card, all_notes=tuple(note for note in card.all_notes if note in warnings or note not in skipped)
+            )
+        scorecard = format_scorecard(replace(card, verdict=""), screen)
+        notes += added
         return f"{scorecard}\n\n{format_card(lead.answer, table, [*notes, verdict], screen, legend)}".rstrip()
 
-    notes += lead.warnings
+    notes += warnings
     if screen.details:
         notes += lead.further_notes
     if lead.failures is None:
         hint = [] if screen.details else ["Published results, deviations and more scores: --details"]
         text = format_card(lead.answer, table, [*notes, *hint], screen, legend)
     else:
-        card = format_card(lead.answer, table, notes, screen, legend)
-        height = None if screen.height is None else screen.height - len(card.splitlines()) - 1
-        text = f"{card}\n\n{format_scorecard(lead.failures, replace(screen, height=height), brief=True)}"
+        summary = format_card(lead.answer, table, notes, screen, legend)
+        height = None if screen.height is None else screen.height - len(summary.splitlines()) - 1
+        text = f"{summary}\n\n{format_scorecard(lead.failures, replace(screen, height=height), brief=True)}"
     return text if screen.has_room(text, RESERVED_LINES) else f"{text}\n\n{screen.wrap(lead.answer)}"
 
 

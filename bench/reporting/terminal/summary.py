@@ -105,6 +105,8 @@ def format_summary(
         all_columns: Whether the table of scores has all metrics, and not only the main ones.
         table_advice: Where to find other models. It is the answer if the report has none to compare.
     """
+    if not report.results.sources.has_videos and (lead := build_protocol_lead(report)):
+        return escape_lines(format_protocol_lead(report, lead, screen))
     if screen.width is not None:  # In a pipe, programs find the columns by their titles.
         report = name_formulas(report)
     table = report.table_1

@@ -8,14 +8,33 @@ import numpy as np
 import pytest
 
 import bench
+from bench.analysis.leaderboard.lengths import add_shorter_lengths
+from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.protocol_answer import build_protocol_lead
+from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.records.imported_scores import save_imports
+from bench.analysis.records.sources import gather
 from bench.reporting.saved_options import read_saved_options
-from bench.reporting.tables.protocol import format_protocol_latex, format_protocol_markdown, lay_out_protocol
+from bench.reporting.tables.protocol import (
+    format_protocol_latex,
+    format_protocol_markdown,
+    lay_out_protocol,
+    tabulate_protocol,
+)
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
-from tests.support.protocol_runs import TABLE, build_report, draw_scores, import_long_results, write_protocol_run
+from tests.support.protocol_runs import (
+    NAMES,
+    TABLE,
+    build_report,
+    draw_scores,
+    import_long_results,
+    write_long_files,
+    write_protocol_run,
+    write_unscored_run,
+)
 from tests.support.stable_runs import stability_scores
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
@@ -53,13 +72,13 @@ def test_only_measured_rows_are_marked_and_the_caption_has_the_test(tmp_path):
     base, ours = (f"{row.values['total']:.2f}" for row in report.protocol.rows)
     tex = format_latex(report)
     assert rf"Ours & \textbf{{{ours}}}" in tex
-    assert rf"Base & \underline{{{base}}}" in tex
+    assert f"Base & {base} &" in tex
     assert "Theirs & 99.00 & " in tex
     assert r"Total $\uparrow$" in tex
     assert "these marks are not tests. Ours leads in Total, with +2." in tex
     markdown = format_protocol_markdown(lay_out_protocol(report))
     assert f"| **Ours** | **{ours}** |" in markdown
-    assert f"| <ins>{base}</ins> |" in markdown
+    assert f"| {base} |" in markdown
     assert "| Theirs | 99.00 |" in markdown
 
 
@@ -101,7 +120,7 @@ def test_the_page_leads_with_the_measured_rows(tmp_path):
     page = bench.report(store.path, methods="base,ours=<i>").read_text(encoding="utf-8")
     top = page[page.index("<main") :].split("<details")[0]
     assert '<h2 id="answer">&lt;i&gt; leads in Total' in top
-    assert (top.count('class="best"'), top.count('class="second"')) == (3, 3)
+    assert (top.count('class="best"'), top.count('class="second"')) == (3, 0)
     assert "Theirs" not in top
     assert "Theirs" in page
 
@@ -179,3 +198,101 @@ def test_a_total_of_an_unknown_column_gets_a_warning_in_the_plan(scored, run_com
     Path("mine.toml").write_text(PROFILE.replace("steady = 1", f"{term} = 1"))
     output = run_command("score base --prompts prompts.txt --profile mine.toml --out r --dry-run")
     assert (f"table.totals.total will have no value, because it uses '{term}'" in output.text) == warns
+
+
+def import_run(folder, gains, profile="vbench-long-quality", names=None, **fields):
+    """Return a run in which each model has imports with a gain. `names` limits the videos in some models' files."""
+    store = write_unscored_run(folder, list(gains), profile, folder.name, **fields)
+    for model, gain in gains.items():
+        files = write_long_files(
+            folder.parent / f"{folder.name}-eval" / model, (names or {}).get(model, NAMES), gain=gain
+        )
+        save_imports([f"{model}={files}"], store)
+    return store
+
+
+def build_lengths(stores, *seconds):
+    options = ReportOptions().with_lengths([], seconds)
+    sources = gather(stores)
+    return add_shorter_lengths(build_full_report(select_frames(sources, options), options), sources, options)
+
+
+def get_printed(tex):
+    return "\n".join(line for line in tex.splitlines() if not line.startswith("%"))
+
+
+def test_an_imported_table_needs_no_editing(tmp_path):
+    report = build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.0001}, names={"base": NAMES[:7]}))
+    tex = format_latex(report)
+    printed = get_printed(tex)
+    assert r"\caption{VBench-Long (8 prompts, 3 s). All scores were computed with VBench-Long." in printed
+    assert "Base has only 7 of 8 videos." in printed
+    assert "{[}$-$0." in printed
+    assert not re.search(r"multicolumn|underline|dagger|easured|--metrics|-0\.", printed)
+    assert "comparable" not in tex + format_protocol_markdown(lay_out_protocol(report)) + format_summary(report)
+
+
+def test_three_models_have_a_second_best_and_sort_by_their_total(tmp_path):
+    report = build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.02, "small": 0.01}), sort="Quality")
+    assert (
+        [row.method for row in report.protocol.rows] == [row.method for row in report.rows] == ["ours", "small", "base"]
+    )
+    assert [
+        r"\underline" in line for line in format_latex(report).splitlines() if line.startswith(("Base", "Small"))
+    ] == [True, False]
+
+
+@pytest.mark.parametrize(("methods", "published"), [("", 7), ("ours,base", 0), ("FramePack,ours", 1)])
+def test_the_files_for_a_paper_have_only_the_selected_rows(tmp_path, methods, published):
+    report = build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.01}, "vbench-long"), methods=methods)
+    num_rows = published + sum(model in methods or not methods for model in ("base", "ours"))
+    printed = get_printed(format_latex(report))
+    assert len(re.findall(r"(?m)^.* & \S*\d+\.\d", printed)) == num_rows
+    assert ("This work" in printed) == bool(published)
+    assert format_protocol_markdown(lay_out_protocol(report)).count("\n| ") == 1 + num_rows
+    assert len(tabulate_protocol(report.protocol)) == (num_rows if published else 9)
+
+
+def test_every_form_has_the_same_warnings(tmp_path):
+    store = import_run(tmp_path / "a", {"base": 0, "ours": 0.01})
+    save_imports([f"base={tmp_path / 'a-eval' / 'ours'}"], store)
+    report = build_report(store)
+    warnings = build_protocol_lead(report).warnings
+    for words in ("not checked for frozen frames", "may be those of Ours", "same results"):
+        for text in (" ".join(warnings), format_latex(report), format_protocol_markdown(lay_out_protocol(report))):
+            assert text.count(words) == 1
+        assert words not in get_printed(format_latex(report))
+    assert "not checked for frozen frames" in format_summary(report)
+
+
+def test_each_length_may_have_its_own_folder(tmp_path):
+    short = import_run(tmp_path / "r3", {"base": 0, "ours": 0.01}, num_frames=25)
+    long = import_run(tmp_path / "r6", {"base": -0.1, "ours": -0.2}, num_frames=49)
+    report = build_lengths([short, long], 3, 6)
+    layout = lay_out_protocol(report)
+    for store, lines in zip((short, long), layout.blocks.values(), strict=True):
+        assert [(line.name, line.row.values) for line in lines] == [
+            (row.title, row.values) for row in build_report(store).protocol.rows
+        ]
+    assert [answer.split(" leads")[0] for answer in layout.answers.values()] == ["Ours", "Base"]
+    assert not re.search("shortened|beginning|cannot be compared|no row", format_latex(report))
+
+
+def test_a_length_without_any_value_gets_a_note_instead_of_a_block(tmp_path):
+    report = build_lengths([import_run(tmp_path / "a", {"base": 0, "ours": 0.01}, num_frames=48)], 3, 6)
+    tex = format_latex(report)
+    assert "% 3 s: no row for Base and Ours" in tex
+    assert "(8 prompts, 6 s)" in tex
+    assert " -- " not in tex
+
+
+@pytest.mark.parametrize(
+    ("frames", "seconds", "stays"), [(25, 3, True), (26, 3, False), (489, 60, True), (490, 60, False)]
+)
+def test_an_import_outlasts_only_a_tiny_cut(tmp_path, frames, seconds, stays):
+    report = build_lengths([import_run(tmp_path / "a", {"ours": 0}, num_frames=frames)], seconds)
+    assert ("quality" in report.protocol.rows[0].values) == stays
+    assert (report.rows[0].scores["imaging_quality"].mean is not None) == stays
+    if stays:
+        assert "shortened" not in format_latex(report)
+        assert "Imported scores cover the whole videos." in report.shortening_note

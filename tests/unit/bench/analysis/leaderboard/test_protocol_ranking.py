@@ -1,13 +1,16 @@
 """The marks of a protocol's table, the tests of its totals, and the sentence that leads a report."""
 
 import csv
+import json
 from dataclasses import replace
+from statistics import fmean
 
 import numpy as np
 import pandas as pd
 import pytest
 
 from bench.analysis.leaderboard.protocol_answer import build_protocol_lead, write_protocol_answer
+from bench.analysis.protocols.imports import save_results
 from bench.analysis.records.sources import gather
 from bench.analysis.stats.significance import paired_tests
 from bench.config.profile import load_profile
@@ -140,7 +143,7 @@ def test_unranked_models_and_other_settings_do_not_compete(tmp_path):
 
     scores = {**PAIR, "blank": draw_scores(2, 0.2), "tuned": draw_scores(3, 0.1)}
     report = build_report(write_protocol_run(tmp_path / "a", scores, change=change), metrics="total,looks")
-    assert read_marks(report, "total") == {"ours": "best", "base": "second"}
+    assert read_marks(report, "total") == {"ours": "best"}
     assert read_marks(report, "looks") == {"tuned": "best", "ours": "second"}
     assert "not counting Blank and Tuned." in write_protocol_answer(report)
 
@@ -180,7 +183,7 @@ def test_an_import_is_tested_only_if_its_videos_give_its_mean(tmp_path, num_vide
     import_long_results(store, "ours", {"background_consistency": PAIR["ours"]["move"][:num_videos]}, means)
     report = build_report(store)
     assert " ".join(report.protocol.ranking.notes) == note
-    assert read_marks(report, "total") == {"ours": "best", "base": "second"}
+    assert read_marks(report, "total") == {"ours": "best"}
     assert write_protocol_answer(report).startswith("No overall winner" if note else "Ours leads")
     if not note:
         base, ours = read_totals(report)
@@ -280,3 +283,54 @@ def test_the_lead_says_if_frozen_videos_would_go_unnoticed(tmp_path, is_checked)
         build_report(write_protocol_run(tmp_path / "a", scores, load_profile("vbench-long").table))
     )
     assert any("not checked for frozen frames" in warning for warning in lead.warnings) != is_checked
+
+
+@pytest.mark.parametrize(("extra_frames", "has_note"), [(4, True), (0, False)])
+def test_a_total_is_tested_on_the_common_duration(tmp_path, extra_frames, has_note):
+    def add_series(video):
+        difference = [1.0 + int(video.prompt.id[1:])] * 59 + [50.0] * extra_frames * (video.method == "ours")
+        score = StoredScore(1 - fmean(difference) / 255, {}, {"difference": difference}, Flickering.info.version)
+        return replace(video, num_frames=len(difference) + 1, scores={"flickering": score})
+
+    columns = {"total": {"title": "Total"}, "steady": {"title": "Steady", "metric": "flickering", "times": 100}}
+    table = {"columns": columns, "totals": {"total": {"of": {"steady": 1}}}}
+    store = write_protocol_run(tmp_path / "a", PAIR, table, change=add_series)
+    store.open(replace(store.info(), metrics=(Flickering.info,)))
+    report = build_report(store)
+    base, ours = (row.values["total"] for row in report.protocol.rows)
+    assert (base - ours > 1) == has_note
+    assert read_test(report, "total").difference == pytest.approx(0, abs=1e-9)
+    assert write_protocol_answer(report).startswith("No clear winner")
+    assert ("common duration" in " ".join(build_protocol_lead(report).warnings)) == has_note
+
+
+@pytest.mark.parametrize(("metrics", "totals"), [("", ["total"]), ("other", []), ("other,total", ["total"])])
+def test_the_data_files_have_only_the_named_totals(tmp_path, metrics, totals):
+    scores = {model: {**by_metric, "other": by_metric["look"]} for model, by_metric in PAIR.items()}
+    report = build_report(write_protocol_run(tmp_path / "a", scores), metrics=metrics)
+    assert [total.name for total in report.protocol.ranking.data_columns] == totals
+
+
+@pytest.mark.parametrize("averaged", ["cur_sim", "video_results"])
+def test_a_total_is_tested_with_the_values_that_give_the_appearance_style(tmp_path, averaged):
+    columns = {"total": {"title": "Total"}, "appearance_style": {"title": "Style"}}
+    store = write_protocol_run(
+        tmp_path / "a", PAIR, {"columns": columns, "totals": {"total": {"of": {"appearance_style": 1}}}}
+    )
+    means = {}
+    for model, scores in PAIR.items():
+        pairs = enumerate(zip(scores["look"], scores["move"], strict=True))
+        videos = [{"video_path": f"{n}-0.mp4", "video_results": look, "cur_sim": move} for n, (look, move) in pairs]
+        means[model] = np.mean([video[averaged] for video in videos])
+        (tmp_path / "a.json").write_text(json.dumps({"appearance_style": [means[model], videos]}))
+        save_results(f"{model}={tmp_path / 'a.json'}", store.path)
+    report = build_report(store)
+    assert read_test(report, "total").difference == pytest.approx(100 * (means["base"] - means["ours"]))
+    assert report.rows[0].scores["appearance_style"].mean == pytest.approx(PAIR["base"]["look"].mean())
+    assert ("several GPUs" in "".join(report.results.sources.import_warnings)) == (averaged == "cur_sim")
+
+
+def test_compare_says_that_it_cannot_plan_for_a_total(tmp_path, run_command):
+    store = write_protocol_run(tmp_path / "a", PAIR)
+    assert "is a total" in run_command("compare --margin Total=0.5", f"{store.path}:base", code=2).err
+    run_command("compare --margin look=0.5", f"{store.path}:base")
