@@ -311,18 +311,21 @@ def report(
     review_prompts: int = 0,
     all_runs: bool = False,
     compact: bool = False,
+    profile: str | Path = "",
+    names: str = "",
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
     Args:
         runs: Results folders, s3:// addresses or bundles, which are combined in one table. Defaults to the latest
             folder under results/.
-        out: The output directory; required for several runs or a bundle. Defaults to `report/` in the results folder.
+        out: The output directory; required for several runs, a bundle or `profile`. Defaults to `report/` in the
+            results folder.
         methods: The models to show, in order, each as "NAME" or "NAME=TITLE". Defaults to all.
         metrics: The metrics to show, in the same form.
         drift: Show drift in the results table under one definition, such as "start_end_15".
         scale: "vbench" normalizes the results table as VBench's totals do.
-        sort: The metric to sort the models by.
+        sort: The metric or total to sort the models by.
         bundle: A .zip file to pack the results into, without the videos.
         compact: Omit the page, figures and previews from the bundle, and round its series. Contact sheets stay.
         imports: See `score`. These scores are used for this report only.
@@ -340,6 +343,8 @@ def report(
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
             prompts, for other people to judge. Without it, only the report's page offers these studies.
         all_runs: Whether to include the videos of earlier commands, which have other prompts, seeds or settings.
+        profile: Build this protocol's table from `imports` alone, without videos or a results folder.
+        names: With `profile`, the pattern of the videos' file names. See `score`.
 
     Raises:
         BenchError: A run cannot be read, a model is unknown, or the report cannot be written.
@@ -367,6 +372,10 @@ def report(
         all_runs=all_runs,
         plugins=_to_strings(plugins),
     ).with_lengths(list_lengths(frames, int), list_lengths(seconds, float))
+    if profile or names:
+        from bench.reporting.result_files import write_result_file_report
+
+        return write_result_file_report(str(profile), _to_strings(runs), out, options, names)
     with open_runs(_to_strings(runs), None if out is None else str(out)) as stores:
         page = write_report(*stores, folder=Path(out) if runs and out is not None else None, options=options)
         address = stores[0].upload_report(page)

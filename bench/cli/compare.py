@@ -32,7 +32,7 @@ STANDARD_OUTPUT = "-"
     default="",
     metavar="A,B",
     help="Metrics to compare. Default: all metrics in OLD that rank models, with both formulas of MAWE. "
-    "A protocol's total, such as quality, affects the result only if this option or --margin names it.",
+    "A protocol's total, such as total under vbench-long, affects the result only if this option or --margin names it.",
 )
 @click.option(
     "--fail-if-worse",

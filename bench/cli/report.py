@@ -35,6 +35,7 @@ def _parse_lengths(
         "report",
         "report results/scores",
         "report results/ours results/baselines --out comparison",
+        "report --profile vbench-long-quality --import base=eval/base --import ours=eval/ours --out paper",
         "report results/scores --metrics time_to_failure,scuts --highlight ours --filmstrip 'red balloon'",
     ],
 )
@@ -42,7 +43,20 @@ def _parse_lengths(
 @click.option(
     "--out",
     metavar="DIR",
-    help="The output directory; required for several RUNS or a bundle. Without RUNS: the results folder to report on.",
+    help="The output directory; required for several RUNS, a bundle or --profile. Otherwise, without RUNS: the results "
+    "folder to report on.",
+)
+@click.option(
+    "--profile",
+    default="",
+    metavar="NAME",
+    help="Build this protocol's table from the files of --import alone, without videos or a results folder.",
+)
+@click.option(
+    "--names",
+    default="",
+    metavar="PATTERN",
+    help="With --profile: how the videos' file names identify prompts and samples, as in `score`. Default: detected.",
 )
 @click.option(
     "--methods", default="", metavar="A,B=TITLE", help="Models to show, in order, with optional titles. Default: all."
@@ -64,7 +78,8 @@ def _parse_lengths(
     "--sort",
     default="",
     metavar="METRIC",
-    help="Order the rows by this metric. Default: the paper's order in Table 1, and otherwise the time to failure.",
+    help="Order the rows by this metric or total. Default: the paper's order in Table 1, and otherwise the time to "
+    "failure.",
 )
 @click.option(
     "--frames",
@@ -133,6 +148,8 @@ def _parse_lengths(
 def report(
     runs: tuple[str, ...],
     out: str | None,
+    profile: str,
+    names: str,
     quiet: bool,
     details: bool,
     frames: list[int],
@@ -158,6 +175,15 @@ def report(
     folder = Path(out) if runs and out else None
     options = ReportOptions(**report_options).with_lengths(frames, seconds)
     screen = detect_screen(details=details)
+    if profile or names:
+        from bench.reporting.result_files import write_result_file_report
+
+        with closing(TerminalProgress(screen, quiet=quiet)) as progress:
+            page = write_result_file_report(profile, runs, out, options, names, progress)
+        print_output(
+            format_paths(str(page), list_report_files(page.parent) if progress.has_summary else (), None, screen)
+        )
+        return
     with open_runs(runs, out) as stores:
         with closing(TerminalProgress(screen, quiet=quiet)) as progress:
             page = write_report(*stores, folder=folder, options=options, progress=progress)

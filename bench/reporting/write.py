@@ -182,7 +182,7 @@ def _write_tables(
         texts |= vbench_files.build_vbench_files(report.with_whole_videos)
     for name, text in texts.items():
         folder.write_text(name, text)
-    _log_rejected_characters(texts)
+    log_rejected_characters(texts)
     with folder.replacing(parquet.PARQUET_FILE) as temporary:
         parquet.write_parquet(report.with_whole_videos, temporary)
     if options.xlsx:
@@ -191,7 +191,7 @@ def _write_tables(
             workbook.write_workbook(sheets, temporary)
 
 
-def _log_rejected_characters(texts: Mapping[str, str]) -> None:
+def log_rejected_characters(texts: Mapping[str, str]) -> None:
     """Log a note if pdfLaTeX cannot compile the LaTeX files among these texts, which are given by file name."""
     source = "\n".join(text for name, text in texts.items() if name.endswith(".tex"))
     if rejected := find_rejected_characters(source):

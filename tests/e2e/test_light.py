@@ -15,6 +15,7 @@ from packaging.requirements import Requirement
 from PIL import Image
 
 from tests.support.commands import read_counts
+from tests.support.protocol_runs import write_long_files
 from tests.support.video_files import write_video
 
 WITHOUT_NETWORKS = """
@@ -190,3 +191,12 @@ def test_command_that_needs_torch_explains_how_to_install_it(videos: Path, line:
     output = command(videos, *line.split())
     assert "Traceback" not in output.stderr
     assert "`pip install $(python -m bench.requirements full)`" in output.stdout + output.stderr
+
+
+def test_result_files_become_a_table(tmp_path: Path) -> None:
+    for model, gain in (("base", 0.0), ("ours", 0.01)):
+        write_long_files(tmp_path / model, gain=gain)
+    imports = ["--import", "base=base", "--import", "ours=ours"]
+    done = command(tmp_path, "report", "--profile", "vbench-long-quality", *imports, "--out", "paper")
+    assert done.returncode == 0, done.stderr
+    assert "ours leads in Quality" in (tmp_path / "paper" / "protocol.tex").read_text(encoding="utf-8")

@@ -31,14 +31,19 @@ def identifies_prompts(pattern: str) -> bool:
     return bool({"n", "n0", "prompt"} & set(_PLACEHOLDER.findall(pattern)))
 
 
+def check_pattern(pattern: str) -> None:
+    """Raise ConfigError unless a pattern identifies the prompts."""
+    if not identifies_prompts(pattern):
+        raise _make_pattern_error(pattern)
+
+
 def pair_by_pattern(videos: VideoNames, listing: PromptList, pattern: str) -> Pairing:
     """Return the prompts and seeds that the placeholders of a pattern stand for.
 
     Raises:
         ConfigError: the pattern is invalid, does not fit a name, or refers to a prompt that the list lacks.
     """
-    if not identifies_prompts(pattern):
-        raise _make_pattern_error(pattern)
+    check_pattern(pattern)
     fields = [read_fields(name, pattern) for name in videos.names]
     texts = [_look_up_prompt(values, listing.texts, name) for values, name in zip(fields, videos.names, strict=True)]
     return Pairing(tuple(texts), tuple(values.get("seed", "") for values in fields), "--names")

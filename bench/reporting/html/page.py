@@ -112,10 +112,6 @@ def render_page(
     """
     report = name_formulas(report)
     sampled_keys, sampling_note = sample
-    templates = create_environment(autoescape=True)
-    templates.filters["inline_code"] = format_inline_code
-    templates.filters["keep_together"] = keep_together
-    templates.filters["percent"] = "{:.0%}".format
     filmstrips = build_filmstrips(report, previews)
     public_links = {record.key: url for record in report.results.records if (url := read_public_url(record))}
     links = {**public_links, **links}
@@ -159,7 +155,21 @@ def render_page(
         **describe_comparison_form(report, previews),
         **describe_review_results(report, previews, links),
     }
-    return templates.get_template("index.html.j2").render(TEMPLATE_HELPERS | variables)
+    return _render("index.html.j2", variables)
+
+
+def render_protocol_page(report: Report, layout: protocol.ProtocolLayout, title: str) -> str:
+    """Return the HTML of a page that has only a protocol's table. Without a `title`, it has the run's name."""
+    variables = {"lead": build_protocol_lead(report), "protocol": layout, "title": title or report.info.name}
+    return _render("result_files.html.j2", {**variables, "css": _read_asset("page.css")})
+
+
+def _render(template: str, variables: Mapping[str, object]) -> str:
+    templates = create_environment(autoescape=True)
+    templates.filters["inline_code"] = format_inline_code
+    templates.filters["keep_together"] = keep_together
+    templates.filters["percent"] = "{:.0%}".format
+    return templates.get_template(template).render({**TEMPLATE_HELPERS, **variables})
 
 
 def render_study_page(study: Literal["review", "judge"], form: Mapping[str, object]) -> str:

@@ -1,0 +1,79 @@
+"""Without a prompt list, file names give prompts and samples, and samples never count as prompts."""
+
+import pytest
+
+from bench.errors import ConfigError
+from bench.inputs.samples_in_names import Sample, align_prompts, read_samples
+
+TEXTS = ("A fox runs", "Line 5 stops, at last", "An owl")
+
+
+@pytest.mark.parametrize(
+    "form",
+    [
+        "{text}-{seed}",
+        "{text}-{seed}_ema",
+        "{text}_{seed}",
+        "{text}_seed{seed}",
+        "{slug}-{seed}",
+        "{index:03}_{text}",
+        "rank{rank}-{text}-{seed}",
+        "{text}/{seed}",
+        "{text}/sample_{seed}",
+        "seed{seed}/{text}",
+        "{n}-{seed}",
+        "{n:04}_{seed}_ema",
+        "rank{rank}-{n}-{seed}_ema",
+        "prompt_{n}_sample_{seed}",
+        "sample_{seed}_{n}",
+        "seed{seed}_{n}",
+        "seed{seed}/{n}",
+        "step500_{n}_{seed}_480p",
+        "{n}_20260301_1007{index:02}",
+        "A tram passes stop {n}-{seed}",
+    ],
+)
+def test_three_prompts_with_two_samples_are_found(form):
+    videos = [(n, seed) for n in range(3) for seed in range(2)]
+    names = [
+        form.format(n=n, seed=seed, text=TEXTS[n], slug=TEXTS[n].replace(" ", "_"), index=index, rank=index % 4)
+        for index, (n, seed) in enumerate(videos)
+    ]
+    samples = read_samples("ours", names)
+    prompts = list(dict.fromkeys(sample.prompt for sample in samples))
+    assert [(prompts.index(sample.prompt), sample.seed) for sample in samples] == videos
+
+
+@pytest.mark.parametrize("form", ["{}", "{:04}", "video-{}", "ours-{}", "sample_{}", "{}-0_ema", "A tram at stop {}"])
+def test_a_single_number_counts_the_prompts(form):
+    assert len({sample.prompt for sample in read_samples("ours", [form.format(n) for n in range(4)])}) == 4
+
+
+@pytest.mark.parametrize("form", ["fox-{}", "A fox-{}", "3_{}", "fox_seed{}"])
+def test_the_samples_of_a_single_prompt_are_one_prompt(form):
+    assert len({sample.prompt for sample in read_samples("ours", [form.format(n) for n in range(4)])}) == 1
+
+
+def test_models_pair_by_number_or_by_text_but_not_by_the_number_in_other_texts():
+    assert read_samples("a", ["0-0_ema", "1-0_ema"]) == read_samples("b", ["video_000", "video_001"])
+    texts = align_prompts(
+        {"a": read_samples("a", ["a_fox", "an_owl"]), "b": read_samples("b", ["A fox-0", "An owl-0"])}
+    )
+    assert texts["a"] == texts["b"] == [("A fox", 0), ("An owl", 0)]
+    trams, buses = (read_samples("a", [f"A {word} at stop {n}-0" for n in range(2)]) for word in ("tram", "bus"))
+    assert set(trams).isdisjoint(buses)
+
+
+@pytest.mark.parametrize(
+    ("names", "pattern"),
+    [(["0_0", "1_0", "2_1", "3_1"], "{_}_{n0}"), (["0_0_0", "0_0_1", "1_1_0", "1_1_1"], "{n0}_{_}")],
+)
+def test_ambiguous_numbers_need_a_pattern(names, pattern):
+    with pytest.raises(ConfigError, match="--names"):
+        read_samples("ours", names)
+    assert read_samples("ours", names, pattern) == [("0", 0), ("0", 1), ("1", 0), ("1", 1)]
+
+
+def test_numbers_from_one_pair_with_numbers_from_zero():
+    from_zero, from_one, subset = ([Sample(str(n), 0) for n in numbers] for numbers in ((0, 1, 2), (1, 2, 3), (1, 2)))
+    assert align_prompts({"a": from_zero, "b": from_one, "c": subset}) == {"a": from_zero, "b": from_zero, "c": subset}
