@@ -70,6 +70,7 @@ nav:
       - guides/monitor-training.md
       - guides/train-streaming-t2v.md
       - guides/human-evaluation.md
+      - guides/paper-table.md
       - guides/published-tables.md
       - guides/measure-vbench-long.md
       - guides/add-a-metric.md

@@ -41,7 +41,7 @@ from tests.support.hub import Hub, accept_mock_files, use_hub
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
 SMALL_PROFILE = str(Path(__file__).with_name("small.toml"))
-TABLE_GUIDE = "docs/guides/published-tables.md"
+TABLE_GUIDE = "docs/guides/paper-table.md"
 CATALOG = find_plugins().with_sections(load_profile(SMALL_PROFILE).methods)
 CHECKER_REPOSITORIES = [entry.repository for entry in weights_table() if entry.read_by]
 WEIGHT_USERS = sorted({name for entry in weights_table() for name in entry.methods} - {"first_chunk"})

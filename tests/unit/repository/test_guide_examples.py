@@ -18,6 +18,7 @@ import pytest
 from click.testing import CliRunner
 
 from bench import load, score
+from bench.analysis.records.imported_scores import save_imports
 from bench.cli import cli
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
@@ -29,8 +30,9 @@ from bench.store.store import Store
 from generators.mini.grammar import parse
 from generators.mini.renderer import Clip
 from metrics import read_frames
-from metrics.vbench.totals import LONG
-from tests.conftest import REPOSITORY
+from metrics.vbench.totals import QUALITY
+from tests.conftest import REPOSITORY, shared_data
+from tests.support.protocol_runs import write_long_files, write_unscored_run
 
 BLOCK = re.compile(r"(?:Save this as `([^`]+)`[^\n]*\n\n)?^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 """Matches the name under which a code block is saved, if any, its language, and its code."""
@@ -116,7 +118,10 @@ def shown_output(page: str) -> list[str]:
 
 def test_readme_and_troubleshooting() -> None:
     write_models("videos/ours", "videos/baseline")
+    for model in ("base", "ours"):
+        write_long_files(f"eval/{model}")
     assert "5 of 5 checks passed" in follow("README.md")
+    assert Path("paper/protocol.tex").is_file()
     assert Path("results/scores/report/scores.tex").is_file()
     assert "all intact" in follow("docs/troubleshooting.md")
 
@@ -181,18 +186,40 @@ def test_human_evaluation() -> None:
     assert "\nours: +" in follow("docs/guides/human-evaluation.md", skip="bench (score|report|judge review)")
 
 
+def test_paper_table() -> None:
+    """The route from the videos alone needs weights, so tests/mock_hub follows it."""
+    write_models("videos/base", "videos/ours")
+    for model in ("base", "ours"):
+        write_long_files(f"eval/{model}", ["0", "1"])
+    for seconds in (30, 60):
+        store = write_unscored_run(Path(f"results/{seconds}s"), ["ours"], version=seconds, num_frames=8 * seconds)
+        save_imports([f"ours={write_long_files(f'eval/{seconds}s')}"], store)
+    output = follow("docs/guides/paper-table.md", skip="results/paper")
+    assert output.count("(2 prompts, too few for a test)") == 3
+    assert 'id="scorecard"' in Path("results/checked/report/index.html").read_text(encoding="utf-8")
+    assert Path("paper-lengths/protocol.tex").read_text(encoding="utf-8").count("\nOurs & 9") == 2
+
+
+def test_the_table_in_the_guide_is_that_of_its_source() -> None:
+    scores = pd.read_csv(shared_data("inputs", "paper-table", "commit-forcing.csv"))
+    for (model, dimension), rows in scores.melt(["model", "prompt"], QUALITY).groupby(["model", "variable"]):
+        scale = 100 if dimension == "imaging_quality" else 1
+        videos = [{"video_path": f"{row.prompt}.mp4", "video_results": scale * row.value} for row in rows.itertuples()]
+        Path("eval", model).mkdir(parents=True, exist_ok=True)
+        content = {dimension: [rows["value"].mean(), videos, videos]}
+        Path("eval", model, f"{dimension}_eval_results.json").write_text(json.dumps(content))
+    follow("docs/guides/paper-table.md", skip="results/")
+    page = (REPOSITORY / "docs/guides/paper-table.md").read_text(encoding="utf-8")
+    shown = re.findall(r"(?m)^\| (?:base|ours) (.*)$", page)
+    assert [cells in Path("paper/protocol.md").read_text(encoding="utf-8") for cells in shown] == [True, True]
+
+
 def test_published_tables() -> None:
     page = "docs/guides/published-tables.md"
     write_models("my_videos", "base", "ours")
     for model in ("base", "ours"):
         score(model, "prompts.txt", profile="reward-forcing-60s", out=f"results/{model}")
-        videos = [{"video_path": f"{model}/{number}.mp4", "video_results": 0.9} for number in range(2)]
-        results = {dimension: [0.009 if dimension == "imaging_quality" else 0.9, videos, videos] for dimension in LONG}
-        Path(f"{model}_eval_results.json").write_text(json.dumps(results))
-    needs_weights = "vbench-long-quality|report results/paper$"  # tests/mock_hub follows these commands.
-    output = follow(page, skip=f"--import [A-Za-z_]+.json|audit|{needs_weights}", fails="--profile reward-forcing")
-    assert "No clear winner in Total: base has +0.00 against ours" in output
-    assert 'id="scorecard"' in Path("results/vbench-long/report/index.html").read_text(encoding="utf-8")
+    output = follow(page, skip="--import [A-Za-z_]+.json|audit", fails="--profile reward-forcing")
     assert [line for line in shown_output(page) if line not in output.replace("of 2 s", "of 6 s")] == []
     assert "Ours" in Path("results/paper/protocol.tex").read_text(encoding="utf-8")
 
