@@ -120,8 +120,10 @@ def test_the_pixels_do_not_depend_on_uninitialized_memory():
     program = """
 import hashlib, numpy as np
 from metrics.vbench.clips import ENCODINGS, Clip
-texture = np.random.default_rng(0).integers(0, 256, (16, 48, 3), np.uint8).repeat(8, 0).repeat(8, 1)
-frames = [texture[:, 3 * index : 3 * index + 144] for index in range(12)]
+random = np.random.default_rng(0)
+texture = random.integers(0, 128, (16, 48, 3), np.uint8).repeat(8, 0).repeat(8, 1)
+pan = np.stack([texture[:, 3 * index : 3 * index + 144] for index in range(12)])
+frames = pan + random.integers(0, 32, pan.shape, np.uint8)  # Without grain, the fault does not show.
 print([hashlib.sha256(next(Clip(0, frames, 16, encoding).read())).hexdigest() for encoding in ENCODINGS])
 """
     command = [sys.executable, "-c", program]
