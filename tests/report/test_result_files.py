@@ -88,6 +88,22 @@ def test_each_seed_may_have_its_own_files(run_command):
     assert "replaces" not in output.err
 
 
+def test_swapped_folders_get_a_warning_in_every_form(run_command):
+    write_pair()
+    output = run_command("report --profile vbench-long --import base=eval/ours --import ours=eval/base --out paper")
+    for text in (output.text, read("protocol.tex"), read("protocol.md"), read("index.html")):
+        assert text.count("The results of ours may be those of base") == 1
+
+
+def test_files_of_vbench_and_vbench_long_are_not_compared(run_command):
+    write_pair(without=["aesthetic_quality"])
+    videos = [{"video_path": f"{name}.mp4", "video_results": 0.6} for name in NAMES]
+    Path("eval/ours/short_eval_results.json").write_text(json.dumps({"aesthetic_quality": [0.6, videos]}))
+    output = run_command(COMMAND)
+    assert output.out.startswith("No overall winner")
+    assert "Some values of Aesthetic come from VBench and others from VBench-Long" in output.out
+
+
 def test_a_pattern_reads_other_names(run_command):
     write_pair([f"{seed}-{prompt}" for prompt in range(6) for seed in range(2)])
     run_command(f"{COMMAND} --names {{seed}}-{{n0}}")

@@ -3,16 +3,13 @@
 from collections.abc import Iterator
 
 from bench._system.console import join_words
-from bench.analysis.inline_code import without_backticks
 from bench.analysis.leaderboard.lengths import merge_sentences
 from bench.analysis.leaderboard.protocol_table import ProtocolTable
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.ranking.mismatches import find_other_settings
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.sentences.caveats import MOTION_METRICS, list_skipped_checks, warn_about_scores
 from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
 from bench.analysis.sentences.joined_clips import describe_joined_clips
-from bench.analysis.sentences.names import format_model_list
 from bench.analysis.sentences.scope import describe_toys
 
 UNCHECKED_VIDEOS = (
@@ -40,7 +37,7 @@ def _warn(report: Report, *, advise: bool) -> list[str]:
     if sources.has_videos:
         warnings = [*_warn_about_videos(report, table, advise=advise), _describe_tested_duration(table)]
     else:
-        warnings = [*_describe_mixed_suites(report, table), UNCHECKED_VIDEOS if advise else ""]
+        warnings = [_describe_mixed_suites(table), UNCHECKED_VIDEOS if advise else ""]
     if advise:
         return [*warnings, *report.warnings]
     gaps = find_clip_gaps(sources, table.protocol)
@@ -79,9 +76,12 @@ def _describe_tested_duration(table: ProtocolTable) -> str:
     return f"{sentence} {COVERS_WHOLE_VIDEOS}" if any(row.imported for row in table.rows) else sentence
 
 
-def _describe_mixed_suites(report: Report, table: ProtocolTable) -> Iterator[str]:
-    """Yield a sentence on the models whose files come from another tool than those of most models."""
-    metrics = {values.metric for row in table.rows for values in row.columns.values()}
-    methods = {method for metric in metrics for method in find_other_settings(report.results.records, metric)}
-    if titles := [without_backticks(row.title) for row in table.rows if row.method in methods]:
-        yield f"The files mix VBench and VBench-Long, so some scores of {format_model_list(titles)} are not compared."
+def _describe_mixed_suites(table: ProtocolTable) -> str:
+    """Return a sentence on the columns whose files come from different tools, or "" if there are none."""
+    mixed = []
+    for name, column in table.columns.items():
+        if len({row.columns[name].suite for row in table.rows if name in row.columns}) > 1:
+            mixed.append(column.title)
+    if not mixed:
+        return ""
+    return f"Some values of {join_words(mixed)} come from VBench and others from VBench-Long, so they are not compared."

@@ -56,6 +56,9 @@ MEAN_TOLERANCE = 5e-5
 LAST_FRAME = "cur_sim"
 """The appearance style of a video's last frame. On several GPUs, VBench averages it instead of `video_results`."""
 
+CONSISTENCIES = ("subject_consistency", "background_consistency")
+"""The dimensions in which VBench-Long also compares the clips with each other."""
+
 UNDERSCORE, NO_DEV_FLAG, ZERO_SCORE = "underscore", "no dev_flag", "zero"
 """The reasons why a consistency of VBench-Long lacks its clip-to-clip score. Bundles store these values."""
 
@@ -116,8 +119,9 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
         dimension = normalize_dimension(name)
         means[dimension] = float(entry[0])
         videos[dimension] = _average_by_video(entry)
-        clip_gaps[dimension] = _find_clip_gaps(entry)
-        if values := _read_last_frames(entry, videos[dimension], means[dimension]):
+        if dimension in CONSISTENCIES:
+            clip_gaps[dimension] = _find_clip_gaps(entry)
+        if dimension == "appearance_style" and (values := _read_last_frames(entry, videos[dimension], entry[0])):
             last_frames[dimension] = values
         if name in VBENCH_2_DIMENSIONS:
             videos[dimension] = {path: value for path, value in videos[dimension].items() if value != NOT_EVALUATED}
@@ -233,7 +237,8 @@ def load_content(path: Path) -> dict[str, Any]:
     try:
         content = json.loads(read_bytes(path))
     except (StoreError, ValueError, RecursionError) as error:
-        raise ConfigError(f"--import {path}: cannot be read ({error.__cause__ or error})") from error
+        advice = "Check the path" if isinstance(error, StoreError) else "If it is incomplete, copy or write it again"
+        raise ConfigError(f"--import {path}: cannot be read ({error.__cause__ or error}). {advice}") from error
     if not isinstance(content, dict):
         raise ConfigError(f"--import {path}: cannot be read (it is not a JSON object)")
     return content

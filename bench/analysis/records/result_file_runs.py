@@ -58,9 +58,7 @@ def gather_result_files(profile: Profile, arguments: Sequence[str], pattern: str
         for results in files[title]:
             imported = merge_results(imported, method, _rename_videos(results, names[title]))
     owned = [(method, results) for title, method in methods.items() for results in files[title]]
-    folders = {
-        method: ModelFolders(title, [title, *_list_folders(arguments, title)]) for title, method in methods.items()
-    }
+    folders = {method: ModelFolders(title, [title]) for title, method in methods.items()}
     problems = [*describe_wrong_files(owned, folders), *summarize_problems(imported.problems)]
     warnings = tuple(map(without_backticks, problems))
     store = Store(folder)
@@ -82,11 +80,6 @@ def _load_files(arguments: Sequence[str]) -> dict[str, list[ResultsFile]]:
             own = results if model else replace(results, means={"": results.means[title]})
             files.setdefault(normalize_nfc(to_one_line(title)), []).append(own)
     return files
-
-
-def _list_folders(arguments: Sequence[str], title: str) -> list[str]:
-    """Return the names of the folders that were imported for a model."""
-    return [path.name for model, path in map(parse_import_argument, arguments) if model == title and path.is_dir()]
 
 
 def _name_videos(files: Sequence[ResultsFile]) -> dict[str, str]:

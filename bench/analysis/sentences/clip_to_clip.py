@@ -10,13 +10,11 @@ from bench._system.console import join_words
 from bench._system.containers import group_by
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.imports import CLIP_GAP, is_imported, is_measured
-from bench.analysis.protocols.result_files import NO_DEV_FLAG, UNDERSCORE, ZERO_SCORE
+from bench.analysis.protocols.result_files import CONSISTENCIES, NO_DEV_FLAG, UNDERSCORE, ZERO_SCORE
 from bench.analysis.protocols.suites import VBENCH_LONG, get_suite
 from bench.analysis.records.sources import Sources
 from bench.config.protocol import Protocol
 from bench.store.records import Record
-
-CONSISTENCIES = ("subject_consistency", "background_consistency")
 
 IN_CLIP = "in_clip"
 """The `part` with which a protocol's column leaves out the clip-to-clip score."""
