@@ -4,7 +4,7 @@ from collections.abc import Collection
 
 import pandas as pd
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.reporting.figures.curves import group_curves, list_means, select_curves
 

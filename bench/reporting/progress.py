@@ -6,7 +6,7 @@ from collections.abc import Collection
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from bench.analysis.leaderboard.report import Report
+    from bench.analysis.leaderboard.content import Report
 
 
 class ReportProgress:

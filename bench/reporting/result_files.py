@@ -7,10 +7,11 @@ from pathlib import Path
 
 from bench._system.console import count_noun, escape_text, join_words, log_message, pluralize
 from bench._system.containers import group_by
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.protocol_answer import build_protocol_lead
 from bench.analysis.leaderboard.protocol_values import get_import_scale
-from bench.analysis.leaderboard.report import Report, build_full_report
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.result_file_runs import gather_result_files
 from bench.analysis.records.sources import Sources
 from bench.analysis.sentences.names import format_range

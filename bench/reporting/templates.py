@@ -16,7 +16,7 @@ from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS
 from bench.analysis.dataframes.summary import index_summaries
 from bench.analysis.hardware import UNKNOWN_HARDWARE
 from bench.analysis.inline_code import split_code, without_backticks
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.findings import REFERENCE_TITLES

@@ -11,12 +11,13 @@ import pandas as pd
 
 from bench._system.console import abbreviate, log_message, muted_messages
 from bench._system.portability import make_relative
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.lengths import add_shorter_lengths
 from bench.analysis.leaderboard.missing_table_1 import explain_missing_table_1
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
-from bench.analysis.leaderboard.report import Report, build_full_report
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure

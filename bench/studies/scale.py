@@ -28,8 +28,9 @@ from pathlib import Path
 import pandas as pd
 
 from bench._system.containers import group_by
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import Report, build_full_report
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.records.sources import Sources
 from bench.config.prompt import Prompt, serialize_prompt

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.config.catalog import find_plugins
 from bench.reporting import write_report
 from bench.store.records import StoredScore

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from bench.analysis.leaderboard.report import Report, build_short_report
+from bench.analysis.leaderboard.content import Report
+from bench.analysis.leaderboard.report import build_short_report
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.config.prompt import Prompt

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import numpy as np
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.rows import TableRow
 from bench.config.prompt import Prompt
 from bench.store.ffv1 import VideoWriter

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from bench._system.console import count_noun, pluralize
 from bench.analysis.human_eval.bradley_terry import Strength, pairwise_accuracy
 from bench.analysis.human_eval.judgements import Judgement, fit_judgements, load_saved_judgements
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 
 
 class Outcomes(NamedTuple):

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.temporal.stability import VideoStability, read_record_stability
 from bench.store.records import Record
 from metrics.stability import DEGRADATION

@@ -7,8 +7,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from bench._system.console import join_words, muted_messages
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
-from bench.analysis.leaderboard.report import Report, build_full_report
+from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.protocols.deviations import DURATION_RTOL
 from bench.analysis.records.imported_lengths import is_nearly_whole
 from bench.analysis.records.selection import select_models

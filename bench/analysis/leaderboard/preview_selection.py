@@ -11,8 +11,8 @@ from typing import TypeVar
 
 from bench._system.console import join_words
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.failed_videos import FailedVideo, list_failed_videos
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.intervals import is_defined
 from bench.analysis.titles import display_title
 from bench.store.records import Record

@@ -10,7 +10,7 @@ score of a model give:
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.temporal.windows import column_name
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record

@@ -14,7 +14,7 @@ from bench._system.console import escape_text
 from bench.analysis.dataframes.breaks import FIELDS, merge_cuts
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.metric_names import MAWE, MAWE_APPENDIX
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow

@@ -9,7 +9,7 @@ from urllib.parse import quote
 import numpy as np
 from PIL import Image
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.reporting.figures.labels import wrap_label
 from bench.reporting.figures.style import can_draw, create_figure, report_style
 from bench.reporting.folder import ReportFolder

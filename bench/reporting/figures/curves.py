@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from bench._system.console import count_noun
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.timelines import choose_axis_end
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.precision import is_identical

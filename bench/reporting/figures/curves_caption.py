@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import pandas as pd
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.footnotes import LEGEND, OWN_START

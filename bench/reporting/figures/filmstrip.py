@@ -19,7 +19,7 @@ from PIL import Image
 
 from bench._system.console import escape_text, log_message, to_one_line
 from bench._system.resources import count_usable_cores
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.config.provenance import current_release
 from bench.errors import ConfigError, StoreError
 from bench.inputs.extra_columns import ID_COLUMN, VALUE_SEPARATOR

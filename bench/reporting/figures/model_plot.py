@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Literal
 import numpy as np
 from numpy.typing import ArrayLike
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.reporting.figures.labels import wrap_label
 from bench.reporting.figures.legend import Legend
 from bench.reporting.figures.saving import SavedFigure, save_figure

@@ -16,7 +16,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from bench._system.console import abbreviate, log_message, to_one_line
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.rows import TableRow
 from metrics.api import MetricInfo
 

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.timelines import choose_axis_end
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.stats.survival import SurvivalStep

@@ -11,7 +11,7 @@ import numpy as np
 import pandas as pd
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.stability_curves import CUT_METRIC, find_shared_seconds
 from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.leaderboard.timelines import choose_axis_end, list_durations

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 from numpy.typing import NDArray
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.segments import find_common_switches
 from bench.analysis.leaderboard.timelines import list_durations
 from bench.analysis.sentences.formulas import with_formula

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.temporal.windows import SLIDING_FRAMES, SLIDING_STEP
 from bench.analysis.titles import with_display_title

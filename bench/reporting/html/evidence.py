@@ -13,8 +13,8 @@ from pathlib import Path
 import av
 from av import VideoFrame
 
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence, list_failed_videos
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.records.sources import Sources, preview_file
 from bench.errors import StoreError
 from bench.reporting.folder import ReportFolder

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from pathlib import PurePath, PurePosixPath
 from urllib.parse import unquote, urlsplit
 
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.failed_videos import FailedVideo, list_failed_videos
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.sentences.outcomes import name_cause
 from bench.reporting.html.previews import Evidence, Previews
 from bench.store.records import Record

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability

@@ -15,9 +15,9 @@ from bench.analysis.dataframes.breaks import summarize_break_kinds
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.human_eval.agreement import summarize_judgements
 from bench.analysis.inline_code import split_code
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.protocol_answer import build_protocol_lead
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.protocols.imports import is_imported_column

@@ -10,7 +10,7 @@ import math
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.precision import format_value, is_identical
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.formulas import with_formula

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from bench._system.console import count_noun
 from bench._system.containers import group_by
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.records.reviews import MIN_WATCHED_FRACTION, list_review_prompts
 from bench.analysis.results import Results
 from bench.reporting.html.page_data import to_script_json

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 
 from bench._system.console import count_noun, to_one_line
 from bench.analysis.dataframes.comparisons import name_test, significant_pairs
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.failed_videos import CONTEXT_SECONDS
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.scorecard.card import ScorecardRow
 from bench.analysis.scorecard.review import COMBINATION_RULE, ComparedVideo, ReviewSummary

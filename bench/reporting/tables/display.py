@@ -19,8 +19,8 @@ from dataclasses import replace
 
 from bench._system.console import to_one_line
 from bench._system.shortening import shorten_titles
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.table_1 import insert_formulas
 from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.protocols.table_1 import TABLE_1

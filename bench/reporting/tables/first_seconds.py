@@ -1,7 +1,7 @@
 """The table of each model's distance from the reference run during the first seconds, by time window."""
 
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.fidelity import fidelity_table
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.titles import display_title
 

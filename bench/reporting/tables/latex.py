@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS
 from bench.analysis.hardware import UNKNOWN_HARDWARE
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.metric_names import GUARD_METRICS, STABILITY_METRICS
 from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.analysis.ranking.marks import rank_models

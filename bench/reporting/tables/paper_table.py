@@ -5,9 +5,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from bench._system.console import count_noun, join_words, pluralize
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.lengths import merge_sentences
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow

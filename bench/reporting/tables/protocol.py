@@ -20,12 +20,12 @@ import pandas as pd
 
 from bench._system.console import count_noun, join_words
 from bench._system.containers import group_by
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.lengths import merge_sentences
 from bench.analysis.leaderboard.protocol_answer import describe_protocol, write_protocol_answer
 from bench.analysis.leaderboard.protocol_table import MEASURED, ProtocolRow, ProtocolTable
 from bench.analysis.leaderboard.protocol_values import expand_column
 from bench.analysis.leaderboard.protocol_warnings import list_protocol_warnings
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import MAWE
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.scorecard.card import NO_VALUE

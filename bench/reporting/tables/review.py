@@ -1,6 +1,6 @@
 """The LaTeX of a blind review: a table of its own, and the cells and the caption that other tables share."""
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.scorecard.card import NO_VALUE, ScorecardRow

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.metric_names import MAWE
 from bench.analysis.ranking.marks import sort_rows

@@ -5,7 +5,7 @@ from collections.abc import Collection
 from rich.console import Console
 
 from bench._system.console import log_message, print_output, stderr_is_terminal
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.reporting.progress import ReportProgress
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary

@@ -5,8 +5,8 @@ from collections.abc import Collection
 from dataclasses import replace
 from itertools import zip_longest
 
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.protocol_answer import ProtocolLead
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
 from bench.analysis.sentences.caveats import list_skipped_checks
 from bench.analysis.temporal.derived_scores import source_metric

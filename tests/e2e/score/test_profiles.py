@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.records.sources import gather
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store

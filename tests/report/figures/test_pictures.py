@@ -15,7 +15,8 @@ import pandas as pd
 import pytest
 from matplotlib.colors import to_rgb
 
-from bench.analysis.leaderboard.report import Report, build_short_report
+from bench.analysis.leaderboard.content import Report
+from bench.analysis.leaderboard.report import build_short_report
 from bench.analysis.results import Results
 from bench.config.catalog import find_plugins
 from bench.reporting import write_report

@@ -15,9 +15,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.problems import list_missing_results
-from bench.analysis.leaderboard.report import Report
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.figures.contact_sheets import MARGIN, TEXT_WIDTH

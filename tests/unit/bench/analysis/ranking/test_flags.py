@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from bench.analysis.dataframes.breaks import summarize_break_kinds
-from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.sentences.footnotes import NOT_COMPARED
 from bench.config.prompt import Prompt
 from bench.planning.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE

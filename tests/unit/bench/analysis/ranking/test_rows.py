@@ -8,8 +8,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.problems import list_missing_results
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.reporting import write_report

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
 from bench.analysis.sentences.footnotes import Note, NoteKind

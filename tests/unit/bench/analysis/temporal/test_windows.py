@@ -10,8 +10,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.windows import prefix_lengths
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
