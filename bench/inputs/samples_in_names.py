@@ -13,7 +13,7 @@ Example:
 
 import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from bench._system.console import escape_text
@@ -155,21 +155,25 @@ def _read_texts(names: Sequence[str]) -> tuple[list[str], list[str]]:
 
 
 def align_prompts(samples: Mapping[str, Sequence[Sample]]) -> dict[str, list[Sample]]:
-    """Return the samples by model, with one spelling of each prompt.
-
-    As in `score`, `a_fox` in one model's names is `A fox` in another's, and prompts 1 to N are prompts 0 to N - 1.
-    """
-    prompts = {model: {sample.prompt for sample in own} for model, own in samples.items()}
-    by_words = [group_by(own, tokenize_name) for own in prompts.values()]
+    """Return the samples by model, with one spelling of each prompt. As in `score`, `a_fox` is `A fox`."""
+    by_words = [group_by({sample.prompt for sample in own}, tokenize_name) for own in samples.values()]
     aligned = {}
-    for model, own in prompts.items():
-        from_zero = set(map(str, range(len(own))))
-        if own == set(map(str, range(1, len(own) + 1))) and from_zero in prompts.values():
-            spellings = {prompt: str(int(prompt) - 1) for prompt in own}
-        else:
-            spellings = {prompt: _choose_spelling(prompt, by_words) for prompt in own}
-        aligned[model] = [Sample(spellings[prompt], seed) for prompt, seed in samples[model]]
+    for model, own in samples.items():
+        aligned[model] = [Sample(_choose_spelling(prompt, by_words), seed) for prompt, seed in own]
     return aligned
+
+
+def describe_shifted_numbers(samples: Mapping[str, Sequence[Sample]]) -> Iterator[str]:
+    """Yield a warning if one model has the prompts 0 to N - 1, and another one 1 to N. Each may just lack a video."""
+    prompts = {model: {sample.prompt for sample in own} for model, own in samples.items()}
+    for model, own in prompts.items():
+        if len(own) < 2 or own != set(map(str, range(1, len(own) + 1))):
+            continue
+        if others := [other for other in prompts if prompts[other] == set(map(str, range(len(own))))]:
+            yield (
+                f"The videos of {model} are numbered from 1, and those of {others[0]} from 0. Equal numbers were "
+                "paired. If they are different prompts, pass --names '*' to pair the videos in order."
+            )
 
 
 def _choose_spelling(prompt: str, by_words: Sequence[Mapping[tuple[str, ...], Sequence[str]]]) -> str:

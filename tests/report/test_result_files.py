@@ -39,7 +39,7 @@ def test_one_command_writes_the_table_and_invents_no_length(run_command):
     assert read_test().p == 2 / 2**8
     assert "8 prompts with 1 sample each for base and ours" in output.err
     assert "warning" not in output.err
-    assert r"\caption{VBench-Long (8 prompts). All scores were computed with VBench-Long." in read("protocol.tex")
+    assert r"\caption{VBench-Long (8 prompts). All scores were computed with VBench-Long" in read("protocol.tex")
     for text in (output.text, read("protocol.tex"), read("protocol.md"), read("index.html")):
         assert text.count("were not checked") == 1
         assert "ours leads in Quality" in text
@@ -77,6 +77,7 @@ def test_samples_are_not_tested_as_prompts(run_command, form):
     write_pair([form.format(prompt, seed) for prompt in range(3) for seed in range(4)])
     assert "3 prompts with 4 samples each" in run_command(COMMAND).err
     assert read_test().prompts == 3
+    assert "(3 prompts with 4 samples each)" in read("protocol.tex")
 
 
 def test_each_seed_may_have_its_own_files(run_command):
@@ -102,6 +103,23 @@ def test_files_of_vbench_and_vbench_long_are_not_compared(run_command):
     output = run_command(COMMAND)
     assert output.out.startswith("No overall winner")
     assert "Some values of Aesthetic come from VBench and others from VBench-Long" in output.out
+
+
+def test_a_pattern_tells_equal_names_in_other_folders_apart(run_command):
+    for model in ("base", "ours"):
+        for shard in range(2):
+            write_long_files(f"eval/{model}/{shard}", videos=f"{model}/part{shard}")
+    assert "1/results_0_eval_results.json (base): replaces" in run_command(COMMAND).err
+    output = run_command(f"{COMMAND} --names part{{seed}}/{{n0}}-0")
+    assert "8 prompts with 2 samples each" in output.err
+    assert "warning" not in output.err
+
+
+@pytest.mark.parametrize(("num_clips", "warns"), [(3, False), (4, True)])
+def test_other_numbers_of_clips_get_a_warning(run_command, num_clips, warns):
+    write_pair(num_clips=num_clips)
+    assert ("clips per video is 2 for base, and 4 for ours" in run_command(COMMAND).err) == warns
+    assert ("differ in length" in read("protocol.tex")) == warns
 
 
 def test_a_pattern_reads_other_names(run_command):

@@ -103,15 +103,15 @@ LEVELS = {
 NAMES = tuple(f"{number}-0" for number in range(8))
 
 
-def write_long_files(folder, names=NAMES, *, gain=0.0, videos=None, dev_flag=True, without=()):
-    """Write one file per dimension as VBench-Long does, with two clips per video. `videos` is their folder."""
+def write_long_files(folder, names=NAMES, *, gain=0.0, videos=None, dev_flag=True, without=(), num_clips=2):
+    """Write one file per dimension as VBench-Long does. `videos` is their folder."""
     folder = Path(folder)
     folder.mkdir(parents=True, exist_ok=True)
     rng = np.random.default_rng(zlib.crc32(folder.name.encode()))
     for minute, (dimension, level) in enumerate(LEVELS.items()):
         clips, last = [], []
-        for name, clip in product(names, range(2)):
-            value = bool(clip) if dimension == "dynamic_degree" else level * (1 + gain + rng.normal(0, 0.001))
+        for name, clip in product(names, range(num_clips)):
+            value = bool(clip % 2) if dimension == "dynamic_degree" else level * (1 + gain + rng.normal(0, 0.001))
             subfolder, _, stem = f"/data/{videos or folder.name}/{name}".rpartition("/")
             path = f"{subfolder}/split_clip/{stem}/{stem}_{clip:03}.mp4"
             clips.append({"video_path": path, "video_results": value})

@@ -3,6 +3,7 @@
 A frozen video scores well on VBench's columns, so the answer warns of a leader with such videos, as Table 1 does.
 """
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
@@ -83,9 +84,28 @@ def describe_protocol(report: Report) -> str:
     title = report.protocol.protocol.title
     *shorter, longest = report.protocol_reports
     results = longest.with_whole_videos.results
-    if not any(record.num_frames or record.prompt.text for record in results.records):
+    records = [record for record in results.records if record.status == "ok"]
+    has_names = any(record.num_frames or record.prompt.text for record in records)
+    if not has_names or _shares_no_prompt(longest) or _has_unscored_videos(longest):
         return title
-    return f"{title} ({describe_prompt_count(report.results) if shorter else describe_scope(results)})"
+    prompts = describe_prompt_count(results)
+    scope = prompts if shorter else describe_scope(results)
+    num_samples = set(Counter((record.method, record.prompt_key) for record in records).values())
+    if len(num_samples) == 1 and max(num_samples) > 1:
+        scope = scope.replace(prompts, f"{prompts} with {max(num_samples)} samples each")
+    return f"{title} ({scope})"
+
+
+def _shares_no_prompt(report: Report) -> bool:
+    has_prompts = all(record.prompt.text for record in report.results.records)
+    return has_prompts and all(row.has_flag(FlagKind.NO_SHARED_PROMPTS) for row in report.rows)
+
+
+def _has_unscored_videos(report: Report) -> bool:
+    """Return whether an imported mean covers more videos than its model has in the run."""
+    num_scored = {row.method: row.ok for row in report.rows}
+    rows = report.protocol.rows if report.protocol else ()
+    return any(values.num_videos > num_scored[row.method] for row in rows for values in row.columns.values())
 
 
 def _leads_with_protocol(report: Report) -> bool:
@@ -109,8 +129,7 @@ def write_protocol_answer(report: Report) -> str:
         has_unranked = any(row.unranked for row in ranking.rows.values())
         return f"No overall winner: there {fact}{', not counting unranked models' if has_unranked else ''}."
 
-    has_prompts = all(record.prompt.text for record in report.results.records)
-    if has_prompts and all(row.has_flag(FlagKind.NO_SHARED_PROMPTS) for row in report.rows):
+    if _shares_no_prompt(report):
         return "No overall winner: there is no test, because the models share no prompt."
 
     answer = f"No overall winner: {'no total was tested' if ranking.totals else 'the models have no total'}."

@@ -245,7 +245,10 @@ def _add_mean(run: ImportedResults, file: _MatchedFile, dimension: str) -> Impor
     values = results.last_frames.get(dimension) or results.videos.get(dimension, {})
     added = {matched[path].key if path in matched else path: value for path, value in values.items()}
     if num_replaced := sum(earlier.get(video, value) != value for video, value in added.items()):
-        problem = f"replaces the {dimension} of {count_noun(num_replaced, 'video')} from an earlier import"
+        problem = (
+            f"replaces the {dimension} of {count_noun(num_replaced, 'video')} from an earlier file. If that file "
+            "describes another checkpoint or length, import it as a model of its own"
+        )
         run = file.warn(run, dimension, "replaced", problem)
     other_names = {reverse_path(video)[0] for video in earlier.keys() - added.keys()}
     if num_namesakes := sum(reverse_path(video)[0] in other_names for video in added):

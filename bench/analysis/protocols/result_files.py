@@ -12,7 +12,7 @@ import json
 import math
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePosixPath
 from statistics import fmean
 from typing import Any
@@ -77,6 +77,7 @@ class ResultsFile:
         last_frames: The videos' `LAST_FRAME`, for a dimension whose mean follows only from these values.
         clip_gaps: The reason why a video's value lacks the clip-to-clip score, by dimension and video path.
         fingerprint: Equal for files with the same results. None if two models could have these results by chance.
+        num_clips: The average number of clips per video, or 0 if the file does not show all of them.
     """
 
     file: str
@@ -88,6 +89,7 @@ class ResultsFile:
     last_frames: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
     clip_gaps: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     fingerprint: int | None = None
+    num_clips: float = 0.0
 
     def fits_protocols(self, dimension: str) -> bool:
         """Return whether a protocol's table may show a dimension."""
@@ -136,7 +138,16 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
     # Two models may well move in the same clips, but their other scores differ.
     is_distinctive = any(values for dimension, values in videos.items() if dimension != "dynamic_degree")
     fingerprint = hash(repr(videos)) if is_distinctive else None
-    return ResultsFile(file, MAX_FRACTION, {"": means}, videos, is_long, suites, last_frames, clip_gaps, fingerprint)
+    results = ResultsFile(file, MAX_FRACTION, {"": means}, videos, is_long, suites, last_frames, clip_gaps, fingerprint)
+    num_clips = max(_count_clips(entry, len(videos[normalize_dimension(name)])) for name, entry in content.items())
+    return replace(results, num_clips=num_clips)
+
+
+def _count_clips(entry: Sequence[object], num_videos: int) -> float:
+    """Return the average number of clips per video in a dimension, or 0 unless it lists the unfiltered clips."""
+    items = _list_items(entry[1]) if num_videos and len(entry) > 1 else []
+    lists_clips = bool(items) and CLIP_PATHS[-1].match(items[0]["video_path"].replace("\\", "/"))
+    return len(items) / num_videos if lists_clips else 0.0
 
 
 def _read_last_frames(entry: Sequence[object], videos: Mapping[str, float], mean: float) -> dict[str, float]:

@@ -4,23 +4,25 @@ Each video in the files gets a record without a length, size or frame rate. The 
 videos, so both routes give the same numbers.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TypeVar
 
-from bench._system.console import escape_text, normalize_nfc, to_one_line
+from bench._system.console import escape_surrogates, escape_text, join_words, normalize_nfc, to_one_line
+from bench._system.containers import group_by
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.protocols.import_arguments import expand_imports, parse_import_argument
 from bench.analysis.protocols.import_warnings import ModelFolders, describe_wrong_files, summarize_problems
 from bench.analysis.protocols.imports import ImportedResults, merge_results, reverse_path
 from bench.analysis.protocols.result_files import ResultsFile, check_scale, load_results
+from bench.analysis.records.common_duration import MIN_DURATION_RATIO
 from bench.analysis.records.sources import Sources
 from bench.config.profile import Profile
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.inputs.method_names import assign_method_names
-from bench.inputs.samples_in_names import LABELED_SAMPLE, Sample, align_prompts, read_samples
+from bench.inputs.samples_in_names import LABELED_SAMPLE, Sample, align_prompts, describe_shifted_numbers, read_samples
 from bench.store.records import Record
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.store.store import Store
@@ -43,7 +45,7 @@ def gather_result_files(profile: Profile, arguments: Sequence[str], pattern: str
     """
     files = _load_files(arguments)
     methods = assign_method_names(list(files), {})
-    names = {title: _name_videos(own_files) for title, own_files in files.items()}
+    names = {title: _name_videos(own_files, 1 + pattern.count("/")) for title, own_files in files.items()}
     samples = {}
     for title, by_path in names.items():
         distinct = natural_order([*set(by_path.values())]).names
@@ -60,6 +62,7 @@ def gather_result_files(profile: Profile, arguments: Sequence[str], pattern: str
     owned = [(method, results) for title, method in methods.items() for results in files[title]]
     folders = {method: ModelFolders(title, [title]) for title, method in methods.items()}
     problems = [*describe_wrong_files(owned, folders), *summarize_problems(imported.problems)]
+    problems += [*describe_shifted_numbers(aligned), *_describe_other_lengths(files)]
     warnings = tuple(map(without_backticks, problems))
     store = Store(folder)
     places = {record.key: (store, record) for record in records}
@@ -72,7 +75,8 @@ def _load_files(arguments: Sequence[str]) -> dict[str, list[ResultsFile]]:
     """Return the result files by the title of their model. Only a table of Helios' ratings names its models itself."""
     files: dict[str, list[ResultsFile]] = {}
     for model, path in map(parse_import_argument, expand_imports(arguments)):
-        results = load_results(path)
+        # Subfolders may have files of one name.
+        results = replace(load_results(path), file=escape_surrogates(Path(*path.parts[-2:]).as_posix()))
         check_scale(results, model)
         for title in [model] if model else results.means:
             if not title.strip():
@@ -82,15 +86,26 @@ def _load_files(arguments: Sequence[str]) -> dict[str, list[ResultsFile]]:
     return files
 
 
-def _name_videos(files: Sequence[ResultsFile]) -> dict[str, str]:
+def _describe_other_lengths(files: Mapping[str, Sequence[ResultsFile]]) -> Iterator[str]:
+    """Yield a warning if the models' videos have clearly different numbers of clips."""
+    counts = {title: round(max(results.num_clips for results in own)) for title, own in files.items()}
+    titles_by_count = group_by((title for title in counts if counts[title]), counts.__getitem__)
+    if titles_by_count and min(titles_by_count) + 1 < MIN_DURATION_RATIO * max(titles_by_count):
+        lengths = [f"{count} for {join_words(titles)}" for count, titles in titles_by_count.items()]
+        yield (
+            f"The videos differ in length, because the number of clips per video is {', and '.join(lengths)}. "
+            "Most scores fall with the length, so evaluate videos of one length for all models."
+        )
+
+
+def _name_videos(files: Sequence[ResultsFile], depth: int) -> dict[str, str]:
     """Return the name of the video behind each path in a model's files.
 
     The dimensions may have been evaluated in different places. A name therefore includes only the folders that are
-    labeled as a sample, or that tell the videos of one dimension in one file apart.
+    labeled as a sample, or that tell the videos of one dimension in one file apart. It has at least `depth` components.
     """
     path_lists = [list(values) for results in files for values in results.videos.values()]
     parts = {path: reverse_path(path) for path in {path for paths in path_lists for path in paths}}
-    depth = 1
     max_depth = max(map(len, parts.values()), default=1)
     for paths in path_lists:
         while depth < max_depth and len({tuple(parts[path][:depth]) for path in paths}) < len(paths):

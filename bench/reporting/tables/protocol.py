@@ -394,6 +394,8 @@ def _write_caption(layout: ProtocolLayout, report: Report) -> str:
         is_corrected = any((comparisons["family_size"] > 1).any() for comparisons in tests)
         correction = ", with Holm's correction for all pairs of models" if is_corrected else ""
         sentences.append(f"Brackets: 95% confidence interval from a paired sign-flip test over prompts{correction}.")
+    if any(cell.number == NO_VALUE for line in layout.measured for cell in line.cells.values()):
+        sentences.append("A dash marks a missing score.")
     for describe in (_describe_fewer_videos, _list_exclusions):
         sentences += merge_sentences({length: list(describe(table)) for length, table in tables.items()})
     sentences += list_protocol_warnings(report, advise=False)
@@ -407,7 +409,7 @@ def _write_caption(layout: ProtocolLayout, report: Report) -> str:
         sentences.append(f"{IMPORTED_MARK}: computed with {suites}.")
     elif suites:
         scores = f"The scores of {OWN_ROWS.lower()}" if layout.published else "All scores"
-        origin = f"{scores} were computed with {suites}."
+        origin = f"{scores} were computed with {suites}'s code."
     if has_measured_values and (shortening := _describe_shortening(report)):
         sentences += [shortening, COVERS_WHOLE_VIDEOS if suites else ""]
 

@@ -225,7 +225,7 @@ def test_an_imported_table_needs_no_editing(tmp_path):
     report = build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.0001}, names={"base": NAMES[:7]}))
     tex = format_latex(report)
     printed = get_printed(tex)
-    assert r"\caption{VBench-Long (8 prompts, 3 s). All scores were computed with VBench-Long." in printed
+    assert r"\caption{VBench-Long (8 prompts, 3 s). All scores were computed with VBench-Long's code." in printed
     assert "Base has only 7 of 8 videos." in printed
     assert "{[}$-$0." in printed
     assert not re.search(r"multicolumn|underline|dagger|easured|--metrics|-0\.", printed)
@@ -296,3 +296,11 @@ def test_an_import_outlasts_only_a_tiny_cut(tmp_path, frames, seconds, stays):
     if stays:
         assert "shortened" not in format_latex(report)
         assert "Imported scores cover the whole videos." in report.shortening_note
+
+
+@pytest.mark.parametrize(
+    ("names", "title"), [(NAMES, "VBench-Long (8 prompts, 3 s)"), ([*NAMES, "8-0"], "VBench-Long")]
+)
+def test_the_title_counts_only_prompts_that_the_means_cover(tmp_path, names, title):
+    report = build_report(import_run(tmp_path / "a", {"ours": 0}, names={"ours": names}))
+    assert build_protocol_lead(report).title == title

@@ -3,7 +3,7 @@
 import pytest
 
 from bench.errors import ConfigError
-from bench.inputs.samples_in_names import Sample, align_prompts, read_samples
+from bench.inputs.samples_in_names import Sample, align_prompts, describe_shifted_numbers, read_samples
 
 TEXTS = ("A fox runs", "Line 5 stops, at last", "An owl")
 
@@ -74,6 +74,8 @@ def test_ambiguous_numbers_need_a_pattern(names, pattern):
     assert read_samples("ours", names, pattern) == [("0", 0), ("0", 1), ("1", 0), ("1", 1)]
 
 
-def test_numbers_from_one_pair_with_numbers_from_zero():
-    from_zero, from_one, subset = ([Sample(str(n), 0) for n in numbers] for numbers in ((0, 1, 2), (1, 2, 3), (1, 2)))
-    assert align_prompts({"a": from_zero, "b": from_one, "c": subset}) == {"a": from_zero, "b": from_zero, "c": subset}
+@pytest.mark.parametrize(("numbers", "num_warnings"), [((1, 2, 3), 1), ((0, 1, 2), 0), ((1, 2), 0)])
+def test_numbers_from_one_beside_numbers_from_zero_get_a_warning(numbers, num_warnings):
+    samples = {"a": [Sample(str(n), 0) for n in range(3)], "b": [Sample(str(n), 0) for n in numbers]}
+    assert align_prompts(samples) == samples
+    assert len(list(describe_shifted_numbers(samples))) == num_warnings
