@@ -4,8 +4,9 @@ Such a metric is wrong at the ends of each batch. It is reported only if two exp
 
 1. Replace some frames, and compare the values of the others. The batches keep their sizes, so a network's rounding
    stays the same, and so do the positions of a metric that measures every n-th frame.
-2. Measure the whole video as one batch. This has no effect on a metric that keeps its state between batches, or that
-   shares values only within groups of frames that no batch splits.
+2. Measure half batches, and then the whole video as one batch. Neither affects a metric that keeps its state between
+   batches, so it never gets more frames than in scoring. The second does not affect a metric that shares values only
+   within groups of frames that no batch splits.
 """
 
 from collections.abc import Callable
@@ -70,16 +71,19 @@ def _depends_on_batch(
         has_same_frames = sliding_window_view(is_kept, frames_per_value).all(axis=1)
         return _differ(values[has_same_frames], original[has_same_frames], tolerance)
 
-    def differs_from_one_batch(video: Frames) -> bool:
-        batched, whole = measure(video, FRAMES_PER_BATCH), measure(video, len(video))
-        return _differ(batched, whole, _find_tolerance(np.concatenate([batched, whole])))
+    def depends_on_size(batch_size: int) -> bool:
+        first_size = min(batch_size, FRAMES_PER_BATCH)
+        # Similar batches would hide a statistic of the batch, such as its mean.
+        for video in (frames, np.concatenate([frames[:first_size], noise[first_size:]])):
+            usual, other = measure(video, FRAMES_PER_BATCH), measure(video, batch_size)
+            if _differ(usual, other, _find_tolerance(np.concatenate([usual, other]))):
+                return True
+        return False
 
     is_in_first_part = np.arange(len(frames)) % FRAMES_PER_BATCH < FIRST_PART_FRAMES
     if not (uses_replaced_frames(is_in_first_part) or uses_replaced_frames(~is_in_first_part)):
         return False
-    # Similar batches would hide a statistic of the batch, such as its mean.
-    dissimilar_batches = np.concatenate([frames[:FRAMES_PER_BATCH], noise[FRAMES_PER_BATCH:]])
-    return differs_from_one_batch(frames) or differs_from_one_batch(dissimilar_batches)
+    return depends_on_size(FRAMES_PER_BATCH // 2) and depends_on_size(len(frames))
 
 
 def _generate_noise(shape: tuple[int, ...]) -> Frames:

@@ -98,6 +98,25 @@ def test_metric_that_carries_a_frame_between_batches_passes():
     assert describe(Carrying()) == ""
 
 
+def test_metric_that_keeps_its_state_gets_no_larger_batch_than_in_scoring():
+    sizes = set()
+
+    class Change(PerFrame):
+        def begin(self, prompt, fps):
+            self.last = 0.0
+            return super().begin(prompt, fps)
+
+        def measure(self, frames):
+            sizes.add(len(frames))
+            means = frames.mean(axis=(1, 2, 3))
+            changes, self.last = np.diff(means, prepend=self.last), means[-1]
+            return changes
+
+    frames = np.random.default_rng(0).integers(0, 256, (32, 8, 8, 3), np.uint8)
+    assert describe_batch_dependence(Change(), frames, "", 8.0) == ""
+    assert sizes == {8, 16}
+
+
 def test_pair_metric_may_use_only_its_own_pair():
     def velocity(previous, current):
         return gray(current) - gray(previous)
