@@ -26,11 +26,11 @@ class NetworkFeature:
     cache_name: ClassVar[str]
     """Identifies the feature in cache keys. It must not change when the class is renamed."""
 
-    published: ClassVar[checkpoints.HubFile]
+    published: ClassVar[checkpoints.HubFile | None] = None
 
     def locate_weights(self) -> str:
         """Return the path of the weights, or "" if the published ones are selected but were not fetched."""
-        return self.published.locate(self.weights)
+        return self.published.locate(self.weights) if self.published else self.weights
 
     def identity(self, prompt: str) -> str:
         file = resolve_weights_file(self.locate_weights())

@@ -156,7 +156,8 @@ def _read_imported_videos(protocol: Protocol, results: Results, method: str, nam
         for index in without_other_suites(results, select_videos(results, method, ""), metric):
             score = results.records[index].scores.get(metric)
             if score is not None and score.value is not None and is_imported(score):
-                value = float(score.parts.get(LAST_FRAME) or score.value)
+                last_frame = score.parts.get(LAST_FRAME)
+                value = score.value if last_frame is None else float(last_frame)
                 by_video[index] = protocol.full * value / get_video_scale(name)
                 suite = get_suite(score)
         if by_video:

@@ -79,7 +79,7 @@ class ImportedResults:
 
 
 class ModelResults(NamedTuple):
-    """The results of one model in a file, and the time of their import."""
+    """The results of one model in a file, and the time of their import. A table of several models has no `method`."""
 
     method: str
     results: ResultsFile
@@ -135,11 +135,9 @@ def save_results(argument: str, run: Path, records: Sequence[Record] = (), curre
 
 
 def _list_described(owner: ModelResults, records: Sequence[Record]) -> Collection[Record]:
-    """Return the videos that a file describes. If it has other names, such as those of copies, it may describe any."""
+    """Return the videos that a file describes. If no name matches, as with renamed copies, it describes all."""
     finished = _select_finished(records, owner.method)
-    matched = _match_videos(owner.results, finished)
-    paths = {path for values in owner.results.videos.values() for path in values}
-    return matched.values() if matched and matched.keys() == paths else finished
+    return _match_videos(owner.results, finished).values() or finished
 
 
 def load_saved_results(run: Path) -> list[SavedResults]:

@@ -22,7 +22,7 @@ from bench.analysis.protocols.imports import (
     merge_results,
     save_results,
 )
-from bench.analysis.protocols.result_files import check_scale, load_results
+from bench.analysis.protocols.result_files import ResultsFile, check_scale, load_results
 from bench.analysis.records.imported_lengths import omit_imports_of_longer_files
 from bench.analysis.records.results_folder import RunRecords, read_results_folder
 from bench.analysis.temporal.derived_scores import with_long_dynamics
@@ -44,6 +44,8 @@ def attach_saved_imports(run: RunRecords, store: Store) -> RunRecords:
         except ConfigError as error:
             warnings.append(f"Imported results are not shown: {error}.")
             continue
+        if not saved.model and len(saved.results.means) > 1:
+            imports.append(ModelResults("", saved.results))  # A table may also rate the models of other folders.
         videos = [record for record in run.records if any(record.method == owner.method for owner in owners)]
         if replaced := _follow_moves(saved, store).find_replaced_video(videos):
             expired.setdefault(videos[0].title, []).append((saved, replaced))
@@ -70,7 +72,9 @@ def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedRe
         ConfigError: An argument names no valid result file, or a file that matches no model.
     """
     # The latest import counts, in any order of the folders.
-    files: list[ModelResults] = sorted(run.imports, key=lambda file: (file.time, file.results.file))
+    files = []
+    for file in sorted(run.imports, key=lambda file: (file.time, file.results.file)):
+        files += [file] if file.method else _assign_table(run, file.results)
     for model, path in map(parse_import_argument, expand_imports(arguments)):
         files += assign_results(run.records, _find_current_name(model, run), load_results(path))
     warnings = list(run.import_warnings)
@@ -84,6 +88,15 @@ def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedRe
         warnings += describe_wrong_files([(file.method, file.results) for file in files], _list_model_folders(run))
         warnings += [*summarize_problems(merged.problems), *merged.warnings]
     return merged, tuple(dict.fromkeys(map(without_backticks, warnings)))
+
+
+def _assign_table(run: RunRecords, results: ResultsFile) -> list[ModelResults]:
+    """Return the ratings in a table of several models for each model of the run that has no import of its own."""
+    with_imports = {file.method for file in run.imports}
+    names = {name: record.method for record in run.records for name in (record.title, record.method)}
+    rows = [(names[name], means) for name, means in results.means.items() if name in names]
+    finished = {record.method for record in run.records if record.status == "ok"} - with_imports
+    return [ModelResults(method, replace(results, means={"": means})) for method, means in rows if method in finished]
 
 
 def _list_model_folders(run: RunRecords) -> dict[str, ModelFolders]:

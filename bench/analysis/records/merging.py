@@ -112,7 +112,7 @@ def _merge_two_runs(first: RunRecords, other: RunRecords, first_label: str, othe
     return replace(
         merged,
         merge_warnings=(*first.merge_warnings, *warnings),
-        imports=(*first.imports, *(file._replace(method=names[file.method]) for file in other.imports)),
+        imports=(*first.imports, *(file._replace(method=names.get(file.method, "")) for file in other.imports)),
         import_warnings=(*first.import_warnings, *other.import_warnings),
     )
 

@@ -98,6 +98,22 @@ def test_an_import_survives_added_videos_and_models(tmp_path, names):
     assert read_imaging(store) == [None, pytest.approx(66, abs=0.1)]
 
 
+def test_an_import_outlasts_a_video_that_it_does_not_describe(tmp_path):
+    store = write_unscored_run(tmp_path / "run", ["ours"])
+    save_imports([f"ours={write_long_files(tmp_path / 'eval', [*NAMES[1:], 'other'])}"], store)
+    store.save(replace(store.records()[0], video_sha256="1" * 64))
+    assert read_imaging(store) == [pytest.approx(66, abs=0.1)]
+
+
+def test_a_table_of_ratings_also_serves_the_other_folders_models(tmp_path):
+    stores = [write_unscored_run(tmp_path / model, [model], "helios") for model in ("ours", "base", "own")]
+    for store, ratings in ((stores[2], {"own": 5, "other": 1}), (stores[0], {"ours": 8, "base": 6, "own": 2})):
+        content = {"models": {model: {"semantic": rating} for model, rating in ratings.items()}}
+        (tmp_path / "all.json").write_text(json.dumps(content))
+        save_imports([str(tmp_path / "all.json")], store)
+    assert gather(stores).imported.means == {"ours": {"semantic": 8}, "base": {"semantic": 6}, "own": {"semantic": 5}}
+
+
 def test_an_earlier_release_import_stays_and_its_namesakes_get_a_warning(tmp_path):
     store = write_unscored_run(tmp_path / "run", ["ours"])
     save_imports([f"ours={write_long_files(tmp_path / 'first', COPIES[:4])}"], store)
