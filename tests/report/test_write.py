@@ -177,7 +177,7 @@ def test_protocol_latex_has_arrows_and_marks_imported_values(data: Report) -> No
     text = protocol.format_protocol_latex(protocol.lay_out_protocol(report), report)
     assert r"Total $\uparrow$" in text
     assert r"90.10\textdaggerdbl{}" in text
-    assert text.index("LaVie") < text.index("Measured here") < text.index("\nOurs &")
+    assert text.index("LaVie") < text.index("This work") < text.index("\nOurs &")
     assert "% - too few" in text
 
 

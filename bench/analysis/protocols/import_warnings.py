@@ -54,8 +54,8 @@ def describe_wrong_files(files: Sequence[tuple[str, ResultsFile]], models: Mappi
     for (method, other), file_names in misplaced.items():
         title, other_title = models[method].title, models[other].title
         yield to_one_line(
-            f"The results of {title} may be those of {other_title}: the paths in {_join_files(file_names)} name the "
-            f"folder of {other_title}, and not that of {title}. Check the values of --import."
+            f"The results of {title} may be those of {other_title}: the paths in {_join_files(file_names)} contain "
+            f"the folder of {other_title} instead of the folder of {title}. Check the values of --import."
         )
 
     shared: dict[tuple[str, ...], list[str]] = {}

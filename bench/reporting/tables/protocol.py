@@ -195,11 +195,11 @@ def _get_tables(report: Report) -> dict[str, ProtocolTable]:
 
 
 def _has_measured_values(tables: Sequence[ProtocolTable]) -> bool:
-    return any(not values.is_imported for table in tables for row in table.rows for values in row.columns.values())
+    return any(row.values and not row.is_wholly_imported for table in tables for row in table.rows)
 
 
 def _name_suites(rows: Sequence[ProtocolRow]) -> str:
-    return join_words(sorted({row.columns[name].suite for row in rows for name in row.imported}))
+    return join_words(sorted({values.suite for row in rows for values in row.columns.values() if values.is_imported}))
 
 
 def _format_line(table: ProtocolTable, row: ProtocolRow, marks_imports: bool = False) -> Line:
