@@ -1,6 +1,7 @@
 """`report --profile` builds a protocol's table from result files alone."""
 
 import json
+import re
 from pathlib import Path
 
 import numpy as np
@@ -146,12 +147,22 @@ def test_a_missing_flickering_names_the_other_profile(run_command):
     assert "other six" not in run_command(COMMAND.replace("-quality", "")).out
 
 
+@pytest.mark.parametrize(
+    ("profile", "deviation"),
+    [("moviegen-128", "8 prompts, not 128"), ("vbench", "8 prompts, not 944"), ("vbench-long-quality", "")],
+)
+def test_the_number_of_distinct_prompts_is_checked(profile, deviation):
+    write_pair()
+    bench.report(profile=profile, imports=IMPORTS, out="paper")
+    assert re.findall(r"% - (.* prompts, .*)", read("protocol.tex")) == ([deviation] if deviation else [])
+
+
 def test_helios_ratings_need_no_videos():
     Path("all.json").write_text(json.dumps({"models": {"A": {"semantic": 8}, "B": {"semantic": 6}}}))
     bench.report(profile="helios", imports="all.json", out="paper", methods="B,A")
     rows = pd.read_csv("paper/protocol.csv").tail(2)
     assert rows[["system", "semantic"]].values.tolist() == [["B", 6], ["A", 8]]
-    assert "prompt" not in read("protocol.tex").partition(r"\caption")[2]
+    assert not re.search(r"\b1 (prompt|video)", read("protocol.tex"))
 
 
 def test_real_files_give_their_means():

@@ -37,6 +37,8 @@ from bench.analysis.titles import list_column_titles
 from bench.config.profile import load_profile
 from bench.config.protocol import Column, Protocol, VideoRequirements, get_protocol, is_same_table, read_protocol
 from bench.errors import ConfigError
+from bench.inputs.known_lists import load_known_lists
+from bench.store.records import Record
 from bench.store.run_info import RunInfo, settings_of_runs
 from metrics.aggregation.totals import totals
 from metrics.motion.mawe_formulas import Formula
@@ -167,11 +169,11 @@ def protocol_table(
     finished_rows = [row for row in rows if row.ok]
     if not has_videos and all(row.has_flag(FlagKind.NO_SHARED_PROMPTS) for row in finished_rows):
         finished_rows = [replace(row, flags=()) for row in finished_rows]  # The answer says so, once.
-    required = protocol if has_videos else _keep_sample_requirement(protocol)
     measured = tuple(protocol_row(protocol, results, row) for row in finished_rows)
     titles_by_deviation: dict[str, list[str]] = {}
     for row, measured_row in zip(finished_rows, measured, strict=True):
         records = results.finished(row.method)
+        required = protocol if has_videos else _keep_counts(protocol, records)
         for deviation in find_deviations(required, results.info, records, measured_row.values, measured_row.imported):
             titles_by_deviation.setdefault(deviation, []).append(row.title)
     deviations = []
@@ -191,9 +193,15 @@ def protocol_table(
     return replace(table, has_chosen_columns=bool(column_titles), has_videos=has_videos)
 
 
-def _keep_sample_requirement(protocol: Protocol) -> Protocol:
-    """Return a protocol that asks only for what file names can show. They may shorten a prompt, or only number it."""
-    return replace(protocol, asked=VideoRequirements(per_prompt=protocol.asked.per_prompt), published=())
+def _keep_counts(protocol: Protocol, records: Sequence[Record]) -> Protocol:
+    """Return a protocol that asks only for what a model's file names show: the numbers of prompts and samples."""
+    counts = VideoRequirements()
+    if any(record.prompt.text for record in records):
+        lists = [known for known in load_known_lists() if known.sha256 in protocol.asked.prompts]
+        num_distinct = [len(known.short_hashes) for known in lists if known.short_hashes]  # A list may repeat a prompt.
+        number = min([protocol.asked.number, *num_distinct])
+        counts = VideoRequirements(number=number, per_prompt=protocol.asked.per_prompt)
+    return replace(protocol, asked=counts, published=())
 
 
 def _collect_values(rows: Sequence[ProtocolRow]) -> RankedValues:

@@ -327,7 +327,7 @@ def describe_comparability(table: ProtocolTable) -> str:
     if not table.rows:
         return "No model in this run has a finished video."
     if not table.has_videos:
-        return "The result files show no deviation from the protocol."
+        return "The file names contradict none of the protocol's requirements."
     return "The results follow every known detail of the protocol."
 
 
