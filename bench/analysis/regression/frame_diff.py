@@ -11,7 +11,6 @@ from bench.analysis.leaderboard.fidelity import MIN_MATCHING_PSNR
 from bench.analysis.regression import runs
 from bench.analysis.regression.gate import CompareOptions, VersionComparison, assemble_comparison
 from bench.analysis.regression.metric_comparison import Margin, MarginTest, MetricComparison
-from bench.analysis.regression.requested_metrics import resolve_titles
 from bench.analysis.regression.runs import OLD
 from bench.analysis.results import Results
 from bench.analysis.stats.significance import PairedTest
@@ -41,7 +40,7 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
         ConfigError: A margin is relative or names another metric, or no videos can be paired.
         StoreError: A video is missing or has changed since it was scored.
     """
-    options = resolve_titles(options, list_metric_titles(cls.info for cls in METRICS.values()))
+    options = options.resolve_titles(list_metric_titles(cls.info for cls in METRICS.values()))
     margins = options.margins or {"psnr": Margin(MIN_MATCHING_PSNR, relative=False)}
     if options.metrics or any(name not in METRICS or margin.relative for name, margin in margins.items()):
         raise ConfigError(

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 import pandas as pd
@@ -51,9 +51,8 @@ from bench.analysis.regression.metric_comparison import Change, Margin, MarginTe
 from bench.analysis.regression.new_events import compare_model_events
 from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
 from bench.analysis.regression.overview import Overview, build_overview
-from bench.analysis.regression.requested_metrics import list_compared_titles, resolve_titles
 from bench.analysis.regression.runs import NEW, OLD
-from bench.analysis.regression.totals import Totals, compare_totals, find_totals
+from bench.analysis.regression.totals import Totals, compare_totals, find_totals, list_compared_titles
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
 from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
@@ -64,6 +63,7 @@ from bench.errors import ConfigError
 from metrics.api import MetricInfo
 from metrics.cards import metrics_for_question
 from metrics.motion.mawe_formulas import Formula
+from metrics.names import Titles, find_name, find_names
 
 __all__ = [
     "Change",
@@ -114,6 +114,12 @@ class CompareOptions:
     def named(self) -> tuple[str, ...]:
         """The metrics that the user requested, with or without a margin."""
         return tuple(dict.fromkeys((*self.metrics, *self.margins)))
+
+    def resolve_titles(self, titles: Titles) -> Self:
+        """Return these options with the name for each title."""
+        metrics = find_names(self.metrics, titles, error=ConfigError)
+        margins = {find_name(text, titles, error=ConfigError): margin for text, margin in self.margins.items()}
+        return replace(self, metrics=metrics, margins=margins)
 
     def decides(self, metric: str) -> bool:
         """Return whether a metric can fail the gate."""
@@ -206,7 +212,7 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
         ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
     aligned = _align_versions(versions)
-    options = resolve_titles(options, list_compared_titles(aligned.results))
+    options = options.resolve_titles(list_compared_titles(aligned.results))
     tests = _test_versions(aligned, options)
     notes = _collect_notes(aligned, tests, options)
 

@@ -11,8 +11,7 @@ from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.formula_scores import with_formula_scores
 from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, Margin, choose_metrics
-from bench.analysis.regression.requested_metrics import resolve_titles
-from bench.analysis.regression.totals import find_totals
+from bench.analysis.regression.totals import find_totals, list_compared_titles
 from bench.analysis.results import Results
 from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.stats.intervals import DECIBELS, DECIBELS_PER_RELATIVE_ERROR, db_to_mse
@@ -20,10 +19,8 @@ from bench.analysis.stats.joint_test import count_equivalent_tests, is_degradati
 from bench.analysis.stats.significance import prompts_needed
 from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS
 from bench.analysis.temporal.windows import VIDEO
-from bench.analysis.titles import list_column_titles
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
-from metrics.names import list_metric_titles
 
 DEFAULT_LOSSES = (Margin(5.0, relative=True), Margin(10.0, relative=True), Margin(20.0, relative=True))
 """The losses that are analyzed if the user specifies none."""
@@ -63,7 +60,7 @@ def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
     """
     results = Results(add_derived_metrics(with_formula_scores(old, is_requested=True)))
     totals = find_totals(results).columns
-    options = resolve_titles(options, [*list_column_titles(results.info), *list_metric_titles(totals.values())])
+    options = options.resolve_titles(list_compared_titles(results))
     if named_totals := [name for name in options.named if name in totals]:
         raise ConfigError(
             f"{named_totals[0]} is a total of the protocol, and `compare` cannot estimate the prompts for a total from "

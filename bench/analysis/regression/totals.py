@@ -27,6 +27,7 @@ from bench.analysis.results import Results
 from bench.analysis.stats.intervals import Array
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.stats.totals import split_for_paired_test
+from bench.analysis.titles import list_column_titles
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
@@ -54,6 +55,12 @@ def find_totals(results: Results) -> Totals:
         name: describe_column(name, column, better[name]) for name, column in protocol.columns.items() if name in names
     }
     return Totals(protocol, columns)
+
+
+def list_compared_titles(results: Results) -> list[tuple[str, str]]:
+    """Return the names and titles of the metrics of two versions, and of the totals of their protocol."""
+    totals = find_totals(results).columns
+    return [*list_column_titles(results.info), *((name, total.title) for name, total in totals.items())]
 
 
 def compare_totals(
