@@ -10,7 +10,7 @@ import pytest
 
 from bench import load
 from bench import report as write_report
-from bench.analysis.leaderboard import report as report_module
+from bench.analysis.leaderboard import content as content_module
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.first_frames import keep_first_frames
@@ -208,9 +208,9 @@ def test_the_three_columns_of_the_paper_have_their_curves(store):
 @pytest.mark.slow
 def test_a_report_builds_table_1_once_and_every_curve_names_its_formula(store, monkeypatch):
     for name in ("build_table_1", "build_scorecard"):
-        monkeypatch.setattr(report_module, name, Mock(wraps=getattr(report_module, name)))
+        monkeypatch.setattr(content_module, name, Mock(wraps=getattr(content_module, name)))
     folder = write_report(store.path).parent
-    assert (report_module.build_table_1.call_count, report_module.build_scorecard.call_count) == (1, 1)
+    assert (content_module.build_table_1.call_count, content_module.build_scorecard.call_count) == (1, 1)
     assert "MAWE (appendix)" in (folder / "curves.svg").read_text(encoding="utf-8")
     assert not [*folder.glob("*appendix*")]
     for name in ("curve-mawe", "window-mawe", "breaks"):
