@@ -11,6 +11,8 @@ from __future__ import annotations
 import dataclasses
 import json
 import math
+import os
+import threading
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, TypeVar
@@ -24,6 +26,12 @@ from bench.store.files import encode_text, read_bytes, write_bytes
 T = TypeVar("T")
 
 _REPAIR_HINT = "repeating the command that wrote it, such as `score` or `run`, regenerates it"
+
+_CONVERSION_LOCKS: dict[int, threading.RLock] = {}
+"""One lock per process ID, because a forked process may inherit a lock that is held.
+
+msgspec crashes the process if two threads convert to a dataclass for the first time.
+"""
 
 
 def read_json(path: Path) -> dict[str, Any]:
@@ -52,7 +60,8 @@ def _parse_finite_float(text: str) -> float:
 def parse_as(raw: Mapping[str, Any], kind: type[T], path: Path) -> T:
     """Convert parsed JSON to an instance of `kind`. Raise CorruptFileError if a field has the wrong type."""
     try:
-        return msgspec.convert(raw, kind)
+        with _CONVERSION_LOCKS.setdefault(os.getpid(), threading.RLock()):
+            return msgspec.convert(raw, kind)
     except msgspec.ValidationError as cause:
         raise schema_error(path, str(cause).replace("`$.", "`").replace(" - at ", " at ")) from cause
 
