@@ -22,7 +22,7 @@ from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.features.wrapped import WrappedFeatureReader
 from metrics.per_frame import Columns, SeriesMean
 from metrics.vbench.clip_features import PerClip, split_clips
-from metrics.vbench.clips import ClipFormat, EncodingSettings
+from metrics.vbench.clips import EncodingSettings
 
 NO_FRAME_RATE_REASON = "the video states no frame rate, which is needed to cut it into clips"
 
@@ -65,7 +65,7 @@ class ClipwiseReader(ClipwiseSettings, WrappedFeatureReader):
             return self.features()
         if isinstance(fps, AssumedFps):
             return ()
-        clip_format = ClipFormat.for_video(self.clip_seconds, fps, self.clip_encoding)
+        clip_format = self._clip_format(self.clip_seconds, fps)
         return tuple(PerClip(feature, clip_format) for feature in self.features())
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:

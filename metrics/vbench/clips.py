@@ -22,13 +22,15 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from types import MappingProxyType
-from typing import Any, Literal, get_args
+from typing import Any, Literal, TypeVar, get_args
 
 import numpy as np
 
 from metrics.api import Frames
 from metrics.errors import SettingError
 from metrics.features.base import iter_batches
+
+Choice = TypeVar("Choice", bound=str)
 
 ClipEncoding = Literal["crf23", "1024k"]
 
@@ -70,8 +72,27 @@ class EncodingSettings:
     clip_encoding: ClipEncoding = field(default=DEFAULT_ENCODING, kw_only=True, metadata={"added": "0.22.0"})
 
     def __post_init__(self) -> None:
-        if self.clip_encoding not in ENCODINGS:
-            raise SettingError(f"`clip_encoding` must be 'crf23' or '1024k', not {self.clip_encoding!r}")
+        read_added_choice(self, "clip_encoding", ENCODINGS)
+
+    def _clip_format(self, seconds: int, fps: float) -> ClipFormat:
+        return ClipFormat.for_video(seconds, fps, read_added_choice(self, "clip_encoding", ENCODINGS))
+
+
+def read_added_choice(metric: EncodingSettings, name: str, choices: Sequence[Choice]) -> Choice:
+    """Return the value of a setting that a release added. `choices` begins with its default.
+
+    A user's subclass may have declared its own setting of this name earlier. Its other values mean the default.
+
+    Raises:
+        SettingError: The metric inherits the setting, and its value is not one of `choices`.
+    """
+    value: Choice = getattr(metric, name)
+    if value in choices:
+        return value
+    is_inherited = "added" in metric.__dataclass_fields__[name].metadata
+    if is_inherited:
+        raise SettingError(f"`{name}` must be {' or '.join(map(repr, choices))}, not {value!r}")
+    return choices[0]
 
 
 @dataclass(frozen=True)

@@ -177,7 +177,7 @@ class DynamicDegree(VBenchFlow, ClipwiseSettings):
         if isinstance(fps, AssumedFps):
             return _SampledFlow(self, self.network, None)
         if self.clip_seconds:
-            return _SampledClips(self, self.network, ClipFormat.for_video(self.clip_seconds, fps, self.clip_encoding))
+            return _SampledClips(self, self.network, self._clip_format(self.clip_seconds, fps))
         return _SampledFlow(self, self.network, sampling_step(fps))
 
     def get_pair_distance(self, series: Series) -> int:

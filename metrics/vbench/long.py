@@ -30,7 +30,7 @@ from metrics.features.wrapped import WrappedFeatureReader
 from metrics.flow.raft import HASH_PREFIX
 from metrics.vbench.clip_average import select_clips
 from metrics.vbench.clip_features import FirstFrames, OriginalFirstFrames, PerClip, split_clips
-from metrics.vbench.clips import ClipFormat, EncodingSettings
+from metrics.vbench.clips import ClipFormat, EncodingSettings, read_added_choice
 from metrics.vbench.consistency import consistency, similarities
 from metrics.vbench.dynamic_degree import CLIP_DYNAMIC, is_dynamic
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
@@ -90,7 +90,7 @@ class _LongConsistency(_Reencoding, WrappedFeatureReader):
             return self.features()
         if isinstance(fps, AssumedFps):
             return ()
-        clip_format = ClipFormat.for_video(CLIP_SECONDS, fps, self.clip_encoding)
+        clip_format = self._clip_format(CLIP_SECONDS, fps)
         return PerClip(self._within(), clip_format), FirstFrames(self._between(), clip_format)
 
     def _split_features(
@@ -241,15 +241,14 @@ class BackgroundConsistencyLong(ClipSettings, _LongConsistency):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        if self.between not in ("clip", "dreamsim"):
-            raise SettingError(f"`between` must be 'clip' or 'dreamsim', not {self.between!r}")
+        read_added_choice(self, "between", ("clip", "dreamsim"))
 
     def resolved(self) -> Mapping[str, str]:
         digest = self._dreamsim().hash_custom_weights() if self.between == "dreamsim" else ""
         return {"long_weights": f"{HASH_PREFIX}{digest[:16]}"} if digest else {}
 
     def features_at(self, fps: float) -> tuple[Feature, ...]:
-        if self.reencode or self.between == "clip":
+        if self.reencode or self.between != "dreamsim":
             return super().features_at(fps)
         return self._within(), OriginalFirstFrames(self._between(), ClipFormat.for_video(CLIP_SECONDS, fps))
 

@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 import weakref
+from dataclasses import make_dataclass
 
 import av
 import numpy as np
@@ -19,7 +20,7 @@ from metrics.vbench import clips
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
 from metrics.vbench.flickering import Flickering
-from metrics.vbench.long import SubjectConsistencyLong, clip_spans, count_dynamic_clips
+from metrics.vbench.long import BackgroundConsistencyLong, SubjectConsistencyLong, clip_spans, count_dynamic_clips
 from metrics.vbench.quality import ImagingQuality
 from metrics.vbench.text import AppearanceStyle
 
@@ -251,6 +252,25 @@ def test_errors_come_before_the_first_frame():
         SubjectConsistencyLong(clip_encoding="1024")
     with pytest.raises(WeightsError, match="fetch vbench"):
         ImagingQuality(clip_seconds=2).begin("", FPS)
+
+
+@pytest.mark.parametrize(
+    ("parent", "settings", "name", "valid"),
+    [
+        (BackgroundConsistencyLong, {}, "between", "dreamsim"),
+        (BackgroundConsistencyLong, {"reencode": True}, "between", "dreamsim"),
+        (SubjectConsistencyLong, {"reencode": True}, "clip_encoding", "1024k"),
+        (Flickering, {"clip_seconds": 2}, "clip_encoding", "1024k"),
+    ],
+)
+def test_a_subclass_keeps_its_own_setting_with_the_name_of_an_added_one(parent, settings, name, valid):
+    subclass = make_dataclass("Mine", [(name, str, "its own meaning")], bases=(parent,))
+    default = parent(**settings).features_at(FPS)
+    assert subclass(**settings).features_at(FPS) == default
+    changed = {**settings, name: valid}
+    assert subclass(**changed).features_at(FPS) == parent(**changed).features_at(FPS) != default
+    with pytest.raises(SettingError, match=f"`{name}` must be .* or '{valid}', not 'typo'"):
+        make_dataclass("Inheriting", [], bases=(parent,))(**{name: "typo"})
 
 
 def test_only_the_slices_of_x264_get_threads():
