@@ -159,6 +159,16 @@ def test_the_gate_takes_the_titles_of_metrics(out):
     assert by_title.table.equals(bench.compare("out:second", "out:first", "scuts", margin={"flickering": 0.1}).table)
 
 
+def test_a_margin_takes_a_title_with_a_comma(out):
+    Path("mine.py").write_text(BRIGHTNESS.replace('"Brightness"', '"Brightness, mean"'))
+    bench.score(out=out, metrics="brightness", plugins=["mine.py"], executor="serial")
+    by_name = bench.compare("out:second", "out:first", margin="brightness=5%,flickering=0.1").table
+    for margin in ("brightness,MEAN=5%, Flicker-free=0.1", {"Brightness, mean": "5%", "flickering": 0.1}):
+        assert bench.compare("out:second", "out:first", margin=margin).table.equals(by_name)
+    with pytest.raises(ConfigError, match="Give each metric its own margin"):
+        bench.compare("out:second", "out:first", margin="brightness,flickering=0.1")
+
+
 @pytest.mark.slow
 def test_report_takes_titles(out):
     bench.report(out, methods="OURS, large,base", metrics="FLICKER-FREE", sort="flicker-Free", highlight="BASE")

@@ -81,13 +81,13 @@ MAX_NAMED_VIDEOS = 3
 
 
 def parse_margins(text: str, option: str = "--margin") -> dict[str, Margin]:
-    """Parse margins such as "mawe=5%,clip=0.5" into a mapping by metric.
+    """Parse margins such as "mawe=5%,clip=0.5" into a mapping by metric. A metric's title may contain commas.
 
     Raises:
         ConfigError: A margin is not a positive number.
     """
     margins = {}
-    for word in split_commas(text):
+    for word in _split_margins(text):
         name, _, amount = (part.strip() for part in word.partition("="))
         relative = amount.endswith("%")
         try:
@@ -98,6 +98,17 @@ def parse_margins(text: str, option: str = "--margin") -> dict[str, Margin]:
             raise ConfigError(f"{option} {word!r}: expected METRIC=NUMBER or METRIC=PERCENT% above 0, such as mawe=5%")
         margins[name] = Margin(size, relative)
     return margins
+
+
+def _split_margins(text: str) -> list[str]:
+    """Split a list of margins at the commas that follow an amount."""
+    words: list[str] = []
+    for word in split_commas(text):
+        if words and "=" not in words[-1]:
+            words[-1] += f", {word}"
+        else:
+            words.append(word)
+    return words
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -119,6 +130,11 @@ class CompareOptions:
         """Return these options with the name for each title."""
         metrics = find_names(self.metrics, titles, error=ConfigError)
         margins = {find_name(text, titles, error=ConfigError): margin for text, margin in self.margins.items()}
+        for name in margins:
+            if "," in name:
+                raise ConfigError(
+                    f"no metric has the title {name!r}. Give each metric its own margin, such as mawe=5%,clip=0.5"
+                )
         return replace(self, metrics=metrics, margins=margins)
 
     def decides(self, metric: str) -> bool:
