@@ -25,7 +25,7 @@ from metrics.failures.rules import FAILURE_KINDS, find_degradation_metric
 from metrics.stability import DEGRADATION, ONSET_METRICS
 from metrics.stability.accuracy import DetectorAccuracy
 from metrics.stability.notes import CROPPING_METRICS, NOTES
-from metrics.stability.variants import LABELS, TEXTURE
+from metrics.stability.variants import DINOV2, LABELS, TEXTURE
 
 MAX_NAMED_LENGTHS = 3
 
@@ -110,17 +110,20 @@ def advise_on_detector(records: Sequence[Record], info: RunInfo) -> str:
     """Advise to download or select DINOv2 if videos were scored with the fallback. "" if they were not.
 
     The sentence has no figure of its own, because `describe_accuracy_by_length` gives those for the same videos.
+    Whether a user's profile names a detector is not stored, so its advice has the option that overrides any.
     """
-    if not any(map(_uses_fallback, records)):
+    profiles = {record.scores[DEGRADATION].profile for record in records if _uses_fallback(record)}
+    if not profiles:
         return ""
     weights_dir = _find_dinov2_weights_dir(info)
     command = without_backticks(fetch_command([DEGRADATION], weights_dir or ""))
     if weights_dir is None:
-        return f"The weaker detector was used. For DINOv2, run `{command}` (90 MB), and score into a new folder."
-    return (  # `fetch` contacts no server for files that match their pinned hashes.
-        f"The weaker detector was used. DINOv2 is already on this machine: select it with `{command}`, which works "
-        "offline, and score into a new folder."
-    )
+        step = f"For DINOv2, run `{command}` (90 MB)"
+    else:  # `fetch` contacts no server for files that match their pinned hashes.
+        step = f"DINOv2 is already on this machine: select it with `{command}`, which works offline"
+    has_user_profile = any(profile and not _is_built_in(profile) for profile in profiles)
+    option = f" with `--set metrics.{DEGRADATION}.model={DINOV2}`" if has_user_profile else ""
+    return f"The weaker detector was used. {step}, and score into a new folder{option}."
 
 
 def _find_dinov2_weights_dir(info: RunInfo) -> str | None:
@@ -138,19 +141,24 @@ def _find_dinov2_weights_dir(info: RunInfo) -> str | None:
 
 
 def _uses_fallback(record: Record) -> bool:
-    """Return whether a video would have been scored with DINOv2 after the download. A profile may choose its own."""
+    """Return whether a video was scored with the fallback, unless a built-in profile chose that detector."""
     score = record.scores.get(DEGRADATION)
     if score is None or score.parts.get("variant") != TEXTURE:
         return False
-    if not score.profile:  # An earlier release.
-        return bool(record.source)
-    return _leaves_detector_open(score.profile)
+    if _is_built_in(score.profile):
+        return _leaves_detector_open(score.profile)
+    return bool(record.source)  # A user's profile, or an earlier release. A generated video may be a toy's.
+
+
+@cache
+def _is_built_in(profile: str) -> bool:
+    return profile in packaged_profiles()
 
 
 @cache
 def _leaves_detector_open(profile: str) -> bool:
-    """Return whether a profile is built in and names no detector. What a user's profile names is not stored."""
-    return profile in packaged_profiles() and "model" not in load_profile(profile).metrics.get(DEGRADATION, {})
+    """Return whether a built-in profile names no detector."""
+    return "model" not in load_profile(profile).metrics.get(DEGRADATION, {})
 
 
 def find_detector_accuracies(records: Sequence[Record]) -> dict[str, DetectorAccuracy | None]:

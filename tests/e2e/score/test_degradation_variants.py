@@ -158,6 +158,20 @@ def test_a_terminal_and_doctor_name_the_weaker_detector_until_it_is_replaced(sco
     assert count_notes("doctor") == 0
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("parent", ["paper", "gate"])
+def test_the_advice_for_a_users_profile_leads_to_dinov2(tmp_path, score_into, parent):
+    profile = tmp_path / "mine.toml"
+    profile.write_text(f'extends = "{parent}"\nname = "mine"\n')
+    summary = " ".join(format_run_summary(Store(score_into("fallback", profile=str(profile)))).split())
+    advice = re.search("weaker detector.*?`python -m bench (.*?)`.*?`--set (.*?)=(.*?)`", summary)
+    command, setting, model = advice.groups()
+    assert call(*shlex.split(command)) == 0
+    followed = score_into("followed", profile=str(profile), set={setting: model})
+    assert variants_in(followed) == {DINOV2}
+    assert "weaker" not in format_run_summary(Store(followed))
+
+
 @pytest.mark.parametrize("place", ["", "copied weights"])
 def test_copied_weights_are_selected_offline_instead_of_downloaded(tmp_path, score_into, monkeypatch, place):
     weights_dir = str(tmp_path / place) if place else ""
