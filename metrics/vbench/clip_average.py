@@ -22,7 +22,7 @@ from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.features.wrapped import WrappedFeatureReader
 from metrics.per_frame import Columns, SeriesMean
 from metrics.vbench.clip_features import PerClip, split_clips
-from metrics.vbench.clips import EncodingSettings
+from metrics.vbench.clips import ClipFormat, EncodingSettings, read_encoding
 
 NO_FRAME_RATE_REASON = "the video states no frame rate, which is needed to cut it into clips"
 
@@ -45,7 +45,7 @@ class ClipwiseSettings(EncodingSettings):
     clip_seconds: int = field(default=0, kw_only=True, metadata={"added": "0.6.0"})
 
     def __post_init__(self) -> None:
-        super().__post_init__()
+        read_encoding(self)
         if self.clip_seconds < 0:
             raise SettingError(f"`clip_seconds` must be 0 for the whole video, or positive, not {self.clip_seconds}")
 
@@ -65,7 +65,7 @@ class ClipwiseReader(ClipwiseSettings, WrappedFeatureReader):
             return self.features()
         if isinstance(fps, AssumedFps):
             return ()
-        clip_format = self._clip_format(self.clip_seconds, fps)
+        clip_format = ClipFormat.for_video(self.clip_seconds, fps, read_encoding(self))
         return tuple(PerClip(feature, clip_format) for feature in self.features())
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:

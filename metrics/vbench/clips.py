@@ -17,6 +17,7 @@ Source: VBench 45e79ec, `vbench2_beta_long/utils.py:146-188`.
 from __future__ import annotations
 
 import io
+import warnings
 from collections import deque
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -71,27 +72,26 @@ class EncodingSettings:
 
     clip_encoding: ClipEncoding = field(default=DEFAULT_ENCODING, kw_only=True, metadata={"added": "0.22.0"})
 
-    def __post_init__(self) -> None:
-        read_added_choice(self, "clip_encoding", ENCODINGS)
 
-    def _clip_format(self, seconds: int, fps: float) -> ClipFormat:
-        return ClipFormat.for_video(seconds, fps, read_added_choice(self, "clip_encoding", ENCODINGS))
+def read_encoding(metric: EncodingSettings) -> ClipEncoding:
+    """Return a metric's validated `clip_encoding`."""
+    return read_added_choice(metric, "clip_encoding", ENCODINGS)
 
 
-def read_added_choice(metric: EncodingSettings, name: str, choices: Sequence[Choice]) -> Choice:
+def read_added_choice(metric: object, name: str, choices: Sequence[Choice]) -> Choice:
     """Return the value of a setting that a release added. `choices` begins with its default.
 
-    A user's subclass may have declared its own setting of this name earlier. Its other values mean the default.
-
-    Raises:
-        SettingError: The metric inherits the setting, and its value is not one of `choices`.
+    An older subclass may use the same name for another purpose. A value outside `choices` is therefore an error only
+    for a built-in metric. A subclass gets a warning and the default.
     """
     value: Choice = getattr(metric, name)
     if value in choices:
         return value
-    is_inherited = "added" in metric.__dataclass_fields__[name].metadata
-    if is_inherited:
-        raise SettingError(f"`{name}` must be {' or '.join(map(repr, choices))}, not {value!r}")
+    problem = f"`{name}` must be {' or '.join(map(repr, choices))}, not {value!r}"
+    if type(metric).__module__.startswith(f"{__package__}."):
+        raise SettingError(problem)
+    advice = "If the attribute is your own, rename it"
+    warnings.warn(f"{type(metric).__name__}: {problem}. Its base class uses {choices[0]!r}. {advice}.", stacklevel=2)
     return choices[0]
 
 

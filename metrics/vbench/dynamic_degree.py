@@ -24,7 +24,7 @@ from metrics.features.preprocessing import frames_to_tensor, pad_to_multiple
 from metrics.flow import NON_FINITE_FLOW_REASON, VBENCH_ESTIMATORS
 from metrics.flow.raft import identify_custom_weights
 from metrics.vbench.clip_average import ClipwiseSettings, clip_series
-from metrics.vbench.clips import Clip, ClipFormat, ClipStream
+from metrics.vbench.clips import Clip, ClipFormat, ClipStream, read_encoding
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -177,7 +177,7 @@ class DynamicDegree(VBenchFlow, ClipwiseSettings):
         if isinstance(fps, AssumedFps):
             return _SampledFlow(self, self.network, None)
         if self.clip_seconds:
-            return _SampledClips(self, self.network, self._clip_format(self.clip_seconds, fps))
+            return _SampledClips(self, self.network, ClipFormat.for_video(self.clip_seconds, fps, read_encoding(self)))
         return _SampledFlow(self, self.network, sampling_step(fps))
 
     def get_pair_distance(self, series: Series) -> int:

@@ -30,7 +30,7 @@ from metrics.features.wrapped import WrappedFeatureReader
 from metrics.flow.raft import HASH_PREFIX
 from metrics.vbench.clip_average import select_clips
 from metrics.vbench.clip_features import FirstFrames, OriginalFirstFrames, PerClip, split_clips
-from metrics.vbench.clips import ClipFormat, EncodingSettings, read_added_choice
+from metrics.vbench.clips import ClipFormat, EncodingSettings, read_added_choice, read_encoding
 from metrics.vbench.consistency import consistency, similarities
 from metrics.vbench.dynamic_degree import CLIP_DYNAMIC, is_dynamic
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
@@ -90,7 +90,7 @@ class _LongConsistency(_Reencoding, WrappedFeatureReader):
             return self.features()
         if isinstance(fps, AssumedFps):
             return ()
-        clip_format = self._clip_format(CLIP_SECONDS, fps)
+        clip_format = ClipFormat.for_video(CLIP_SECONDS, fps, read_encoding(self))
         return PerClip(self._within(), clip_format), FirstFrames(self._between(), clip_format)
 
     def _split_features(
@@ -196,7 +196,7 @@ class SubjectConsistencyLong(_LongConsistency):
     device: str = "cpu"
 
     def __post_init__(self) -> None:
-        super().__post_init__()
+        read_encoding(self)
         if self.between not in ("dinov2", "dino"):
             raise SettingError(f"`between` must be 'dinov2' or 'dino', not {self.between!r}")
 
@@ -238,10 +238,7 @@ class BackgroundConsistencyLong(ClipSettings, _LongConsistency):
     between: Literal["clip", "dreamsim"] = field(default="clip", kw_only=True, metadata={"added": "0.22.0"})
     long_weights: str = field(default="", kw_only=True, metadata={"added": "0.22.0"})
     dino_weights: str = field(default="", kw_only=True, metadata={"added": "0.22.0"})
-
-    def __post_init__(self) -> None:
-        super().__post_init__()
-        read_added_choice(self, "between", ("clip", "dreamsim"))
+    # The settings are validated on first use, because a `__post_init__` would hide that of a subclass's mixin.
 
     def resolved(self) -> Mapping[str, str]:
         digest = self._dreamsim().hash_custom_weights() if self.between == "dreamsim" else ""
@@ -256,7 +253,8 @@ class BackgroundConsistencyLong(ClipSettings, _LongConsistency):
         return self.clip_feature("vbench")
 
     def _between(self) -> Feature:
-        return self._dreamsim() if self.between == "dreamsim" else self._within()
+        model = read_added_choice(self, "between", ("clip", "dreamsim"))
+        return self._dreamsim() if model == "dreamsim" else self._within()
 
     def _dreamsim(self) -> DreamSimFeatures:
         return DreamSimFeatures(self.long_weights, self.dino_weights, self.device)

@@ -110,4 +110,4 @@ def test_the_files_are_those_that_fetch_downloads():
     assert entry.sha256 == dreamsim.PUBLISHED_SHA256
     assert set(entry.files) == set(entry.sha256)
     with pytest.raises(SettingError, match="between"):
-        BackgroundConsistencyLong(between="dino")
+        BackgroundConsistencyLong(between="dino").begin("", FPS)

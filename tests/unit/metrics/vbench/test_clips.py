@@ -260,17 +260,27 @@ def test_errors_come_before_the_first_frame():
         (BackgroundConsistencyLong, {}, "between", "dreamsim"),
         (BackgroundConsistencyLong, {"reencode": True}, "between", "dreamsim"),
         (SubjectConsistencyLong, {"reencode": True}, "clip_encoding", "1024k"),
+        (BackgroundConsistencyLong, {"reencode": True}, "clip_encoding", "1024k"),
         (Flickering, {"clip_seconds": 2}, "clip_encoding", "1024k"),
     ],
 )
 def test_a_subclass_keeps_its_own_setting_with_the_name_of_an_added_one(parent, settings, name, valid):
     subclass = make_dataclass("Mine", [(name, str, "its own meaning")], bases=(parent,))
     default = parent(**settings).features_at(FPS)
-    assert subclass(**settings).features_at(FPS) == default
+    with pytest.warns(UserWarning, match=f"Mine: `{name}` must be .* rename it"):
+        assert subclass(**settings).features_at(FPS) == default
     changed = {**settings, name: valid}
     assert subclass(**changed).features_at(FPS) == parent(**changed).features_at(FPS) != default
     with pytest.raises(SettingError, match=f"`{name}` must be .* or '{valid}', not 'typo'"):
-        make_dataclass("Inheriting", [], bases=(parent,))(**{name: "typo"})
+        parent(**{**settings, name: "typo"}).features_at(FPS)
+
+
+def test_a_subclass_of_background_runs_the_post_init_of_its_mixin():
+    class Mixin:
+        def __post_init__(self):
+            self.is_prepared = True
+
+    assert make_dataclass("Mine", [], bases=(BackgroundConsistencyLong, Mixin))().is_prepared
 
 
 def test_only_the_slices_of_x264_get_threads():
