@@ -165,7 +165,7 @@ def test_a_margin_takes_a_title_with_a_comma(out):
     by_name = bench.compare("out:second", "out:first", margin="brightness=5%,flickering=0.1").table
     for margin in ("brightness,MEAN=5%, Flicker-free=0.1", {"Brightness, mean": "5%", "flickering": 0.1}):
         assert bench.compare("out:second", "out:first", margin=margin).table.equals(by_name)
-    with pytest.raises(ConfigError, match="Give each metric its own margin"):
+    with pytest.raises(ConfigError, match="'brightness, flickering': no metric has this title"):
         bench.compare("out:second", "out:first", margin="brightness,flickering=0.1")
 
 

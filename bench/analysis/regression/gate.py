@@ -81,7 +81,9 @@ MAX_NAMED_VIDEOS = 3
 
 
 def parse_margins(text: str, option: str = "--margin") -> dict[str, Margin]:
-    """Parse margins such as "mawe=5%,clip=0.5" into a mapping by metric. A metric's title may contain commas.
+    """Parse margins such as "mawe=5%,clip=0.5" into a mapping by metric.
+
+    A metric's title may contain commas, so the metrics are checked later, by `CompareOptions.resolve_titles`.
 
     Raises:
         ConfigError: A margin is not a positive number.
@@ -133,7 +135,8 @@ class CompareOptions:
         for name in margins:
             if "," in name:
                 raise ConfigError(
-                    f"no metric has the title {name!r}. Give each metric its own margin, such as mawe=5%,clip=0.5"
+                    f"margin of {name!r}: no metric has this title. Write METRIC=NUMBER or METRIC=PERCENT% for each "
+                    "metric, such as mawe=5%,clip=0.5"
                 )
         return replace(self, metrics=metrics, margins=margins)
 

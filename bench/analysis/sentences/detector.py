@@ -110,7 +110,7 @@ def advise_on_detector(records: Sequence[Record], info: RunInfo) -> str:
     """Advise to download or select DINOv2 if videos were scored with the fallback. "" if they were not.
 
     The sentence has no figure of its own, because `describe_accuracy_by_length` gives those for the same videos.
-    Whether a user's profile names a detector is not stored, so its advice has the option that overrides any.
+    The scores do not record whether a user's profile sets the detector, so the advice for one includes `--set`.
     """
     profiles = {record.scores[DEGRADATION].profile for record in records if _uses_fallback(record)}
     if not profiles:
@@ -147,7 +147,8 @@ def _uses_fallback(record: Record) -> bool:
         return False
     if _is_built_in(score.profile):
         return _leaves_detector_open(score.profile)
-    return bool(record.source)  # A user's profile, or an earlier release. A generated video may be a toy's.
+    # A user's profile, or an earlier release. Only external videos count, because toy models need no better detector.
+    return bool(record.source)
 
 
 @cache
