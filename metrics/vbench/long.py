@@ -102,10 +102,10 @@ class _LongConsistency(_Reencoding, WrappedFeatureReader):
             return {span: arrays["image"] for span, arrays in split_clips(per_clip).items()}, first_frames["image"]
         within = tables[self._within()]["image"]
         clips = {(start, stop): within[start:stop] for start, stop in clip_spans(len(within), video.fps)}
-        between = self.features_at(video.fps)[-1]
-        if isinstance(between, OriginalFirstFrames):
-            return clips, tables[between]["image"][: len(clips)]
-        return clips, tables[between]["image"][[start for start, _ in clips]]
+        for feature in self.features_at(video.fps):
+            if isinstance(feature, OriginalFirstFrames):
+                return clips, tables[feature]["image"][: len(clips)]
+        return clips, tables[self._between()]["image"][[start for start, _ in clips]]
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Return the score of the clips within frames start <= i < stop, or None if there are none.
@@ -241,8 +241,11 @@ class BackgroundConsistencyLong(ClipSettings, _LongConsistency):
     # The settings are validated on first use, because a `__post_init__` would hide that of a subclass's mixin.
 
     def resolved(self) -> Mapping[str, str]:
-        digest = self._dreamsim().hash_custom_weights() if self.between == "dreamsim" else ""
-        return {"long_weights": f"{HASH_PREFIX}{digest[:16]}"} if digest else {}
+        resolve_mixin = getattr(super(), "resolved", None)  # A subclass's mixin may come after this class.
+        settings = dict(resolve_mixin()) if resolve_mixin else {}
+        if self.between == "dreamsim" and (digest := self._dreamsim().hash_custom_weights()):
+            settings["long_weights"] = f"{HASH_PREFIX}{digest[:16]}"
+        return settings
 
     def features_at(self, fps: float) -> tuple[Feature, ...]:
         if self.reencode or self.between != "dreamsim":

@@ -15,6 +15,7 @@ from generators.weights import resolve_weights
 from metrics.api import AssumedFps, StyledPrompt
 from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import CachedFeatures, FeatureCache
+from metrics.features.frame_statistics import FrameStatistics
 from metrics.scoring import VideoScorer
 from metrics.vbench import clips
 from metrics.vbench.consistency import SubjectConsistency
@@ -281,6 +282,27 @@ def test_a_subclass_of_background_runs_the_post_init_of_its_mixin():
             self.is_prepared = True
 
     assert make_dataclass("Mine", [], bases=(BackgroundConsistencyLong, Mixin))().is_prepared
+
+
+def test_a_subclass_of_background_keeps_the_resolved_settings_of_its_mixin():
+    class Mixin:
+        def resolved(self):
+            return {"revision": "7"}
+
+    assert make_dataclass("Mine", [], bases=(BackgroundConsistencyLong, Mixin))().resolved() == {"revision": "7"}
+
+
+@pytest.mark.parametrize(
+    ("parent", "settings"),
+    [(BackgroundConsistencyLong, {"weights": CLIP}), (SubjectConsistencyLong, {"weights": ENCODER, "between": "dino"})],
+)
+def test_a_subclass_adds_a_feature_without_changing_the_score(parent, settings):
+    class WithMotion(parent):
+        def features(self):
+            return (*super().features(), FrameStatistics("difference"))
+
+    frames = make_video()
+    assert score_one(WithMotion(**settings), frames) == score_one(parent(**settings), frames)
 
 
 def test_only_the_slices_of_x264_get_threads():
