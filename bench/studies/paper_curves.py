@@ -45,7 +45,7 @@ STREAMING_T2V = "streaming_t2v"
 
 FIGURE_FILE = "paper-curves.png"
 
-EXTENSIONS = (".png", ".pdf", ".svg")
+EXTENSIONS = (".png", ".pdf", ".svg", ".eps", ".ps")
 
 
 class Measurements(NamedTuple):
@@ -89,13 +89,16 @@ def check_curves(curves: pd.DataFrame) -> None:
     points = curves[(curves.method == STREAMING_T2V) & curves.metric.isin(TITLES)].dropna(subset="mean")
     if points.empty:
         raise ConfigError(f"the figure needs videos of {STREAMING_T2V} with scores of MAWE or CLIP. {advice}")
-    if not points.frames.isin(FRAMES[1:]).any():
+    if FRAMES[0] not in set(points.frames):
         raise ConfigError(
             f"the videos of {STREAMING_T2V} are too short: the figure shows the change from {FRAMES[0]} to "
             f"{FRAMES[-1]} frames, and needs at least {FRAMES[1]}. {advice}"
         )
     if FRAMES[-1] not in set(points.frames):
-        log_message(f"note: the videos have fewer than {FRAMES[-1]} frames, so the measured curves end early")
+        log_message(
+            f"note: the videos have fewer than {FRAMES[-1]} frames, so the measured curves end early. "
+            f"For whole curves, run `{command}`."
+        )
 
 
 def compute_relative_changes(curves: pd.DataFrame, metric: str) -> pd.DataFrame:
@@ -159,7 +162,7 @@ def main() -> None:
     """Save the figure for the run given on the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.paper_curves", description=__doc__)
     parser.add_argument("report", type=Path, metavar="RUN", help="a results folder, a bundle or a report folder")
-    parser.add_argument("--out", type=Path, help=f"a PNG, PDF or SVG file (default: the report's {FIGURE_FILE})")
+    parser.add_argument("--out", type=Path, help=f"a PNG, PDF, SVG or EPS file (default: the report's {FIGURE_FILE})")
     options = parser.parse_args()
     try:
         plot_run(options.report, options.out)

@@ -71,7 +71,10 @@ def test_a_toy_is_named_whether_the_results_or_their_report_are_read(tmp_path, w
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("name", "signature"), [("", b"\x89PNG"), ("figure.pdf", b"%PDF"), ("figure.SVG", b"<?xml")])
+@pytest.mark.parametrize(
+    ("name", "signature"),
+    [("", b"\x89PNG"), ("figure.pdf", b"%PDF"), ("figure.SVG", b"<?xml"), ("figure.eps", b"%!PS")],
+)
 def test_a_results_folder_gives_a_figure_in_each_format(tmp_path, name, signature, capsys) -> None:
     plot_run(save_run(tmp_path), tmp_path / name if name else None)
     assert (tmp_path / (name or "report/paper-curves.png")).read_bytes().startswith(signature)
@@ -92,6 +95,8 @@ def test_an_error_says_what_the_figure_lacks(tmp_path, changes, out, message) ->
 
 
 @pytest.mark.slow
-def test_curves_that_end_early_are_drawn_with_a_note(tmp_path, capsys) -> None:
-    plot_run(save_run(tmp_path, num_frames=170), tmp_path / "a.svg")
+@pytest.mark.parametrize("num_frames", [120, 170])
+def test_curves_that_end_early_are_drawn_with_a_note(tmp_path, num_frames, capsys) -> None:
+    plot_run(save_run(tmp_path, num_frames=num_frames), tmp_path / "a.svg")
+    assert (tmp_path / "a.svg").is_file()
     assert "fewer than 220 frames" in capsys.readouterr().err
