@@ -112,7 +112,13 @@ def _is_remark(line: str) -> bool:
 
 @dataclass
 class _Rank:
-    """One of the processes that share the output. `error` has its last error and the lines after it."""
+    """One of the processes that share the output.
+
+    Attributes:
+        error: Its last error and the lines after it.
+        announcement: The line that has announced its next exception as chained or ignored, or "".
+        is_in_traceback: Whether its last line belongs to a frame of a traceback.
+    """
 
     error: list[str] = field(default_factory=list)
     announcement: str = ""
@@ -171,6 +177,17 @@ class ErrorFinder:
         return [line for rank in self._ranks.values() for line in rank.error]
 
     def _read_line(self, rank: _Rank, line: str) -> None:
+        """Advance a rank by one line. The rank has three independent states:
+
+        - In a traceback, from a frame to the next line without indentation. The indented lines are skipped. The line
+          that ends the traceback is an exception even if its class has an unusual name.
+        - Announced, from a line of `CHAIN` or `IGNORED_EXCEPTION` to the next exception. A chained exception joins the
+          current error, and an ignored one is dropped.
+        - In an error, from an exception, a native error, or a logged error that precedes all others. Later lines join
+          the error. An unannounced exception replaces it, unless the error is native.
+
+        A line that only reports the failure of another process neither begins nor joins an error.
+        """
         if FRAME.match(line) or (rank.is_in_traceback and line[0].isspace()):
             rank.is_in_traceback = True
             return

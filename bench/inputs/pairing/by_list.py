@@ -50,6 +50,13 @@ class _SplitName:
 def pair_by_list(videos: VideoNames, listing: PromptList) -> dict[ColumnKind, list[Pairing]]:
     """Return the pairings from columns that name videos, by kind. A video that a column omits has an empty prompt.
 
+    The first rule that applies decides the kind of a column:
+
+    1. A column that is named after the videos' folder is "own". Its name counts as a further part of their paths.
+    2. A column of conditioning inputs is "input".
+    3. A column of paths is "other" if only their file names match, and some of them lead to another folder.
+    4. Any other column of file names, paths or ids is "own".
+
     Among the columns of one kind, those that match the most parts of the videos' paths are kept.
     """
     pairings: dict[ColumnKind, dict[int, list[Pairing]]] = {

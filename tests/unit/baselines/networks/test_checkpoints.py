@@ -133,5 +133,6 @@ def test_save_and_load_round_trip(tmp_path: Path) -> None:
     network.save_pretrained(tmp_path)
     loaded = DynamiCrafterUNet.from_pretrained(tmp_path, use_safetensors=True, torch_dtype=torch.float16)
     assert loaded.dtype == torch.float16
-    assert loaded.state_dict().keys() == network.state_dict().keys()
+    expected = {key: weight.half() for key, weight in network.state_dict().items()}
+    torch.testing.assert_close(loaded.state_dict(), expected, rtol=0, atol=0)
     assert loaded.config.default_fps == 10
