@@ -111,6 +111,17 @@ def test_training_runs_are_told_apart_by_their_videos_and_not_by_their_names() -
     assert read_curves("a/train", "b/train") == {"train": first, "train (2)": second}
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("in_process", "workdir")
+def test_a_resumed_training_run_is_one_curve_with_the_names_of_its_folders() -> None:
+    start = log_noise("start", {100: 50, 200: 40})
+    resumed = log_noise("resumed", {1000: 10})
+    assert read_curves("resumed", "start", bundle="both.zip") == {"start + resumed": start + resumed}
+    assert "start + resumed" in Path("page/training.svg").read_text("utf-8")
+    assert read_curves("both.zip") == {"start + resumed": start + resumed}
+    assert read_curves("both.zip", methods="step 100,step 200") == {"": start}
+
+
 @pytest.mark.usefixtures("in_process")
 def test_single_video_is_logged_and_replaced_by_its_next_version(tmp_path: Path) -> None:
     monitor, model = Monitor(tmp_path, profile="mini", metrics=["flickering"]), ToyModel()

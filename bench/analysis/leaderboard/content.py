@@ -29,7 +29,7 @@ from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.records.imported_lengths import mention_imports
 from bench.analysis.records.time_to_failure import list_limiting_scores
-from bench.analysis.records.training_runs import list_training_runs
+from bench.analysis.records.training_runs import group_consecutive_runs, list_training_runs
 from bench.analysis.results import Results
 from bench.analysis.scorecard.build import build_scorecard
 from bench.analysis.scorecard.card import Scorecard
@@ -334,12 +334,16 @@ class Report:
         return "" if is_default and not generated_methods(self.info) else self.profile
 
     @property
-    def training_curves(self) -> dict[str, dict[int, TableRow]]:
-        """The rows of each training run's checkpoints with videos, by ascending step. Empty for a single checkpoint."""
+    def training_curves(self) -> dict[tuple[str, ...], dict[int, TableRow]]:
+        """The rows of each curve by ascending step, under the names of its runs. Empty for a single checkpoint."""
+        runs = list_training_runs(self.info)
+        with_videos = {row.method: row for row in self.rows if row.ok}
         curves = {}
-        for name, steps in list_training_runs(self.info).items():
-            if rows := {steps[row.method]: row for row in self.rows if row.ok and row.method in steps}:
-                curves[name] = dict(sorted(rows.items()))
+        for group in group_consecutive_runs(runs):
+            names = tuple(name for name in group if runs[name].keys() & with_videos.keys())
+            steps = {method: step for name in names for method, step in runs[name].items()}
+            if rows := {steps[method]: row for method, row in with_videos.items() if method in steps}:
+                curves[names] = dict(sorted(rows.items()))
         return curves if sum(map(len, curves.values())) > 1 else {}
 
     @cached_property

@@ -19,6 +19,7 @@ from bench.analysis.metric_names import MAWE, MAWE_APPENDIX
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.formula_scores import find_formula
+from bench.analysis.records.training_runs import name_curve
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.survival import SurvivalStep
@@ -181,25 +182,31 @@ def _describe_totals(report: Report, method: str) -> Iterator[dict[str, object]]
 
 
 def tabulate_comparisons(report: Report) -> pd.DataFrame:
-    """Return `comparisons.csv`: the tests of the metrics, then of a blind review, and then of a protocol's totals."""
+    """Return `comparisons.csv`: the tests of the metrics, then of a blind review, and then of a protocol's totals.
+
+    The models' titles come last, because programs read the other columns by position.
+    """
     further = [report.review.comparisons] if report.review else []
     if report.protocol is not None and (ranking := report.protocol.ranking):
         names = [total.name for total in ranking.data_columns]
         further.append(ranking.comparisons[ranking.comparisons["metric"].isin(names)])
-    return pd.concat([report.comparisons, *(tests for tests in further if len(tests))], ignore_index=True)
+    table = pd.concat([report.comparisons, *(tests for tests in further if len(tests))], ignore_index=True)
+    titles = {row.method: row.title for row in report.rows}
+    return table.assign(first_title=table["first"].map(titles), second_title=table["second"].map(titles))
 
 
 def tabulate_training(report: Report) -> pd.DataFrame:
-    """Return `training.csv`: the mean score of each metric at each training step. Several runs add `run`."""
+    """Return `training.csv`: each metric's mean at each training step. With several runs, `run` names the curve."""
     curves = report.training_curves
     lines = []
     for column in report.data_columns:
-        for run, rows in curves.items():
+        for runs, rows in curves.items():
             for step, row in rows.items():
                 summary = dataclasses.asdict(row.scores[column.name])
-                lines.append({"metric": column.name, "step": step, **summary, "run": run})
+                lines.append({"metric": column.name, "step": step, **summary, "run": name_curve(runs)})
     table = pd.DataFrame(lines, dtype=object)
-    return table if len(curves) > 1 else table.drop(columns="run", errors="ignore")
+    num_runs = sum(len(runs) for runs in curves)
+    return table if num_runs > 1 else table.drop(columns="run", errors="ignore")
 
 
 def tabulate_survival(report: Report) -> pd.DataFrame:

@@ -12,6 +12,7 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.rows import has_any_mean
+from bench.analysis.records.training_runs import name_curve
 from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.titles import display_unit, with_display_title
 from bench.reporting.figures.curves import (
@@ -156,12 +157,13 @@ def _plot_means(plot: ModelPlot, report: Report, curves: ModelCurves, x_column: 
 
 
 def _draw_training_curves(report: Report) -> Figure:
-    """Plot the mean of each metric over training steps, with its confidence band. Each run has its own line."""
-    curves = report.training_curves
+    """Plot the mean of each metric over training steps, with its confidence band. A legend names several runs."""
+    curves = {name_curve(runs): curve for runs, curve in report.training_curves.items()}
+    num_runs = sum(len(runs) for runs in report.training_curves)
     rows = [row for curve in curves.values() for row in curve.values()]
     columns = [column for column in name_formulas(report).columns if has_any_mean(rows, column)]
     styles = {run: _choose_run_style(index) for index, run in enumerate(curves)}
-    legend = Legend({run: run for run in curves}, COLUMN_WIDTH, highlight="") if len(curves) > 1 else None
+    legend = Legend({run: run for run in curves}, COLUMN_WIDTH, highlight="") if num_runs > 1 else None
     legend_height = legend.height if legend else 0.0
     height = 0.15 + 1.5 * max(1, len(columns)) + legend_height
     figure = create_figure(COLUMN_WIDTH, height)

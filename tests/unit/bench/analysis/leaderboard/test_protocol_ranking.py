@@ -59,6 +59,16 @@ def test_a_total_is_tested_like_a_metric_of_each_video_and_changes_no_other_row(
     assert last["low"] < last["mean"] < last["high"]
 
 
+def test_the_tests_end_with_the_titles_of_their_models(tmp_path):
+    titles = {"base": "基线模型", "ours": "Ours, large"}
+    store = write_protocol_run(tmp_path / "a", PAIR, change=lambda video: replace(video, title=titles[video.method]))
+    tests = tabulate_comparisons(build_report(store))
+    assert list(tests.columns[-2:]) == ["first_title", "second_title"]
+    assert set(tests["metric"]) == {"look", "move", "total"}
+    for side in ("first", "second"):
+        assert list(tests[f"{side}_title"]) == [titles[method] for method in tests[side]]
+
+
 def test_a_total_is_corrected_for_the_pairs_of_models(tmp_path):
     report = build_report(write_protocol_run(tmp_path / "a", {**PAIR, "third": draw_scores(2, shift=-0.02)}))
     tests = tabulate_comparisons(report).query("metric == 'total'")

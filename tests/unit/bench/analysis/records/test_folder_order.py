@@ -88,7 +88,8 @@ def build_tables(*names):
     folders = {method: get_folder(sources, method)[:4] for method in sources.info.methods}
     tables = {}
     for name, table in build_data_tables(build_full_report(sources, ReportOptions()), sources).items():
-        rows = table.drop(columns=["title", "run"], errors="ignore").astype(object).replace(folders).to_dict("records")
+        labels = ["title", "first_title", "second_title", "run"]
+        rows = table.drop(columns=labels, errors="ignore").astype(object).replace(folders).to_dict("records")
         for row in rows:
             if "second" in row and row["first"] > row["second"]:
                 row |= {"first": row["second"], "second": row["first"], "difference": -row["difference"]}
