@@ -42,7 +42,7 @@ def check(file: Path, profile: str, overrides: tuple[str, ...], frames: int, siz
     from bench.config.catalog import find_plugins
     from bench.config.discovery import find_origin
     from bench.config.profile import is_profile_file, load_profile, merge_overrides
-    from bench.config.typed_names import resolve_overrides
+    from bench.config.typed_names import resolve_overrides, resolve_plugin_overrides
     from bench.execution.check import Check, check_plugins
 
     resolution = {} if size is None else {"video.height": size, "video.width": size}
@@ -53,10 +53,11 @@ def check(file: Path, profile: str, overrides: tuple[str, ...], frames: int, siz
     if stderr_is_terminal():  # A spinner would erase the plugin's own output, and a debugger's prompt.
         print_stderr(f"checking {file}")
     try:
-        if overrides:
-            is_plugin_file = not (is_profile_file(str(file)) or find_origin(str(file)))
-            catalog = find_plugins([str(file)] if is_plugin_file else [])
-            settings = load_profile(source, resolve_overrides(changes, catalog, source))
+        if overrides and is_profile_file(str(file)):
+            settings = load_profile(source, resolve_overrides(changes, find_plugins(), source))
+        elif overrides:
+            catalog = find_plugins([] if find_origin(str(file)) else [str(file)])
+            settings = load_profile(source, resolve_plugin_overrides(changes, catalog, settings))
         for check in check_plugins(str(file), settings, frames):
             is_repeated = check.detail and any(check.detail == earlier.detail for earlier in checks)
             detail = ": same as above" if is_repeated else check.detail

@@ -10,10 +10,13 @@ Example:
 
 import re
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
 
-from bench.config.catalog import Catalog, find_plugins
+from bench._system.console import to_one_line
+from bench.config.catalog import CLASS_KEY, Catalog, find_plugins
 from bench.config.presets import PRETRAINED_PROFILE
-from bench.config.profile import MergedOverrides, Overrides, load_profile, merge_overrides
+from bench.config.profile import MergedOverrides, Overrides, Profile, load_profile, merge_overrides
+from bench.config.typed_values import read_text
 from bench.errors import ConfigError
 from generators.weights import required_weights
 from metrics.cards import load_cards
@@ -57,10 +60,21 @@ def resolve_overrides(
     has_methods = any(key.startswith("methods.") or key in METHOD_LISTS for key in typed)
     if profile is not None and has_methods:
         catalog = catalog.with_sections(load_profile(profile, typed).methods)
-    finders: dict[str, Finder] = {
-        "methods": catalog.find_method_names,
-        "metrics": lambda words: find_metric_names(words, catalog, stored),
-    }
+    return _replace_titles(typed, catalog.find_method_names, lambda words: find_metric_names(words, catalog, stored))
+
+
+def resolve_plugin_overrides(overrides: Overrides, catalog: Catalog, profile: Profile) -> MergedOverrides:
+    """Like `resolve_overrides`, but do not build the profile's methods, which may need plugins that `catalog` lacks."""
+    titles = catalog.list_method_titles()
+    for name, section in profile.methods.items():
+        if CLASS_KEY in section:
+            titles.append((name, to_one_line(str(read_text(section, "title")))))
+    find_methods = partial(find_names, titles=titles, error=ConfigError)
+    return _replace_titles(merge_overrides(overrides), find_methods, partial(find_metric_names, catalog=catalog))
+
+
+def _replace_titles(typed: MergedOverrides, find_methods: Finder, find_metrics: Finder) -> MergedOverrides:
+    finders = {"methods": find_methods, "metrics": find_metrics}
     kinds_of_lists = {"run.metrics": "metrics", **dict.fromkeys(METHOD_LISTS, "methods")}
     resolved = MergedOverrides()
     for typed_key, typed_value in typed.items():

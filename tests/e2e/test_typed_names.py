@@ -132,6 +132,15 @@ def test_check_takes_the_title_of_the_plugin(workdir, run_command):
     assert "unknown setting" in run_command("check mine.py --set metrics.Brightness.nothing=1", code=3).text
 
 
+@pytest.mark.parametrize("method", ["walk", "Walk", "Lift 2.0"])
+def test_check_ignores_the_other_plugins_of_a_profile(method, workdir, run_command):
+    Path("mine.py").write_text(WALK)
+    Path("lab.toml").write_text('extends = "mini"\n[methods.lift_fast]\nclass = "lift"\ntitle = "Lift 2.0"\n')
+    is_checked = method != "Lift 2.0"
+    command = f"check mine.py --profile lab.toml --set 'methods.{method}.nothing=1'"
+    assert ("unknown setting" in run_command(command, code=3 if is_checked else 0).text) == is_checked
+
+
 def test_the_scores_of_a_video_take_titles():
     scores = metrics.score_frames(FRAMES, 8, metrics="flickering")
     assert scores.over_time("FLICKER-FREE").equals(scores.over_time("flickering"))
