@@ -34,18 +34,25 @@ def find_name(
         aliases: Further spellings and their names, such as the title that a model had earlier.
         error: The class of the exception that is raised if `text` is the title of several names.
     """
-    if not text or any(text == name for name, _ in titles):
-        return text
+    names = list_matching_names(text, titles, aliases)
+    if len(names) > 1:
+        raise error(f"{text!r} is ambiguous. Use one of these names instead: {', '.join(names)}")
+    return names[0] if names else text
+
+
+def list_matching_names(text: str, titles: Titles, aliases: Mapping[str, str] = MappingProxyType({})) -> list[str]:
+    """Return the names that `text` fits best, in alphabetical order. See `find_name` for the rules."""
+    if not text:
+        return []
+    if any(text == name for name, _ in titles):
+        return [text]
     current = [*titles, *((name, name) for name, _ in titles)]
     others = [(name, alias) for alias, name in aliases.items()]
     for normalize in (_compose, _fold):
         for spellings in (current, others):
-            names = sorted({name for name, spelling in spellings if normalize(spelling) == normalize(text)})
-            if len(names) > 1:
-                raise error(f"{text!r} is ambiguous. Use one of these names instead: {', '.join(names)}")
-            if names:
-                return names[0]
-    return text
+            if names := {name for name, spelling in spellings if normalize(spelling) == normalize(text)}:
+                return sorted(names)
+    return []
 
 
 def find_names(

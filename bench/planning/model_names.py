@@ -30,7 +30,7 @@ from bench.store.run_info import RunInfo
 from bench.store.store import Store
 from generators.paths import is_dir, is_file
 from metrics.decoding.sources import absolute_path
-from metrics.names import find_name
+from metrics.names import list_matching_names
 
 
 @dataclass(frozen=True)
@@ -123,15 +123,14 @@ def _rename_namesakes(
     """Rename the stored models whose folder has the name of another folder. The reference model keeps its name."""
     titles = disambiguate_folders(sorted({*stored.values(), *folders}))
     stored_titles = _stored_titles(run)
-    reference = find_name(reference, stored_titles.items(), error=ConfigError)
+    references = {run.reference, *list_matching_names(reference, stored_titles.items())}
     used = {*run.methods, *taken}
     renames = []
     for method, folder in stored.items():
         title = titles[folder]
         name = make_method_name(title)
-        is_reference = method in (run.reference, reference)
         needs_other_title = title not in (to_one_line(folder.resolve().name), stored_titles[method])
-        if method in run.folders and needs_other_title and not is_reference and name not in used:
+        if method in run.folders and needs_other_title and method not in references and name not in used:
             used.add(name)
             has_moved = folder.resolve() != Path(run.folders[method])
             renames.append(Rename(method, name, title, has_moved))
