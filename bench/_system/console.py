@@ -165,8 +165,10 @@ def muted_messages() -> Iterator[None]:
 
 def print_stderr(text: str) -> None:
     """Print to standard error. A closed stream is ignored, so that a lost terminal does not end a run."""
+    # A spinner replaces the stream with a proxy that prints above it. Click would write past that proxy.
+    proxy = sys.stderr if hasattr(sys.stderr, "rich_proxied_file") else None
     with contextlib.suppress(OSError, ValueError):
-        click.echo(wrap_for(sys.stderr, escape_lines(text)), err=True)
+        click.echo(wrap_for(sys.stderr, escape_lines(text)), file=proxy, err=True)
 
 
 def print_output(text: str) -> None:

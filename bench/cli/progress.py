@@ -199,7 +199,7 @@ def _create_bar() -> Bar:
 
 def show_spinner(description: str) -> AbstractContextManager[Any]:
     """Show a spinner on a terminal inside the block, for a step of unknown length."""
-    return Console(stderr=True).status(description)
+    return Console(stderr=True, soft_wrap=True).status(description)  # A long path in a note stays whole.
 
 
 def _describe_outcome(outcome: Outcome) -> tuple[str, str]:

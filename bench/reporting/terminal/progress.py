@@ -31,7 +31,8 @@ class TerminalProgress(ReportProgress):
         self.empty_curves: Collection[str] = ()
         self._screen = screen
         self._quiet = quiet
-        self._spinner = Console(stderr=True).status("comparing the models")
+        console = Console(stderr=True, soft_wrap=True)  # A long path in a note stays whole.
+        self._spinner = console.status("comparing the models")
         self._spinner.start()
 
     def show_summary(self, report: Report) -> None:

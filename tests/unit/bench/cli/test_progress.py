@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import io
+import sys
 from typing import Any
 
 import pytest
 
+from bench._system.console import log_message
 from bench.cli.progress import ProgressDisplay, show_spinner
 from bench.config.prompt import Prompt
 from bench.execution.summary import RunSummary
@@ -108,6 +110,18 @@ def test_spinner_is_shown_on_a_terminal(monkeypatch: pytest.MonkeyPatch, capsys:
         pass
     out, err = capsys.readouterr()
     assert (out, "writing" in err) == ("", True)
+
+
+def test_a_note_erases_the_line_of_a_spinner(monkeypatch: pytest.MonkeyPatch) -> None:
+    stream = io.TextIOWrapper(io.BytesIO(), encoding="utf-8", write_through=True)
+    monkeypatch.setattr(sys, "stderr", stream)
+    monkeypatch.setenv("FORCE_COLOR", "1")
+    monkeypatch.setenv("TERM", "xterm")
+    note = f"note: [bold] {'long/' * 100}"
+    with show_spinner("writing"):
+        log_message("note: this draws the spinner at once")
+        log_message(note)
+    assert f"writing\r\x1b[2K{note}\n".encode() in stream.buffer.getvalue()
 
 
 @pytest.mark.parametrize(
