@@ -14,6 +14,8 @@ from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.leaderboard.answer import qualify_leaders
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.protocol_ranking import ProtocolRanking
+from bench.analysis.leaderboard.protocol_suites import correct_title
+from bench.analysis.leaderboard.protocol_values import expand_column
 from bench.analysis.leaderboard.protocol_warnings import list_protocol_warnings
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.flags import FlagKind
@@ -21,8 +23,9 @@ from bench.analysis.ranking.marks import Ranking, rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import Scorecard
 from bench.analysis.scorecard.verdict import describe_scope
-from bench.analysis.sentences.names import format_model_list
+from bench.analysis.sentences.names import describe_p_value, format_model_list
 from bench.analysis.sentences.scope import describe_prompt_count
+from bench.analysis.sentences.unfinished import qualify_if_unfinished
 from bench.analysis.temporal.windows import VIDEO
 from metrics.api import MetricInfo
 
@@ -78,10 +81,21 @@ def build_protocol_lead(report: Report) -> ProtocolLead | None:
     )
 
 
+def choose_protocol_title(report: Report) -> str:
+    """Return the title of a report's protocol, unless it names another suite than the one behind the shown columns."""
+    assert report.protocol is not None
+    protocol = report.protocol.protocol
+    models = []
+    for table in filter(None, (block.protocol for block in report.protocol_reports)):
+        used = {term for name in table.columns for term in expand_column(protocol, name).columns}
+        models += [{name: values for name, values in row.columns.items() if name in used} for row in table.rows]
+    has_published = bool(protocol.published) and not report.results.sources.omits_published
+    return correct_title(protocol, models, has_published=has_published)
+
+
 def describe_protocol(report: Report) -> str:
     """Return the title of a report's protocol, with the number of prompts and the length if these are known."""
-    assert report.protocol is not None
-    title = report.protocol.protocol.title
+    title = choose_protocol_title(report)
     *shorter, longest = report.protocol_reports
     results = longest.with_whole_videos.results
     records = [record for record in results.records if record.status == "ok"]
@@ -119,6 +133,11 @@ def _leads_with_protocol(report: Report) -> bool:
 
 
 def write_protocol_answer(report: Report) -> str:
+    """Return the outcome of a protocol's table, after a sentence on any videos that the run still lacks."""
+    return qualify_if_unfinished(_describe_outcome(report), report.rows, report.results)
+
+
+def _describe_outcome(report: Report) -> str:
     """Return the test of the first total that has one, and a warning about its leader. Empty without a ranking."""
     ranking = report.protocol.ranking if report.protocol else None
     if ranking is None:
@@ -147,6 +166,7 @@ def write_protocol_answer(report: Report) -> str:
         break
     if not report.results.sources.has_videos:
         return answer
+    leaders = [replace(row, usual_count=row.largest_count) for row in leaders]  # As in the labels of the rows.
     return " ".join([answer, *qualify_leaders(leaders, models, report.scorecard.rows, report.results)])
 
 
@@ -173,7 +193,7 @@ def _describe_test(ranking: ProtocolRanking, total: MetricInfo, order: Ranking, 
     gap = (best.scores[total.name].mean or 0.0) - (second.scores[total.name].mean or 0.0)
     if not has_same_videos or abs(gap - test["difference"]) > 10**-decimals:
         prompts = f"the shared videos of {prompts}"
-    outcome = "too few for a test" if has_too_few_prompts(tests) else f"p = {test['p_adjusted']:.2g}"
+    outcome = "too few for a test" if has_too_few_prompts(tests) else describe_p_value(test["p_adjusted"])
 
     comparison = f"{difference} against {second.title} ({prompts}, {outcome})"
     left_out = [ranking.rows[method].title for method in order.left_out]
@@ -181,13 +201,21 @@ def _describe_test(ranking: ProtocolRanking, total: MetricInfo, order: Ranking, 
     if order.leaders == [best.method]:
         return f"{best.title} leads in {total.title}, with {comparison}{exception}."
     sentence = f"No clear winner in {total.title}: {best.title} has {comparison}{exception}."
-    if second.method in order.beats.get(best.method, ()):
-        rivals = [ranking.rows[method].title for method in order.methods if not order.differ(best.method, method)]
-        rivals.remove(best.title)
-        if rivals:
-            verb = pluralize(len(rivals), "is", "are")
-            sentence += f" {join_words(rivals)} {verb} not significantly worse than {best.title}."
+    if order.differ(best.method, second.method):
+        sentence += f" {_explain_no_winner(ranking, order, best)}"
     return sentence
+
+
+def _explain_no_winner(ranking: ProtocolRanking, order: Ranking, best: TableRow) -> str:
+    """Return why the model with the best mean is not the winner, although it differs significantly from the second."""
+    rivals = [ranking.rows[method] for method in order.methods if method != best.method]
+    if ahead := [row.title for row in rivals if best.method in order.beats.get(row.method, ())]:
+        verb = pluralize(len(ahead), "is", "are")
+        return f"{best.title} has the best mean, but {join_words(ahead)} {verb} significantly better on shared videos."
+    if undecided := [row.title for row in rivals if not order.differ(best.method, row.method)]:
+        verb = pluralize(len(undecided), "is", "are")
+        return f"{join_words(undecided)} {verb} not significantly worse than {best.title}."
+    return "The models' means cover different videos."
 
 
 def _orient_tests(tests: pd.DataFrame, methods: Sequence[str]) -> pd.DataFrame:

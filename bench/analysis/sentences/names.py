@@ -1,4 +1,4 @@
-"""List models, metrics and ranges in a sentence, and shorten a long list."""
+"""Write models, metrics, ranges and p-values in a sentence, and shorten a long list."""
 
 from collections.abc import Sequence
 
@@ -9,6 +9,8 @@ from metrics.api import MetricInfo
 MAX_NAMED_MODELS = 3
 MAX_NAMED_METRICS = 4
 """A sentence lists at most this many models or metrics by name, and counts the rest."""
+
+MIN_PRINTED_P_VALUE = 0.0001
 
 
 def format_model_list(titles: Sequence[str]) -> str:
@@ -22,6 +24,22 @@ def format_metric_list(columns: Sequence[MetricInfo], last: str = "and") -> str:
     if len(titles) <= MAX_NAMED_METRICS + 1:  # "1 more metrics" would be no shorter than the last title.
         return join_words(titles, last)
     return join_words(titles, last, most=MAX_NAMED_METRICS, rest="more metrics")
+
+
+def format_p_value(p: float) -> str:
+    """Return a p-value with two significant digits, or a bound in place of an exponent.
+
+    Example:
+        >>> format_p_value(0.0078125), format_p_value(5e-05)
+        ('0.0078', '< 0.0001')
+    """
+    return f"{p:.2g}" if p >= MIN_PRINTED_P_VALUE else f"< {MIN_PRINTED_P_VALUE}"
+
+
+def describe_p_value(p: float) -> str:
+    """Return a phrase such as "p = 0.0078" or "p < 0.0001"."""
+    relation = "= " if p >= MIN_PRINTED_P_VALUE else ""
+    return f"p {relation}{format_p_value(p)}"
 
 
 def format_ordinal(number: int) -> str:

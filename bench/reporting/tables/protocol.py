@@ -1,14 +1,7 @@
-"""Format a protocol's table as text, Markdown, LaTeX or CSV.
+"""Lay out a protocol's table, and format it as Markdown, LaTeX or CSV.
 
 The table lists the published results, then the results of this run, and then every deviation from the protocol. With
 several lengths, this run has a block for each.
-
-Example:
-    >>> print(format_protocol_text(report.protocol))   # doctest: +SKIP
-    Reward Forcing, 60 s
-    model        Total  Subject Consistency  …
-    SkyReels-V2  75.94  96.43                …
-    Ours         –      97.10                …
 """
 
 import re
@@ -22,7 +15,8 @@ from bench._system.console import count_noun, join_words
 from bench._system.containers import group_by
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.lengths import merge_sentences
-from bench.analysis.leaderboard.protocol_answer import describe_protocol, write_protocol_answer
+from bench.analysis.leaderboard.protocol_answer import choose_protocol_title, describe_protocol, write_protocol_answer
+from bench.analysis.leaderboard.protocol_suites import describe_other_suite
 from bench.analysis.leaderboard.protocol_table import MEASURED, ProtocolRow, ProtocolTable
 from bench.analysis.leaderboard.protocol_values import expand_column
 from bench.analysis.leaderboard.protocol_warnings import list_protocol_warnings
@@ -32,18 +26,16 @@ from bench.analysis.scorecard.card import NO_VALUE
 from bench.analysis.sentences.footnotes import LEGEND, NOT_COMPARED
 from bench.analysis.sentences.names import format_model_list
 from bench.analysis.sentences.scope import describe_shortening
+from bench.analysis.sentences.unfinished import describe_unfinished
 from bench.config.protocol import Column
 from bench.reporting.tables.formatting import ARROWS, add_count_label
+from bench.reporting.tables.latex import format_main_caveats
 from bench.reporting.tables.legend import explain_unranked
 from bench.reporting.tables.tex_layout import TexRow, TexTable
 from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
 from bench.reporting.templates import load_markdown_template
-from bench.reporting.terminal.screen import PIPE, Screen
 from metrics.motion.mawe_formulas import get_formula_by_mode
 from metrics.vbench.totals import LONG, QUALITY
-
-MAX_TERMINAL_COLUMNS = 7
-"""Maximum number of score columns beside the published results in a terminal. The files have all columns."""
 
 IMPORTED_MARK = "‡"
 """The mark on an imported value beside measured ones. A wholly imported row has it on its name."""
@@ -53,9 +45,6 @@ OWN_ROWS = "This work"
 
 INTERVAL = re.compile(r"\[[+−]")
 """The start of a confidence interval in a typeset sentence."""
-
-SMALL_P_VALUE = re.compile(r"p = [\d.]+e-\d+")
-"""A p-value that Python writes with an exponent, which it does below 0.0001."""
 
 LATEX_MARKS = {"best": r"\textbf{{{}}}", "second": r"\underline{{{}}}"}
 
@@ -69,11 +58,16 @@ class Cell(NamedTuple):
 
 
 class Line(NamedTuple):
-    """A printed row: the model's name with its signs, its cells by column, and its values."""
+    """A printed row: the model's values, its cells by column, and the sign after its name."""
 
-    name: str
-    cells: dict[str, Cell]
     row: ProtocolRow
+    cells: dict[str, Cell]
+    sign: str = ""
+
+    @property
+    def name(self) -> str:
+        """The model's title, with its number of videos if it lacks some, and with its sign."""
+        return f"{add_count_label(self.row.title, self.row.count_label)} {self.sign}".rstrip()
 
     @property
     def source(self) -> str:
@@ -86,6 +80,7 @@ class ProtocolLayout:
     """The printed content of a protocol's table.
 
     Attributes:
+        title: See `choose_protocol_title`.
         table: The table of the longest length, with the columns of all lengths.
         published: The published rows.
         blocks: The measured rows by length. A single length has an empty title.
@@ -97,6 +92,7 @@ class ProtocolLayout:
         omits_published: Whether the user has selected the models, and none of the published ones.
     """
 
+    title: str
     table: ProtocolTable
     published: list[Line]
     blocks: dict[str, list[Line]]
@@ -152,7 +148,7 @@ class ProtocolLayout:
         if "second" in marks:
             words += f" and {second.format('second-best')}"
         scope = " at each length" if len(self.blocks) > 1 else ""
-        owner = f" of {OWN_ROWS.lower()}" if self.published and not self.omits_published else ""
+        owner = f" of {OWN_ROWS.lower()}" if self.published else ""
         return f"{words} value{owner}{scope}; these marks are not tests."
 
 
@@ -176,6 +172,7 @@ def lay_out_protocol(report: Report) -> ProtocolLayout | None:
     legend = merge_sentences(by_length)
     answers = [write_protocol_answer(block) for block in report.protocol_reports]
     return ProtocolLayout(
+        title=choose_protocol_title(report),
         table=longest,
         published=[_format_line(longest, row) for row in longest.lines if row.source != MEASURED],
         blocks=blocks,
@@ -214,8 +211,7 @@ def _format_line(table: ProtocolTable, row: ProtocolRow, marks_imports: bool = F
             sign += NOT_COMPARED
         mark = ranked_row.marks.get(name, "") if ranked_row else ""
         cells[name] = Cell(f"{row.values[name]:.{column.decimals}f}", mark, sign)
-    name = add_count_label(row.title, row.count_label)
-    return Line(f"{name} {IMPORTED_MARK}" if marks_imports and row.is_wholly_imported else name, cells, row)
+    return Line(row, cells, IMPORTED_MARK if marks_imports and row.is_wholly_imported else "")
 
 
 def format_protocol_headers(table: ProtocolTable) -> dict[str, str]:
@@ -240,6 +236,7 @@ def _list_legend(table: ProtocolTable, longest: ProtocolTable, marks_imports: bo
     elif imported_rows:
         yield f"The scores were computed with {_name_suites(imported_rows)}, and imported."
     yield from _describe_fewer_videos(table)
+    yield from _describe_mixed_suites(table)
 
     lost = set()
     longest_rows = {row.method: row for row in longest.rows}
@@ -281,6 +278,16 @@ def _describe_fewer_videos(table: ProtocolTable) -> Iterator[str]:
             yield f"{row.title} has only {join_words(clauses)}."
 
 
+def _describe_mixed_suites(table: ProtocolTable) -> Iterator[str]:
+    """Yield which imports come from another suite than the protocol's, unless all imports do."""
+    if len({values.suite for row in table.rows for values in row.columns.values() if values.is_imported}) < 2:
+        return
+    for clauses, rows in group_by(table.rows, lambda row: describe_other_suite(table.protocol, row.columns)).items():
+        models = "all models" if len(rows) == len(table.rows) > 1 else join_words([row.title for row in rows])
+        for clause in clauses:
+            yield f"For {models}, {clause}."
+
+
 def _list_exclusions(table: ProtocolTable) -> list[str]:
     """Return the sentences on the models and the values that do not compete for a mark."""
     if table.ranking is None:
@@ -296,32 +303,13 @@ def _list_protocol_notes(table: ProtocolTable) -> Iterator[str]:
         yield f"Not specified by the protocol's sources: {'; '.join(table.protocol.unknown)}."
 
 
-def format_protocol_text(table: ProtocolTable, screen: Screen = PIPE) -> str:
-    """Format the published and the measured rows without marks, with at most `MAX_TERMINAL_COLUMNS` score columns."""
-    names = list(table.columns)[:MAX_TERMINAL_COLUMNS]
-    headers = format_protocol_headers(table)
-    rows = [("model", *(headers[name] for name in names), "source", "")]
-    for row in table.lines:
-        line = _format_line(table, row)
-        values = [line.cells[name].number + (IMPORTED_MARK if name in row.imported else "") for name in names]
-        rows.append((row.title, *values, _shorten_source(line.source), row.count_label))
-    parts = [screen.wrap(table.protocol.title), screen.format_table(rows)]
-    num_hidden = len(table.columns) - len(names)
-    if num_hidden:
-        parts.append(f"{count_noun(num_hidden, 'more column is', 'more columns are')} in the report.")
-    notes = [
-        *filter(None, _list_legend(table, table, True)),
-        *_list_protocol_notes(table),
-        describe_comparability(table),
-    ]
-    notes += [f"- {sentence}" for sentence in table.deviations]
-    return "\n".join([*parts, *map(screen.wrap, notes)])
-
-
 def describe_comparability(table: ProtocolTable) -> str:
     """Return a sentence on whether the results follow the protocol, and so are comparable with the published ones."""
     if table.deviations and table.protocol.published:
-        return "The measured results are not comparable with the published ones:"
+        origins = ["measured"] if _has_measured_values([table]) else []
+        if any(row.imported for row in table.rows):
+            origins.append("imported")
+        return f"The {join_words(origins) or 'measured'} results are not comparable with the published ones:"
     if table.deviations:
         return "The results deviate from the protocol:"
     if not table.rows:
@@ -367,7 +355,10 @@ def format_protocol_latex(layout: ProtocolLayout, report: Report) -> str:
     caption = _write_caption(layout, report)
     comments = [note for note in (*layout.warnings, *layout.remarks) if escape_latex(note) not in caption]
     comments += [layout.comparability, *(f"- {sentence}" for sentence in layout.deviations)]
-    return render_tex_tables([TexTable(caption, list(layout.headers.values()), groups, comments, "protocol")])
+    metrics = {values.metric for line in layout.measured for values in line.row.columns.values()}
+    caveats = format_main_caveats(report, [column for column in report.columns if column.name in metrics])
+    table = TexTable(caption, list(layout.headers.values()), groups, comments, "protocol", repeated_caption=caveats)
+    return render_tex_tables([table])
 
 
 def _format_latex_row(line: Line) -> TexRow:
@@ -379,8 +370,8 @@ def _format_latex_row(line: Line) -> TexRow:
 
 
 def _typeset_numbers(text: str) -> str:
-    """Replace the hyphen before a number with a minus sign, and a p-value that has an exponent with a bound."""
-    return re.sub(r"(?<![^\s\[])-(?=\d)", "−", SMALL_P_VALUE.sub("p < 0.0001", text))
+    """Replace the hyphen before a number with a minus sign."""
+    return re.sub(r"(?<![^\s\[])-(?=\d)", "−", text)
 
 
 def _write_caption(layout: ProtocolLayout, report: Report) -> str:
@@ -389,6 +380,8 @@ def _write_caption(layout: ProtocolLayout, report: Report) -> str:
     sentences: list[str] = []
     if len(layout.measured) > len(layout.blocks):  # A single model has no test.
         sentences += map(_typeset_numbers, layout.tests)
+    else:
+        sentences.append(describe_unfinished(report.rows, report.results))
     tests = [table.ranking.comparisons for table in tables.values() if table.ranking]
     if any(INTERVAL.search(sentence) for sentence in sentences):
         is_corrected = any((comparisons["family_size"] > 1).any() for comparisons in tests)
@@ -396,7 +389,7 @@ def _write_caption(layout: ProtocolLayout, report: Report) -> str:
         sentences.append(f"Brackets: 95% confidence interval from a paired sign-flip test over prompts{correction}.")
     if any(cell.number == NO_VALUE for line in layout.measured for cell in line.cells.values()):
         sentences.append("A dash marks a missing score.")
-    for describe in (_describe_fewer_videos, _list_exclusions):
+    for describe in (_describe_fewer_videos, _describe_mixed_suites, _list_exclusions):
         sentences += merge_sentences({length: list(describe(table)) for length, table in tables.items()})
     sentences += list_protocol_warnings(report, advise=False)
     if layout.deviations and layout.published:
@@ -425,8 +418,3 @@ def _describe_shortening(report: Report) -> str:
     if report.protocol_blocks:
         return "A block scores the beginning of any longer video."
     return "Each block scores the beginning of the same videos."
-
-
-def _shorten_source(source: str) -> str:
-    """Truncate a source at its first comma to fit a narrow column."""
-    return source.partition(",")[0]

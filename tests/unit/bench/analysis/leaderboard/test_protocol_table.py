@@ -26,7 +26,7 @@ from bench.errors import ConfigError
 from bench.inputs import known_lists
 from bench.planning.grid import metric_settings
 from bench.reporting import write_report
-from bench.reporting.tables.protocol import format_protocol_text
+from bench.reporting.tables.protocol import describe_comparability, lay_out_protocol
 from bench.store.records import ChunkTime, StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
@@ -91,7 +91,7 @@ def test_a_run_without_a_finished_video_is_not_called_comparable(tmp_path: Path)
     store = write_scored_run(tmp_path / "a", "reward-forcing-60s")
     for file in (store.path / "cells").rglob("*.json"):
         file.unlink()
-    assert "No model in this run has a finished video." in format_protocol_text(table(store))
+    assert describe_comparability(table(store)) == "No model in this run has a finished video."
 
 
 def test_every_deviation_is_listed(tmp_path: Path) -> None:
@@ -268,7 +268,7 @@ def test_models_and_columns_follow_the_selection(tmp_path: Path) -> None:
     assert result is not None
     assert [list(rows.rows) for rows in result.protocol.published] == [["LongLive"]]
     assert [column.title for column in result.columns.values()] == ["Drift", "Beauty"]
-    assert "No Total for Base and Ours (1.3B). Missing scores: " in format_protocol_text(result)
+    assert "No Total for Base and Ours (1.3B). Missing scores: " in " ".join(lay_out_protocol(report).legend)
     with pytest.raises(ConfigError, match=r"--metrics beauty: unknown name\. Available: total, subject_consistency"):
         build_full_report(sources, ReportOptions(metrics="beauty"))
     with pytest.raises(ConfigError, match=r"--methods LongLive: selects no model of this run\. Available: ours, base"):

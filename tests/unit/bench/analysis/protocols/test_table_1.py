@@ -12,7 +12,6 @@ from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
 from bench.config.protocol import read_protocol
 from bench.errors import ConfigError
-from bench.reporting.tables.protocol import format_protocol_text
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.motion.mawe import Mawe
@@ -43,7 +42,7 @@ def test_each_formula_shares_a_column_with_its_published_values(tmp_path, settin
     assert table.rows[0].values == {"mawe": 300.0, "mawe_script": 3.0}
     table_1, video_tetris = (line.values for line in table.lines if line.title == "FreeNoise")
     assert (table_1["mawe"], video_tetris["mawe_script"]) == (1298.4, 49.53)
-    assert "our inference" in format_protocol_text(table)
+    assert "our inference" in " ".join(table.protocol.notes)
     assert not any("mode =" in deviation for deviation in table.deviations)
 
 
