@@ -5,12 +5,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
-from bench._system.console import log_message
-from bench.config.profile import Profile
+from bench._system.console import log_message, muted_messages
+from bench.config.profile import Profile, merge_overrides
 from bench.config.prompt import PromptSet
 from bench.config.protocol import get_requirements
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts
+from bench.planning.options import RunOptions
 
 
 def choose_prompts(
@@ -46,6 +47,17 @@ def choose_prompts(
     if count == available:
         return prompt_set
     return replace(prompt_set, label=f"first {count} of {prompt_set.label}", prompts=prompt_set.prompts[:count])
+
+
+def note_default_prompts(options: RunOptions, profile: Profile) -> None:
+    """Log a note if the user has chosen no prompts, and the profile uses only some of its list."""
+    count = profile.run.num_prompts
+    if options.prompts or not count or "run.num_prompts" in merge_overrides(options.overrides):
+        return
+    with muted_messages():  # The plan has logged them.
+        available = len(choose_prompts("all", profile, options.switch_every, options.score_prompt).prompts)
+    if count < available:
+        log_message(f"note: using {count} of the {available} prompts. For all of them, pass --prompts {available}")
 
 
 def _select_protocol_prompts(prompt_set: PromptSet, profile: Profile) -> PromptSet:
