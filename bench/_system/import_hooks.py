@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import sys
+import threading
 from collections.abc import Callable, Collection, Iterator, Sequence
 from importlib.abc import MetaPathFinder
-from importlib.machinery import ExtensionFileLoader, ModuleSpec
+from importlib.machinery import ExtensionFileLoader, ModuleSpec, SourceFileLoader
 from types import ModuleType
 
 
@@ -52,6 +53,38 @@ def around_extension_loading(
         spec.loader.create_module = create_module  # type: ignore[method-assign]
 
     return _ImportHook(lambda module: module.partition(".")[0] in packages, wrap_loading)
+
+
+def around_imports(
+    packages: Collection[str], create_context: Callable[[], contextlib.AbstractContextManager[None]]
+) -> contextlib.AbstractContextManager[None]:
+    """Enter a context whenever this thread imports a new module of these packages. It includes any nested imports."""
+    thread = threading.current_thread()
+    is_importing = False
+
+    def matches(module: str) -> bool:
+        return not is_importing and module.partition(".")[0] in packages and threading.current_thread() is thread
+
+    def wrap_execution(spec: ModuleSpec) -> None:
+        if not isinstance(spec.loader, SourceFileLoader):
+            return
+        execute = spec.loader.exec_module
+
+        def exec_module(module: ModuleType) -> None:
+            nonlocal is_importing
+            if is_importing:  # The module was found earlier, and is loaded lazily.
+                execute(module)
+                return
+            is_importing = True
+            try:
+                with create_context():
+                    execute(module)
+            finally:
+                is_importing = False
+
+        spec.loader.exec_module = exec_module  # type: ignore[method-assign]
+
+    return _ImportHook(matches, wrap_execution)
 
 
 class _ImportHook(MetaPathFinder):

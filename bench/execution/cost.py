@@ -1,7 +1,10 @@
 """Measure the time, memory and FLOPs that a method needs to generate a video.
 
 Only the method's own steps are measured. Writing, scoring and loading weights are excluded from the time. Memory is the
-growth of the process during those steps. In a method's own process, it includes all that the method has imported.
+growth of the process during those steps. In a method's own process, it includes the method's modules.
+
+Importing `SHARED_LIBRARIES` counts neither as time nor as memory. Otherwise, the first method of a process would pay
+for all others.
 
 Example:
     >>> import numpy as np
@@ -22,16 +25,19 @@ import socket
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from itertools import accumulate
 from pathlib import Path
 
 from bench._system.devices import is_available_gpu
 from bench._system.flop_counter import FlopCount, count_flops
+from bench._system.import_hooks import around_imports
+from bench.config.importing.modules import LIBRARIES
 from bench.store.records import ChunkTime
 from generators.api import ChunkTiming, Frames, TimedFrames
-from generators.load_times import load_times
+from generators.load_times import get_untimed_seconds, load_times, untimed
+from metrics.runtime.cpu_memory import trim_heap
 
 MEGABYTE = 1e6
 SAMPLE_SECONDS = 0.05
@@ -39,6 +45,9 @@ SAMPLE_SECONDS = 0.05
 
 SUBPROCESS_TIME_FRACTION = 0.1
 """If subprocesses use more CPU time than this fraction of a method's time, the work is attributed to them."""
+
+SHARED_LIBRARIES = LIBRARIES | {"bs4", "ftfy", "generators", "peft", "sentencepiece", "tokenizers"}
+"""The packages that the benchmark provides to all methods."""
 
 
 @dataclass
@@ -79,6 +88,7 @@ class MemoryTracker:
         self.ram = MemoryGrowth()
         self.gpu = MemoryGrowth() if is_available_gpu(device) else None
         self._device = device
+        self._sampling = threading.RLock()
         self._process = psutil.Process()
 
     @contextmanager
@@ -95,7 +105,8 @@ class MemoryTracker:
         watcher = threading.Thread(target=self._watch, args=(done,), daemon=True)
         watcher.start()
         try:
-            yield
+            with around_imports(SHARED_LIBRARIES, self._exclude_import):
+                yield
         finally:
             done.set()
             watcher.join()
@@ -112,18 +123,57 @@ class MemoryTracker:
 
             self.gpu.include(torch.cuda.memory_allocated(self._device))
 
+    def release_free_memory(self) -> None:
+        """Return the memory that the method has freed to the system.
+
+        If that happened only between two videos, the method would be charged for allocating the same memory again.
+        """
+        self.ram.begin(self._resident())
+        trim_heap()
+        self.ram.end(self._resident())
+
+    @contextmanager
+    def _exclude_import(self) -> Iterator[None]:
+        with self._sampling, untimed():
+            self.ram.end(self._resident())
+            try:
+                yield
+            finally:
+                self.ram.begin(self._resident())
+
     def _watch(self, done: threading.Event) -> None:
         while not done.wait(SAMPLE_SECONDS):
-            self.ram.sample(self._resident())
+            with self._sampling:
+                self.ram.sample(self._resident())
 
     def _resident(self) -> int:
         return int(self._process.memory_info().rss)
 
 
+class MemoryBaseline:
+    """The resident memory of a method's own process without the method. Create it before the method is imported."""
+
+    def __init__(self) -> None:
+        import psutil
+
+        self._process = psutil.Process()
+        self.bytes: int = self._process.memory_info().rss
+
+    def add_library_imports(self) -> AbstractContextManager[None]:
+        """Add the memory of the shared libraries that are imported inside the block."""
+        return around_imports(SHARED_LIBRARIES, self._add_growth)
+
+    @contextmanager
+    def _add_growth(self) -> Iterator[None]:
+        before = self._process.memory_info().rss
+        yield
+        self.bytes += self._process.memory_info().rss - before
+
+
 class CostMeter:
     """Measures the cost of each video that a method generates while it stays loaded on a device.
 
-    `empty_bytes` is the resident memory of a method's own process before it imported the method.
+    `empty_bytes` is the resident memory of a method's own process without the method; see `MemoryBaseline`.
     """
 
     def __init__(self, device: str = "", empty_bytes: int | None = None) -> None:
@@ -136,6 +186,7 @@ class CostMeter:
 
     def begin(self, *, counts: bool = False) -> None:
         """Start an attempt at a video. With `counts`, count the FLOPs of its first chunk, which slows it down."""
+        trim_heap()  # Memory that the metrics have freed would be reused without being counted.
         self._warm = (self._has_finished or bool(self._loading)) and not counts
         self._counts = counts
         self._count: FlopCount | None = None
@@ -143,18 +194,21 @@ class CostMeter:
         self._frames: list[int] = []
         self._reported: list[ChunkTiming] = []  # The times that an external program reported.
         self.lossy: bool | None = None  # Whether that program used lossy compression for any chunk.
-        self._subprocess_seconds = self._step_seconds = 0.0
+        self._subprocess_seconds = self._step_seconds = self._import_seconds = 0.0
 
     @contextmanager
     def step(self) -> Iterator[None]:
         """Measure one step of the method. Its time counts only if `add` is then called with its chunk."""
         counter = count_flops() if self.counting else nullcontext(self._count)
+        untimed_before_step = get_untimed_seconds()
         with self._footprint.step(), load_times(self._loading), counter as self._count:
             subprocess_seconds = _subprocess_cpu_seconds()
             num_loads = len(self._loading)
-            start_time = time.perf_counter()
+            start_time = time.perf_counter() - get_untimed_seconds()
             yield
-            self._step_seconds = time.perf_counter() - start_time - sum(self._loading[num_loads:])
+            end_time = time.perf_counter() - get_untimed_seconds()
+            self._step_seconds = end_time - start_time - sum(self._loading[num_loads:])
+        self._import_seconds += get_untimed_seconds() - untimed_before_step
         self._subprocess_seconds += _subprocess_cpu_seconds() - subprocess_seconds
 
     def add(self, chunk: Frames) -> None:
@@ -176,6 +230,8 @@ class CostMeter:
         - generation_seconds: The total time of the method's steps.
         - loading_seconds: The time to load the weights, if they were loaded for this video and the time is known (the
           method runs in this process, or a program reports when it is ready). It is not part of the other times.
+        - library_import_seconds: The time that the method's steps spent importing `SHARED_LIBRARIES`. It is not part
+          of the other times, and is unknown for an external program.
         - seconds_to_first_chunk: The time until the first generated chunk.
         - seconds_per_frame: The time per generated frame. After a cold start, the first of several chunks is excluded.
         - cold: 1 if the times include one-time work such as compilation or untimed loading, otherwise 0. It is always 1
@@ -197,10 +253,12 @@ class CostMeter:
         gflops_per_frame = None
         if self._count is not None and not self._count.error and frames and in_process:
             gflops_per_frame = self._count.total / self._frames[0] / 1e9
+        self._footprint.release_free_memory()
         gpu = self._footprint.gpu
         return {
             "generation_seconds": seconds,
             "loading_seconds": sum(loading) if loading else None,
+            "library_import_seconds": self._import_seconds if in_process else None,
             "seconds_to_first_chunk": self._seconds[0] if self._seconds else None,
             "seconds_per_frame": sum(self._seconds[steady_chunks]) / frames if frames else None,
             "cold": float(cold),

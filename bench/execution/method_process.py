@@ -31,6 +31,7 @@ from bench.config.method_source import MethodSource
 from bench.config.profile import Settings
 from bench.errors import InterruptHandler, PluginError, TransientStorageError, format_traceback, storage_errors
 from bench.execution.child_output import ChildOutput
+from bench.execution.cost import MemoryBaseline
 from bench.execution.isolation import isolated_state
 from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMethod, release_free_memory
 from bench.execution.thread_pools import PoolLimit
@@ -253,12 +254,11 @@ def serve(descriptor: int) -> None:
 
 
 def _answer_attempts(connection: Connection, setup: Setup) -> None:
-    import psutil
-
-    empty_bytes = psutil.Process().memory_info().rss
+    baseline = MemoryBaseline()
     attempt = connection.recv()
     try:
-        cls = setup.source.import_class()
+        with baseline.add_library_imports():
+            cls = setup.source.import_class()
     except (PluginError, TransientStorageError) as error:
         if isinstance(error, TransientStorageError) and error.__cause__ is None:  # The code changed after planning.
             connection.send(Reply(error, [], is_last=True))
@@ -267,7 +267,7 @@ def _answer_attempts(connection: Connection, setup: Setup) -> None:
         failure = Failure("loading", find_cause(error.__cause__), reason, format_traceback(error))
         connection.send(Reply(AttemptFailed(failure), [], is_last=True))
         return
-    method = LoadedMethod(setup.name, cls, setup.settings, setup.weights_dir, empty_bytes)
+    method = LoadedMethod(setup.name, cls, setup.settings, setup.weights_dir, baseline.bytes)
     with method.activate():
         while attempt is not None:
             connection.send(_answer(method, attempt, connection.send))

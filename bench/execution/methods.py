@@ -111,7 +111,7 @@ class LoadedMethod:
 
     Args:
         weights_dir: The run's folder of pretrained weights, for the advice on missing ones.
-        empty_bytes: In a method's own process, the resident memory before the method was imported.
+        empty_bytes: In a method's own process, the resident memory without the method.
     """
 
     def __init__(

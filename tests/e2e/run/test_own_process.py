@@ -336,3 +336,13 @@ def test_a_spawned_process_can_import_the_plugin(folder, top):
     write({f"{folder}/method.py": define_method("ours", "level = encode()", top + SPAWN)})
     write({f"{folder}/levels.py": "def get_level(): return 90"})
     assert get_means(run("ours", f"{folder}/method.py")) == {"ours": 90}
+
+
+@pytest.mark.slow
+def test_a_method_does_not_pay_for_torch_wherever_it_imports_it():
+    weights = "self.weights = torch.ones(15_000_000); level = 100"  # 60 MB
+    write({"early/method.py": define_method("early", weights, "import torch\n")})
+    write({"late/method.py": define_method("late", f"import torch; {weights}")})
+    options = ["--executor", "serial", "--prompts", "1", "--methods", "early,late", *list_plugins(["early", "late"])]
+    assert call(*RUN, *options) == 0
+    assert [50 < record.cost["peak_rss_mb"] < 120 for record in Store("out").records()] == [True, True]

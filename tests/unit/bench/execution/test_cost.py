@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import importlib
 import os
 import subprocess
 import sys
@@ -344,3 +345,49 @@ def test_a_broken_flop_counter_loses_only_the_flop_figure(
     with count_flops() as count:
         torch.ones(2, 3) @ torch.ones(3, 5)
     assert (count.total, count.error) == (60, "")
+
+
+def test_importing_a_shared_library_costs_neither_time_nor_memory(tmp_path, monkeypatch) -> None:
+    machine = SimpleNamespace(seconds=0.0, megabytes=0)
+    for name in ("shared_part", "shared_library", "own_module"):
+        nested = "import shared_part\n" if name == "shared_library" else ""
+        code = f"{nested}import fake_machine\nfake_machine.seconds += 4\nfake_machine.megabytes += 100"
+        (tmp_path / f"{name}.py").write_text(code)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setitem(sys.modules, "fake_machine", machine)
+    clock = SimpleNamespace(perf_counter=lambda: machine.seconds)
+    monkeypatch.setattr("bench.execution.cost.time", clock)
+    monkeypatch.setattr("generators.load_times.time", clock)
+    monkeypatch.setattr("bench.execution.cost.SHARED_LIBRARIES", {"shared_library", "shared_part"})
+    monkeypatch.setattr(MemoryTracker, "_resident", lambda self: machine.megabytes * 10**6)
+
+    meter = CostMeter()
+    with making(meter, 2):
+        machine.megabytes += 1
+        with loading_weights():
+            for name in ("shared_library", "own_module"):
+                importlib.import_module(name)
+        machine.seconds += 1
+    for name in ("shared_part", "shared_library", "own_module"):
+        del sys.modules[name]
+    cost = meter.finish()
+    assert (cost["generation_seconds"], cost["loading_seconds"], cost["library_import_seconds"]) == (1, 4, 8)
+    assert cost["peak_rss_mb"] == 101
+
+
+def test_peak_memory_does_not_grow_if_methods_take_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+    heap = SimpleNamespace(free=0)
+
+    def trim() -> None:
+        heap.free = 0
+
+    monkeypatch.setattr("bench.execution.cost.trim_heap", trim)
+    monkeypatch.setattr(MemoryTracker, "_resident", lambda self: heap.free)
+    meter, peaks = CostMeter(), []
+    for left_by_others in (0, 0, 30_000_000):
+        heap.free = left_by_others
+        meter.begin()
+        with making(meter, 2):
+            heap.free = max(heap.free, 50_000_000)  # The allocator reuses free memory, and keeps it afterwards.
+        peaks.append(meter.finish()["peak_rss_mb"])
+    assert peaks == [50, 50, 50]

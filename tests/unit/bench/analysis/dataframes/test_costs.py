@@ -74,3 +74,19 @@ def test_the_latex_file_has_a_table_or_says_why_not(cost: dict[str, float]) -> N
     text = format_costs_latex(make_report(run_info(("a",), Path("none")), [record("a", PROMPTS[0], 1.0, cost=cost)]))
     assert (r"\begin{tabular}" in text) == bool(cost)
     assert text.startswith("% There is no table, because") == (not cost)
+
+
+@pytest.mark.parametrize(
+    ("cost", "expected"),
+    [
+        ({"peak_rss_mb": 90.0, "loading_seconds": 1.0, "library_import_seconds": 0.0}, []),
+        ({"peak_rss_mb": 90.0}, ["peak RAM of A"]),
+        ({"peak_rss_mb": None, "loading_seconds": 1.0, "library_import_seconds": None}, ["loading time of A"]),
+        ({"peak_rss_mb": 90.0, "peak_gpu_mb": 9.0, "library_import_seconds": 0.0}, ["start-up of CUDA"]),
+    ],
+)
+def test_cost_tables_say_which_figures_include_the_startup(cost: dict[str, float | None], expected: list[str]) -> None:
+    report = make_report(run_info(("a",), Path("none")), [record("a", PROMPTS[0], 1.0, cost=cost)])
+    for text in (format_results_markdown(report), format_costs_latex(report)):
+        phrases = ("peak RAM of A", "loading time of A", "start-up of CUDA")
+        assert [phrase for phrase in phrases if phrase in " ".join(text.split())] == expected
