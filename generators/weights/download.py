@@ -19,7 +19,7 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from fnmatch import fnmatch
 from http import HTTPStatus
-from http.client import HTTPException
+from http.client import HTTPException, InvalidURL
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
 from typing import TYPE_CHECKING, Any
@@ -44,6 +44,7 @@ from generators.weights.locations import (
     torch_checkpoints,
     verify_checksums,
 )
+from generators.weights.proxies import advise_on_connection, use_hub_proxy
 from generators.weights.table import Weights
 
 if TYPE_CHECKING:
@@ -264,7 +265,7 @@ def _fetch_github(entry: Weights, weights_dir: str) -> Path:
         verify_checksums(folder, entry)
         return folder / name
     url = GITHUB_FILE_URL.format(repository=entry.repository, revision=entry.revision, name=name)
-    with _translate_errors(entry, folder):
+    with _translate_errors(entry, folder, url=url), use_hub_proxy():
         with urllib.request.urlopen(url, timeout=TIMEOUT_SECONDS) as response:  # noqa: S310 - the scheme is fixed
             content = response.read(int(entry.size_gb * 1e9))
         folder.mkdir(parents=True, exist_ok=True)
@@ -286,7 +287,7 @@ def _fetch_archive(entry: Weights, weights_dir: str) -> Path:
     max_bytes = int(2 * entry.size_gb * 1e9)  # the archive and its unpacked files
     _check_disk_space(max_bytes, folder, entry)
     url = GITHUB_RELEASE_URL.format(repository=entry.repository, revision=entry.revision, name=entry.archive)
-    with _translate_errors(entry, folder):
+    with _translate_errors(entry, folder, url=url), use_hub_proxy():
         folder.mkdir(parents=True, exist_ok=True)
         # The archive has no name, so that it disappears even if the process is killed.
         with TemporaryFile(dir=folder) as archive:
@@ -311,7 +312,7 @@ def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
         _check_disk_space(int(entry.size_gb * 1e9), folder, entry)
         url = get_weight(entry.repository).url
         digest = entry.sha256[name]
-        with _translate_errors(entry, folder), _socket_timeout():
+        with _translate_errors(entry, folder, url=url), use_hub_proxy(), _socket_timeout():
             folder.mkdir(parents=True, exist_ok=True)
             torch.hub.download_url_to_file(url, str(folder / name), hash_prefix=digest, progress=True)
     verify_checksums(folder / name, entry)
@@ -421,8 +422,8 @@ def _check_disk_space(needed: int, destination: Path, entry: Weights) -> None:
 
 
 @contextmanager
-def _translate_errors(entry: Weights, destination: Path, weights_dir: str = "") -> Iterator[None]:
-    """Convert download errors inside the block to MissingWeightsError."""
+def _translate_errors(entry: Weights, destination: Path, weights_dir: str = "", *, url: str = "") -> Iterator[None]:
+    """Convert download errors inside the block to MissingWeightsError. `url` locates a file outside the Hub."""
     from huggingface_hub.errors import HTTPError  # from httpx in version 1 of the client, from httpx2 in version 2
 
     try:
@@ -436,10 +437,12 @@ def _translate_errors(entry: Weights, destination: Path, weights_dir: str = "") 
     except (json.JSONDecodeError, UnicodeDecodeError) as error:
         raise MissingWeightsError(f"could not fetch {entry.repository}: {UNEXPECTED_RESPONSE}", entry) from error
     except (HTTPError, HTTPException, OSError, ValueError, RuntimeError) as error:  # Xet's client raises RuntimeError
-        raise _download_error(error, entry, destination, weights_dir) from error
+        raise _download_error(error, entry, destination, weights_dir, url) from error
 
 
-def _download_error(error: Exception, entry: Weights, destination: Path, weights_dir: str) -> MissingWeightsError:
+def _download_error(
+    error: Exception, entry: Weights, destination: Path, weights_dir: str, url: str
+) -> MissingWeightsError:
     """Build an error that explains a failed download and suggests a remedy."""
     from huggingface_hub.errors import GatedRepoError, HfHubHTTPError
 
@@ -458,8 +461,11 @@ def _download_error(error: Exception, entry: Weights, destination: Path, weights
         problem = f"{cause.strerror} in {destination}. Free some space, or choose another disk with --weights-dir"
     elif isinstance(error, RuntimeError):
         problem = f"{error}; set HF_HUB_DISABLE_XET=1 to download without the Hub's Xet storage, or {RETRY_HINT}"
+    elif url and isinstance(error, InvalidURL | ValueError):  # Its text may quote the proxy's password.
+        problem = f"an address is invalid; {advise_on_connection(url)}"
     else:
-        problem = f"{next(iter(str(error).splitlines()), type(error).__name__)}; check the connection, or {RETRY_HINT}"
+        advice = advise_on_connection(url) if url else "check the connection"
+        problem = f"{next(iter(str(error).splitlines()), type(error).__name__)}; {advice}, or {RETRY_HINT}"
     return MissingWeightsError(f"could not fetch {entry.repository}: {problem}", entry)
 
 

@@ -17,6 +17,7 @@ from bench._system.console import track_progress
 from bench.errors import BenchError
 from bench.store.files import atomic_write, file_digest
 from bench.studies.real_videos.addresses import Address, RemoteVideo
+from generators.weights.proxies import advise_on_connection, use_hub_proxy
 
 TIMEOUT_SECONDS = 60
 
@@ -114,10 +115,10 @@ def _write_file(path: Path, content: bytes) -> None:
 
 def _read_url(url: str) -> bytes:
     try:
-        with urllib.request.urlopen(url, timeout=TIMEOUT_SECONDS) as response:  # noqa: S310 - the scheme is fixed
+        with use_hub_proxy(), urllib.request.urlopen(url, timeout=TIMEOUT_SECONDS) as response:  # noqa: S310 - HTTPS
             return bytes(response.read(MAX_FILE_BYTES))
     except HTTPError as error:
         error.close()
         raise DownloadError(f"{url} returned HTTP {error.code} ({error.reason})") from error
     except (OSError, HTTPException) as error:
-        raise DownloadError(f"{url} cannot be downloaded ({error})") from error
+        raise DownloadError(f"{url} cannot be downloaded ({error}); {advise_on_connection(url)}") from error
