@@ -10,6 +10,7 @@ from __future__ import annotations
 import copy
 import json
 import math
+import os
 import shutil
 import zlib
 from abc import ABC, abstractmethod
@@ -118,6 +119,16 @@ class TrainingTask(ABC):
     def sizes(self) -> dict[str, Any]:
         """Return the model's architecture settings as JSON-compatible values. Resuming requires the same ones."""
         return {}
+
+
+def use_training_device(device: str) -> None:
+    """Create and load all models on this device from now on.
+
+    If transformers 5.27 loads a model on a GPU, it downloads compiled kernels from the Hub and runs them. This is
+    turned off, unless the user has set `USE_HUB_KERNELS`.
+    """
+    os.environ.setdefault("USE_HUB_KERNELS", "NO")
+    torch.set_default_device(device)
 
 
 def trainable_parameters(network: nn.Module) -> list[nn.Parameter]:

@@ -22,7 +22,7 @@ import torch
 
 import generators.mini.tasks
 from generators.supervision.lost_readers import ignore_lost_readers
-from generators.training import TrainingTask, train
+from generators.training import TrainingTask, train, use_training_device
 
 PACKAGE_DIR = Path(__file__).parent
 
@@ -59,7 +59,7 @@ def train_with_options(make_task: Callable[[], TrainingTask], options: argparse.
     """Create a task on the selected device and train it with the options of `build_parser`, printing the loss."""
     ignore_lost_readers()
     torch.set_num_threads(options.threads)
-    torch.set_default_device(options.device)
+    use_training_device(options.device)
     torch.set_float32_matmul_precision("high")  # use TF32 on GPUs that support it
     task = make_task()
     values = vars(options)

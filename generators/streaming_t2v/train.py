@@ -51,7 +51,15 @@ from generators.streaming_t2v.network import NetworkConfig, ShortTerm, Streaming
 from generators.streaming_t2v.training_samples import ClipDataset, EncodedClips, Sample, SampleSource, size_multiple
 from generators.streaming_t2v.training_setup import Clips
 from generators.supervision.lost_readers import ignore_lost_readers
-from generators.training import Recipe, Schedule, StepRandom, check_run_settings, latest_checkpoint, train
+from generators.training import (
+    Recipe,
+    Schedule,
+    StepRandom,
+    check_run_settings,
+    latest_checkpoint,
+    train,
+    use_training_device,
+)
 from generators.video_files import VideoFileError
 from generators.weights import MissingWeightsError
 
@@ -238,7 +246,7 @@ def run_training(
     options: argparse.Namespace, recipe: Recipe, folders: Sequence[Path], clips: Clips, held_out: Clips
 ) -> None:
     """Load the models, run the warm-ups unless the run is resumed, train, and export the network."""
-    torch.set_default_device(options.device)
+    use_training_device(options.device)
     torch.set_float32_matmul_precision("high")  # use TF32 on GPUs that support it
     base = loading.load_base(folders, PipelineSettings(variant=training_setup.find_variant(folders)))
     torch.manual_seed(options.seed)

@@ -1,6 +1,7 @@
 """The training command on a folder of captioned videos."""
 
 import json
+import os
 import shlex
 import shutil
 from pathlib import Path
@@ -13,6 +14,7 @@ from accelerate.state import AcceleratorState
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
+from generators.mini import train as toy_training
 from generators.streaming_t2v import train
 from generators.streaming_t2v.training_samples import EncodedClips
 from generators.video_files import write_clip
@@ -191,3 +193,21 @@ def test_bad_argument_is_rejected_before_loading(options, message, capsys, monke
     assert stopped.value.code == 2
     assert message in capsys.readouterr().err
     assert not Path("out").exists()
+
+
+@pytest.mark.parametrize(("chosen", "expected"), [({}, "NO"), ({"USE_HUB_KERNELS": "YES"}, "YES")])
+@pytest.mark.parametrize("command", ["streaming_t2v", "toys"])
+def test_training_downloads_no_kernels_unless_the_user_asks(command, chosen, expected, monkeypatch):
+    def load_model(*arguments):
+        raise SystemExit(os.environ.get("USE_HUB_KERNELS"))
+
+    others = {name: value for name, value in os.environ.items() if name != "USE_HUB_KERNELS"}
+    monkeypatch.setattr(os, "environ", others | chosen)
+    monkeypatch.setattr(train.loading, "load_base", load_model)
+    toy_options = toy_training.build_parser("train", "").parse_args(["--threads", str(torch.get_num_threads())])
+    commands = {
+        "streaming_t2v": lambda: run(""),
+        "toys": lambda: toy_training.train_with_options(load_model, toy_options),
+    }
+    with pytest.raises(SystemExit, match=expected):
+        commands[command]()
