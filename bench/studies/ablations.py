@@ -24,6 +24,7 @@ import numpy as np
 import pandas as pd
 
 from bench import load
+from bench._system.console import log_message
 from bench.analysis.scores import Scores
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
@@ -33,7 +34,7 @@ from bench.store.bundles import open_records
 from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.anchor import FIRST_CHUNK_FRAMES, count_successes
 from bench.studies.attribute_accuracy import check_attributes
-from bench.studies.mini_figures import ABLATION_FIGURE_DIR, copy_figures, draw_contact_sheet, draw_frames_and_slices
+from bench.studies.mini_figures import draw_contact_sheet, draw_frames_and_slices
 from bench.validation.markdown import markdown_table
 from generators.api import Frames
 from generators.mini.grammar import caption, parse
@@ -77,6 +78,9 @@ LONG_FORGETTING_ARGUMENTS = (
 FRAMES_PER_SECOND = 10
 """Frame rate of the toy videos."""
 
+DRIFT_FRAMES = 5 * FRAMES_PER_SECOND
+"""The length of the two windows that the CLIP drift compares."""
+
 
 def run_and_load(arguments: Sequence[str], run: Path) -> Scores:
     """Generate and score any missing videos, then return the run's scores without those of failed videos."""
@@ -118,15 +122,20 @@ def compute_columns(scores: Scores, study: str) -> pd.DataFrame:
         table["seconds with the right color, %"] = videos.apply(_measure_color_accuracy, axis=1)
         return table
     cosines = scores.series("clip").query("series == 'cosine'").groupby(PLACE).value
-    table["CLIP drift"] = 100 * cosines.agg(
-        lambda series: series.tail(5 * FRAMES_PER_SECOND).mean() - series.head(5 * FRAMES_PER_SECOND).mean()
-    )
+    table["CLIP drift"] = 100 * cosines.agg(_measure_drift)
     if study == LONG_FORGETTING:
         table["CLIP of the last 10 s"] = 100 * cosines.agg(lambda series: series.tail(10 * FRAMES_PER_SECOND).mean())
         accuracy = scores.drop_duplicates(PLACE).set_index(PLACE).apply(_measure_final_accuracy, axis=1)
         return table.join(accuracy.rename(columns={"colour": "color"}).add_suffix(" accuracy, %"))
     table["optical flow score"] = scores.series("mawe").query("series == 'motion'").groupby(PLACE).value.mean()
     return table
+
+
+def _measure_drift(cosines: pd.Series[float]) -> float:
+    """Return the mean of the last window minus that of the first, or NaN if the windows would overlap."""
+    if len(cosines) < 2 * DRIFT_FRAMES:
+        return np.nan
+    return float(cosines.tail(DRIFT_FRAMES).mean() - cosines.head(DRIFT_FRAMES).mean())
 
 
 def _measure_color_accuracy(video: pd.Series) -> float:
@@ -152,6 +161,8 @@ def print_tables(scores: Scores, study: str) -> None:
     """Print each model's means, and its paired differences from the study's first model."""
     values = compute_columns(scores, study)
     print(means(values), differences(values), sep="\n\n")
+    if "CLIP drift" in values and values["CLIP drift"].isna().any():
+        log_message(f"note: CLIP drift compares the first and last 5 s, and needs --frames {2 * DRIFT_FRAMES} or more")
 
 
 def print_anchor_trials(variants: Mapping[str, str], count: int) -> None:
@@ -204,7 +215,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser.add_argument("run", type=Path, help="results folder")
     variant_help = "also evaluate the study's first model with these weights, under this name"
     parser.add_argument("--variant", action="append", default=[], metavar="NAME=WEIGHTS", help=variant_help)
-    parser.add_argument("--figures", type=Path, help="folder for the figures (default: RUN/figures, and the manual)")
+    parser.add_argument("--figures", type=Path, help="folder for the figures (default: RUN/figures)")
     parser.add_argument("--scenes", type=int, default=48, help="for `forgetting`: scenes in the trials of the anchor")
     stored_help = "only print the tables, for all prompts stored in RUN, which may be a bundle"
     parser.add_argument("--stored", action="store_true", help=stored_help)
@@ -218,7 +229,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         print_tables(load(options.run, methods=",".join(names)), design)
         return
     if design == "forgetting":
-        prompts = write_colorless_prompts(options.run.with_name(f"{options.run.name}.jsonl"), NUM_COLORLESS_PROMPTS)
+        prompts = write_colorless_prompts(options.run / f"{options.run.name}.jsonl", NUM_COLORLESS_PROMPTS)
         run_arguments += ["--prompts", str(prompts)]
     run_arguments += extra_arguments
 
@@ -232,9 +243,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     print_tables(scores, design)
     if design == "forgetting":
         print_anchor_trials(variants, options.scenes)
-    figures = draw_figures(scores, options.study, options.figures or options.run / "figures")
-    if not options.figures:
-        copy_figures(figures, ABLATION_FIGURE_DIR)
+    draw_figures(scores, options.study, options.figures or options.run / "figures")
 
 
 if __name__ == "__main__":

@@ -27,7 +27,7 @@ from bench.inputs.prompt_lists import load_prompts
 from bench.planning.scoring_settings import build_profile_metrics
 from bench.store.files import atomic_write
 from bench.studies.ablation_tables import PLACE, differences, means
-from bench.studies.mini_figures import ABLATION_FIGURE_DIR, copy_figures, draw_contact_sheet, save_figure
+from bench.studies.mini_figures import draw_contact_sheet, save_figure
 from bench.studies.refiner import load_toy_refiner, refine, render_input, upscale_bilinear
 from generators.api import Frames
 from generators.mini.grammar import parse
@@ -137,7 +137,7 @@ def main() -> None:
     parser.add_argument("--prompts", type=int, default=8, help="number of prompts from the `mini` suite")
     parser.add_argument("--threads", type=int, default=1, help="number of PyTorch threads")
     parser.add_argument("--draw", action="store_true", help="draw the figures instead of printing the tables")
-    parser.add_argument("--figures", type=Path, help="output folder for the figures (default: FOLDER, and the manual)")
+    parser.add_argument("--figures", type=Path, help="output folder for the figures (default: FOLDER)")
     options = parser.parse_args()
     torch.set_num_threads(options.threads)
     refiner = replace(load_toy_refiner(), start=START_TIMESTEP, steps=NUM_STEPS)
@@ -153,8 +153,6 @@ def main() -> None:
             draw_slices(videos, [join for join in joins if join < FIGURE_FRAMES], slices)
             shown = [frames[[22, 23, 24, 25, 39, 40]] for frames in videos.values()]
             draw_contact_sheet(shown, sheet, columns=6, scale=1)
-            if not options.figures:
-                copy_figures([slices, sheet], ABLATION_FIGURE_DIR)
         return
     rows = {}
     for prompt in prompts:

@@ -3,14 +3,13 @@
 A loss curve is also saved next to each training log in the cache.
 
 Example:
-    python -m bench.studies.mini_figures
+    python -m bench.studies.mini_figures --out docs/studies/toy-benchmark
 """
 
 from __future__ import annotations
 
 import argparse
-import shutil
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import matplotlib as mpl
@@ -27,17 +26,6 @@ from generators.first_chunk import FirstChunk
 from generators.mini.grammar import Scene, caption, random_scene
 from generators.mini.renderer import FPS, SIZE, Clip
 from generators.mini.train import PACKAGE_DIR
-
-TOY_FIGURE_DIR = Path("docs/studies/toy-benchmark")
-ABLATION_FIGURE_DIR = Path("docs/studies/ablations")
-"""The manual's figures, relative to the repository root. A study updates them unless it is given an output path."""
-
-
-def copy_figures(paths: Iterable[Path], folder: Path) -> None:
-    """Copy figures into a folder of the manual, and print their new paths."""
-    folder.mkdir(parents=True, exist_ok=True)
-    for path in paths:
-        print(f"wrote {shutil.copy(path, folder)}")
 
 
 def save_figure(figure: Figure, path: Path, dpi: int) -> None:
@@ -104,7 +92,7 @@ def generate_first_chunks(rng: np.random.Generator, count: int, two_object_rate:
 def main() -> None:
     """Save the loss curves and the contact sheets."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.mini_figures", description=__doc__)
-    parser.add_argument("--out", type=Path, help="output folder (default: results/mini-figures, and the manual)")
+    parser.add_argument("--out", type=Path, help="output folder (default: results/mini-figures)")
     options = parser.parse_args()
     out: Path = options.out or Path("results/mini-figures")
     for log in (PACKAGE_DIR / "cache").glob("*/log.jsonl"):  # includes the logs of the baselines
@@ -114,8 +102,6 @@ def main() -> None:
     scenes, chunks = zip(*generate_first_chunks(rng, 8, two_object_rate=0.2), strict=True)
     draw_contact_sheet(chunks, out / "first-chunks.png")
     (out / "first-chunks.txt").write_text("\n".join(map(caption, scenes)) + "\n", encoding="utf-8")
-    if not options.out:
-        copy_figures([out / "world.png", out / "first-chunks.png", out / "first-chunks.txt"], TOY_FIGURE_DIR)
 
 
 if __name__ == "__main__":

@@ -121,11 +121,25 @@ def test_forgetting_study_stops_naming_the_color_and_writes_only_into_the_given_
     monkeypatch.setattr(ablations, "NUM_COLORLESS_PROMPTS", 1)
     monkeypatch.setattr(ablations, "SHOWCASE_PROMPT", "mini-01")
     quick = ["--methods", "streaming_t2v", "--frames", "24", "--executor", "serial", "--scenes", "0"]
-    main(["forgetting", "run", "--figures", "run/figures", *quick])
+    main(["forgetting", "run", *quick])
     printed = capsys.readouterr().out
-    (prompt,) = load_prompts("run.jsonl").prompts
+    (prompt,) = load_prompts("run/run.jsonl").prompts
     assert list(prompt.texts) == [RED, "a circle bouncing up and down on grass"]
     assert re.search(r"seconds with the right color, % \|\n.*\n\| `streaming_t2v` \| 1 \| .* \| 100 \|", printed)
     assert "| of 0 scenes | hidden object returns in its color | " in printed
     assert printed.endswith(f"wrote {Path('run/figures/memories.png')}\n")
-    assert {path.name for path in tmp_path.iterdir()} == {"run", "run.jsonl"}
+    assert {path.name for path in tmp_path.iterdir()} == {"run"}
+
+
+@pytest.mark.parametrize(("num_frames", "expected"), [(32, "–"), (99, "–"), (100, "5")])
+def test_drift_needs_two_separate_windows(num_frames: int, expected: str, capsys: pytest.CaptureFixture[str]) -> None:
+    place = {"method": "a", "prompt_id": "p", "seed": 0}
+    series = {
+        "clip": pd.DataFrame({**place, "series": "cosine", "value": [frame / 1000 for frame in range(num_frames)]}),
+        "mawe": pd.DataFrame([{**place, "series": "motion", "value": 1.0}]),
+    }
+    table = pd.DataFrame([{**place, "metric": "clip", "value": 30.0}])
+    ablations.print_tables(SimpleNamespace(pivot_table=table.pivot_table, series=series.get), "memories")
+    printed = capsys.readouterr()
+    assert f"| `a` | 1 | 30 | {expected} | 1 |" in printed.out
+    assert ("--frames 100" in printed.err) == (expected == "–")

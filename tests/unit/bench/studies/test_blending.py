@@ -10,6 +10,7 @@ import torch
 from diffusers import UNet3DConditionModel
 
 from bench.inputs.prompt_lists import load_prompts
+from bench.studies import blending
 from bench.studies.blending import draw_slices, generate_variants, score_variant
 from bench.studies.refiner import main, measure_sharpness, psnr
 from generators.api import Frames
@@ -85,3 +86,13 @@ def test_slices_are_saved_as_an_image(tmp_path: Path) -> None:
     draw_slices(videos, [6], tmp_path / "slices.png", first=0, count=10)
     with Image.open(tmp_path / "slices.png") as slices:
         assert slices.width > 300
+
+
+@pytest.mark.slow
+def test_figures_are_written_only_into_the_given_folder(workdir: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(blending, "generate_variants", lambda *_: {"truth": np.concatenate([noise(0)] * 6)})
+    threads = str(torch.get_num_threads())
+    monkeypatch.setattr("sys.argv", ["blending", "out", "--draw", "--prompts", "1", "--threads", threads])
+    blending.main()
+    assert [path.name for path in workdir.iterdir()] == ["out"]
+    assert len(list(workdir.glob("out/*.png"))) == 2
