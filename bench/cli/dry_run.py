@@ -75,7 +75,9 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         rows.append((names[method], str(count), str(new[method]), str(rescored[method]), speed, size))
     yield detect_screen().fit_table(rows)
 
-    yield f"{new.total()} videos to {verb}, {rescored.total()} to score again, by {plan.describe_workers()}"
+    yield (
+        f"{count_noun(new.total(), 'video')} to {verb}, {rescored.total()} to score again, by {plan.describe_workers()}"
+    )
     if explanation := pending.explain_rescoring():
         yield explanation
     without_torch = pending.skip_counts[NO_TORCH]
@@ -110,7 +112,8 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         yield from _describe_unusable_metrics(work)
     if missing:
         paths = abbreviate([escape_text(format_path(video.path)) for video in missing], MAX_LISTED_VIDEOS)
-        yield f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths"
+        videos_are = count_noun(len(missing), "video is", "videos are")
+        yield f"{videos_are} missing or cannot be read: {paths}; check the paths"
 
 
 def _describe_unusable_weights(work: PreparedWork, pending: PendingWork) -> Iterator[str]:
@@ -131,7 +134,7 @@ def _describe_pretrained_run(work: PreparedWork, pending: PendingWork, estimate:
     num_tasks = plan.new.total() + num_rescored
     _, worker_text = describe_workers(run, num_tasks, estimate_worker_bytes(work.grid))
     yield plan.format_table()
-    yield f"{plan.new.total()} videos to generate, {num_rescored} to score again, by {worker_text}"
+    yield f"{count_noun(plan.new.total(), 'video')} to generate, {num_rescored} to score again, by {worker_text}"
     if explanation := pending.explain_rescoring():
         yield explanation
     yield from plan.describe()

@@ -1,23 +1,18 @@
 """Find the resolutions, lengths and prompts that the models of a run cannot handle, before any of them is loaded."""
 
-import re
-from itertools import chain
+from dataclasses import replace
 
 from baselines.adapters.program.command import Command
-from bench._system.console import abbreviate, count_noun, join_words
+from bench._system.console import count_noun, join_words
 from bench._system.containers import group_by
 from bench.config.catalog import Catalog
 from bench.config.environment import OUR_PACKAGES
 from bench.config.profile import Settings
 from bench.config.settings import construct, list_weight_locations
 from bench.planning.grid import Grid
+from bench.planning.readiness import list_blocking_weights, methods_without_torch
+from bench.planning.toy_vocabulary import find_unknown_words
 from generators.api import Request, UnsupportedRequestError
-from generators.mini.grammar import PHRASES
-
-TOY_WORDS = frozenset(word for phrase in PHRASES for word in phrase.split())
-
-MAX_QUOTED_WORDS = 3
-MAX_WORD_LENGTH = 20
 
 
 def find_unsupported_sizes(grid: Grid, catalog: Catalog) -> dict[str, str]:
@@ -53,7 +48,8 @@ def describe_unsupported_sizes(grid: Grid) -> list[str]:
 
 def describe_unknown_words(grid: Grid, catalog: Catalog) -> list[str]:
     """Return one warning if toy networks will read prompts with words that their training captions lack."""
-    sections = list(grid.methods.values())
+    grid = without_skipped_toys(grid, catalog)
+    sections = [grid.methods[name] for name in {cell.method for cell in grid.cells}]
     if any(cell.start_key for cell in grid.cells):
         sections.append(grid.first_chunk)
     readers = ["the toy models"] if any(map(has_toy_weights, sections)) else []
@@ -61,15 +57,12 @@ def describe_unknown_words(grid: Grid, catalog: Catalog) -> list[str]:
         if "prompt" in catalog.metrics[name].info.inputs and has_toy_weights(settings):
             readers.append(f"the toy network of {name}")
 
-    words_by_prompt = [_find_unknown_words(" ".join(prompt.texts)) for prompt in grid.prompts]
-    num_affected = sum(map(bool, words_by_prompt))
-    if not readers or not num_affected:
+    unknown = find_unknown_words(grid.prompts)
+    if not readers or not unknown.num_prompts or not grid.cells:
         return []
-    quoted_words = [repr(word[:MAX_WORD_LENGTH]) for word in chain.from_iterable(words_by_prompt)]
-    examples = abbreviate(list(dict.fromkeys(quoted_words)), MAX_QUOTED_WORDS)
     return [
-        f"{count_noun(num_affected, 'prompt has', 'prompts have')} words outside the vocabulary of "
-        f"{join_words(readers)}: {examples}. Toy networks know only captions such as "
+        f"{count_noun(unknown.num_prompts, 'prompt has', 'prompts have')} words outside the vocabulary of "
+        f"{join_words(readers)}: {unknown.examples}. Toy networks know only captions such as "
         '"a red circle bouncing up and down on grass". For pretrained ones, pass --profile paper'
     ]
 
@@ -79,5 +72,13 @@ def has_toy_weights(settings: Settings) -> bool:
     return any(location.startswith("mini:") for location in list_weight_locations({"": settings}).values())
 
 
-def _find_unknown_words(text: str) -> list[str]:
-    return [word for word in re.findall(r"[^\s.,;:!?]+", text.lower()) if word not in TOY_WORDS]
+def without_skipped_toys(grid: Grid, catalog: Catalog) -> Grid:
+    """Return the grid without the videos of toy models that cannot run, even after a download."""
+    without_torch = methods_without_torch(grid, catalog)
+    skipped = set()
+    for name, settings in grid.methods.items():
+        if has_toy_weights(settings):
+            is_blocked = any(error.entry is None for error in list_blocking_weights(name, grid, catalog))
+            if is_blocked or name in without_torch:
+                skipped.add(name)
+    return replace(grid, cells=tuple(cell for cell in grid.cells if cell.method not in skipped))

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Sequence
+from dataclasses import replace
 from itertools import combinations
 
 from bench._system.console import count_noun, escape_text, log_message
@@ -12,6 +13,7 @@ from bench.config.protocol import get_protocol
 from bench.planning.grid import Grid, empty_record
 from bench.planning.hardware import warn_of_unfused_attention
 from bench.planning.prepare import PreparedWork
+from bench.planning.requests import without_skipped_toys
 from bench.store.records import Record
 
 
@@ -53,14 +55,17 @@ def _expects_table_1(grid: Grid, records: Sequence[Record]) -> bool:
 def log_planned_warnings(work: PreparedWork) -> None:
     """Log one line for each warning and each deviation that the report is going to list, and for old GPUs."""
     finished = {record.key for record in work.store.records_without_series() if record.status == "ok"}
-    if pending := {cell.method for cell in work.part.cells if work.grid.redo or cell.key not in finished}:
+    runnable = replace(work, grid=without_skipped_toys(work.grid, work.catalog))
+    pending = {cell.method for cell in work.part.cells if work.grid.redo or cell.key not in finished}
+    pending &= {cell.method for cell in runnable.grid.cells}
+    if pending:
         from bench.analysis.sentences.predicted import predict_warnings  # It imports pandas.
 
         for warning in warn_of_unfused_attention(pending, work.grid):
             log_message(f"warning: {warning}")
-        for warning in predict_warnings(work):
+        for warning in predict_warnings(runnable):
             log_message(f"note: {escape_text(warning)}")
-        log_too_few_prompts(work)
+        log_too_few_prompts(runnable)
     protocol = get_protocol(work.grid.profile)
     if protocol is None:
         return

@@ -77,7 +77,7 @@ def test_run_opens_with_its_original_numbers(sample: Path) -> None:
 
 def test_repeating_the_command_generates_no_video(sample: Path) -> None:
     assert "0 videos to generate" in bench(*COMMANDS["run"], "--dry-run").output
-    assert "1 videos to generate" in bench(*COMMANDS["run"], "--dry-run", "--set", "methods.drift.speed=5").output
+    assert "1 video to generate" in bench(*COMMANDS["run"], "--dry-run", "--set", "methods.drift.speed=5").output
     assert "2 videos to generate" in bench(*COMMANDS["run"], "--dry-run", "--redo", "all").output
 
 

@@ -191,3 +191,31 @@ def test_ablations_name_the_complete_model_unless_it_is_planned_or_stored(capsys
     assert has_note("ablations")
     store_videos(methods="streaming_t2v", prompts="1")
     assert not has_note("ablations")
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize(
+    ("options", "counts"),
+    [
+        ("", (4, 50)),
+        ("--set run.prompts=five.txt", (4, 5)),
+        ("--profile two.toml", (2, 50)),
+        ("--set run.prompts=four.txt", None),
+        ("--set run.num_prompts=2", None),
+        ("--prompts 4", None),
+        ("--prompts five.txt", None),
+        ("--profile paper", None),
+    ],
+)
+def test_run_first_says_that_the_default_omits_prompts(run_command, options, counts) -> None:
+    for name, count in (("four.txt", 4), ("five.txt", 5)):
+        Path(name).write_text("".join(f"A kite over hill {number}\n" for number in range(count)))
+    Path("two.toml").write_text('extends = "mini"\n[run]\nnum_prompts = 2\n')
+    messages = run_command(f"run --methods still --metrics scuts --dry-run {options}").err
+    if counts is None:
+        assert "For all of them" not in messages
+    else:
+        used, total = counts
+        assert messages.startswith(
+            f"note: using {used} of the {total} prompts. For all of them, pass --prompts {total}\n"
+        )

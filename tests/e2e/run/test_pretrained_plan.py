@@ -126,3 +126,11 @@ def test_doctor_suggests_a_command_with_the_same_options(bench):
 @pytest.mark.slow
 def test_doctor_checks_the_methods_that_a_profile_defines(bench):
     assert re.search(r"^wan22_ti2v_5b +lacks [\d.]+ GB of weights", bench("doctor --profile modern"), re.MULTILINE)
+
+
+@pytest.mark.usefixtures("bench")
+def test_a_plan_does_not_warn_of_the_toys_that_it_skips(run_command):
+    output = run_command("run --profile paper --methods streaming_t2v,ablations --prompts 1 --dry-run")
+    assert "skipping streaming_t2v_no_apm" in output.out
+    assert "1 video to generate" in output.out
+    assert not re.search("toy|too few", output.err, re.IGNORECASE)

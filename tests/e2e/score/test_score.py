@@ -260,14 +260,14 @@ def test_a_dry_run_says_what_would_be_scored_and_changes_nothing(
     assert "2 videos to score, 0 to score again, by this process" in output
     assert "results/scores has no timings yet for" in output
     main([*words, "--dry-run", "--shard", "2/2"])
-    assert "1 videos to score" in capsys.readouterr().out
+    assert "1 video to score" in capsys.readouterr().out
     assert sorted(Path().rglob("*")) == before
     score("a.mkv")
     replace_stored_score(10.0, 99.0)
     capsys.readouterr()
     main([*words, "--dry-run", "--set", "metrics.brightness.limit=7"])
     output = capsys.readouterr().out
-    assert "1 videos to score, 1 to score again" in output
+    assert "1 video to score, 1 to score again" in output
     assert [line.split()[1:4] for line in output.splitlines() if line.startswith(f"{here.name} ")] == [["2", "1", "1"]]
     assert [record["scores"]["brightness"]["value"] for record in load_records()] == [99.0]
 

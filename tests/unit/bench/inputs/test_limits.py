@@ -161,7 +161,7 @@ def test_a_dry_run_names_missing_videos_and_shows_both_ends_of_a_long_plan(
     options = ["--metrics", "scuts", "--method", "ours", "--out", str(tmp_path / "out"), "--dry-run"]
     main(["score", "--manifest", str(tmp_path / "m.csv"), *options])
     output = capsys.readouterr().out.replace("\n  ", " ")
-    assert "1 videos to score, 0 to score again" in output
+    assert "1 video to score, 0 to score again" in output
     assert "299 videos are missing or cannot be read: " in output
     assert "and 294 more; check the paths" in output
     assert "expected: 0:00 on 1 worker" in output
