@@ -17,7 +17,9 @@ from numpy.typing import ArrayLike
 
 from bench._system.console import abbreviate, log_message, to_one_line
 from bench.analysis.leaderboard.content import Report
+from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.ranking.rows import TableRow
+from bench.store.run_info import generated_methods
 from metrics.api import MetricInfo
 
 if TYPE_CHECKING:
@@ -37,6 +39,9 @@ COLORS = (
     *("#ec5fb4", "#7b8491", "#123a6b", "#55bb55", "#a78bfa", "#c49a6c", "#0e7490", "#f4705c"),
 )
 """One color per model. The first ones differ the most, and none is so light that it fades in gray print."""
+
+NUM_FIXED_STYLES = 9
+"""The first styles belong to the models of StreamingT2V's Table 1, in its order."""
 
 MARKERS = "osD^vPX*<>p"
 
@@ -172,10 +177,32 @@ def get_method_style(report: Report, method: str) -> tuple[str, str]:
 
 
 def _find_style_index(report: Report, method: str) -> int:
-    """Return a model's place in the lists of styles. Ranked models come first, so that they differ the most."""
+    """Return a model's place in the lists of styles.
+
+    A model of StreamingT2V's Table 1 has the same place in every report. Beside such a model, the others avoid these
+    places until the colors run out. Ranked models come first, so that they differ the most.
+    """
+    fixed = _find_fixed_styles(report)
+    if method in fixed:
+        return fixed[method]
     ranked = {row.method for row in report.rows if row.ranked and row.ok}
-    methods = sorted(report.info.methods, key=lambda name: (name not in ranked, name in report.variants))
-    return methods.index(method)
+    others = [name for name in report.info.methods if name not in fixed]
+    others.sort(key=lambda name: (name not in ranked, name in report.variants))
+    if not fixed:
+        return others.index(method)
+    unused = [index for index in range(NUM_FIXED_STYLES) if index not in fixed.values()]
+    free: list[int] = [*range(NUM_FIXED_STYLES, len(COLORS)), *unused, *range(len(COLORS), len(COLORS) + len(others))]
+    return free[others.index(method)]
+
+
+def _find_fixed_styles(report: Report) -> dict[str, int]:
+    """Return the position in the published Table 1, by method. Of two spellings of a name, only the first gets it."""
+    methods_by_position: dict[int, str] = {}
+    for method in (*generated_methods(report.info), *report.info.methods):
+        published = find_published_row(method)
+        if published.values:
+            methods_by_position.setdefault(published.position, method)
+    return {method: position for position, method in methods_by_position.items()}
 
 
 def choose_line_style(report: Report, method: str) -> LineStyle:
@@ -197,6 +224,9 @@ def choose_line_style(report: Report, method: str) -> LineStyle:
 def choose_panel_style(report: Report, method: str) -> LineStyle:
     """Return the style of a model's line in a panel of its own, where the other models are gray."""
     style: LineStyle = {"color": COLORS[0], "linewidth": 1.1, "marker": "o", "markersize": 2.5, "markeredgewidth": 0}
+    if _find_fixed_styles(report):  # One color for all panels would be that of the first published model.
+        own_style = choose_line_style(report, method)
+        style |= {"color": own_style["color"], "linestyle": own_style["linestyle"]}
     return style | HIGHLIGHT_STYLE if method == report.highlight else style
 
 
