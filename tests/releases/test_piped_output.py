@@ -54,7 +54,7 @@ def test_the_counts_of_videos_keep_their_place_after_the_means(report):
 
 
 @pytest.mark.slow
-def test_the_second_formula_of_mawe_moves_no_cell_and_follows_the_earlier_remarks(report):
+def test_the_second_formula_of_mawe_moves_no_cell_and_precedes_the_other_remarks(report):
     videos = []
     for video in report.results.records:
         mawe = replace(video.scores["mawe"], parts={"paper": 23.67})
@@ -66,8 +66,8 @@ def test_the_second_formula_of_mawe_moves_no_cell_and_follows_the_earlier_remark
     old_header, *old_rows = format_summary(report).splitlines()[:3]
     assert header == old_header
     for row, old_row in zip(rows, old_rows, strict=True):
-        assert row.startswith(f"{old_row}; ")
-        assert row.endswith("; MAWE (appendix) 23.67")
+        cells, _, remarks = old_row.rpartition("  ")
+        assert row.startswith(f"{cells}  MAWE (appendix) 23.67; {remarks}")
 
 
 def test_a_log_has_one_short_finding_and_the_same_other_cells():

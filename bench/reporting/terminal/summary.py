@@ -24,7 +24,7 @@ from bench.analysis.titles import display_title, with_display_title
 from bench.reporting.tables.display import arrange_for_display, name_formulas, select_scored_columns, split_columns
 from bench.reporting.tables.first_seconds import build_first_seconds_table
 from bench.reporting.tables.formatting import format_header, format_score
-from bench.reporting.tables.protocol import format_protocol_text
+from bench.reporting.tables.protocol import lay_out_protocol
 from bench.reporting.tables.scorecard import (
     FINDING_HEADER,
     format_plain_score,
@@ -33,7 +33,7 @@ from bench.reporting.tables.scorecard import (
     without_signs,
 )
 from bench.reporting.tables.table_1_text import list_means
-from bench.reporting.terminal.protocol import format_protocol_lead, shows_metrics
+from bench.reporting.terminal.protocol import format_protocol_lead, format_protocol_text, shows_metrics
 from bench.reporting.terminal.scorecard import align_right, format_scorecard, tabulate_with_findings
 from bench.reporting.terminal.screen import PIPE, Screen
 from bench.reporting.terminal.table_1 import format_table_1, tabulate_means
@@ -147,7 +147,7 @@ def _list_scorecard_paragraphs(
     is_generated = any(not record.source for record in report.results.records)
     is_repeated = [metric.name for metric in metrics] == [column.name for column in scorecard.columns]
     if lead is not None:
-        yield format_protocol_lead(report, lead, screen)
+        yield format_protocol_lead(report, lead, screen, with_table=not screen.details)
     elif screen.width is None and is_generated and is_repeated:
         yield "\n".join([scorecard.verdict, *scorecard.review_sentences, *scorecard.all_notes])
     else:
@@ -245,8 +245,8 @@ def format_own_metrics(report: Report, screen: Screen) -> str:
 
 def _list_further_tables(report: Report, screen: Screen) -> Iterator[str]:
     yield _format_segments(report, screen)
-    if report.protocol is not None:
-        yield format_protocol_text(report.protocol, screen)
+    if layout := lay_out_protocol(report):
+        yield format_protocol_text(layout, screen)
 
 
 def _choose_metrics(report: Report, *, all_columns: bool) -> tuple[list[MetricInfo], int]:
@@ -278,7 +278,8 @@ def _format_scores(
             findings = () if screen.has_brief_findings else findings[MAX_SHOWN_FINDINGS:]
         phrases = list(_list_remarks(report, row, metrics, with_failures, findings))
         if report.table_1 is not None and screen.width is None:
-            phrases += _list_further_remarks(report, report.table_1, row.model)
+            other_mawe = _list_other_mawe(report, report.table_1, row.model)  # It comes first, so that it lines up.
+            phrases = [*other_mawe, *phrases, *_list_places(report, report.table_1, row.model)]
         remarks.append("; ".join(phrases))
     if with_failures:
         columns += _tabulate_failures(report, remarks, brief=screen.has_brief_findings)
@@ -354,7 +355,7 @@ def _explain_ranked_mawe(table: Table1, shown: Sequence[MetricInfo]) -> str:
     ranked = table.formulas.get(APPENDIX)
     if ranked is None or any(column.name == ranked.name for column in shown):
         return ""
-    return f"The mean rank uses {ranked.title} instead, which ends each row."
+    return f"The mean rank uses {ranked.title} instead, which follows the columns."
 
 
 def _list_remarks(
@@ -393,8 +394,8 @@ def _has_marks_in_words(report: Report, column: MetricInfo) -> bool:
     return report.scorecard.shows_all([column.name]) and any(column.name in row.marks for row in report.rows)
 
 
-def _list_further_remarks(report: Report, table: Table1, model: TableRow) -> Iterator[str]:
-    """Yield the other marks of Table 1 as places, and the other MAWE. A column for it would move later columns.
+def _list_places(report: Report, table: Table1, model: TableRow) -> Iterator[str]:
+    """Yield the other marks of Table 1 as places.
 
     A row says "1st in" or "2nd in" if the best means tie exactly, and for a formula without a column.
     """
@@ -404,6 +405,10 @@ def _list_further_remarks(report: Report, table: Table1, model: TableRow) -> Ite
     for place, mark in MARKS_BY_PLACE.items():
         if titles := [column.title for column in columns if model.marks.get(column.name) == mark]:
             yield f"{format_ordinal(place)} in {join_words(titles)}"
+
+
+def _list_other_mawe(report: Report, table: Table1, model: TableRow) -> Iterator[str]:
+    """Yield the mean of the formula that a pipe has no column for. Such a column would move the later ones."""
     for column in table.formulas.values():
         if not report.scorecard.shows_all([column.name]):
             yield f"{column.title} {format_plain_score(model, column)}"
