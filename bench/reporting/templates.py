@@ -20,14 +20,17 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.findings import REFERENCE_TITLES
+from bench.analysis.sentences.costs import describe_startup_costs
 from bench.analysis.sentences.footnotes import ENCODING_SIGN
 from bench.analysis.sentences.formulas import explain_formulas, explain_mawe_column, with_formula
+from bench.analysis.sentences.names import format_p_value
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
 from bench.analysis.titles import display_unit, with_display_title
 from bench.reporting.tables import formatting
 from bench.reporting.tables.first_seconds import build_first_seconds_table
+from bench.reporting.tables.latex import list_main_caveats
 from bench.reporting.tables.table_1_text import add_table_1_answer
 from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS
 from metrics.api import MetricInfo
@@ -53,6 +56,7 @@ def create_environment(*, autoescape: bool, **options: Any) -> Environment:
         **options,
     )
     environment.globals |= {
+        "describe_startup_costs": describe_startup_costs,
         "explain_best_means": formatting.explain_best_means,
         "explain_formulas": explain_formulas,
         "with_formula": with_formula,
@@ -62,6 +66,7 @@ def create_environment(*, autoescape: bool, **options: Any) -> Environment:
         "add_count_label": formatting.add_count_label,
         "format_header": formatting.format_header,
         "format_model_name": formatting.format_model_name,
+        "format_p_value": format_p_value,
         "format_published": formatting.format_published,
         "format_score": formatting.format_score,
         "format_value": format_value,
@@ -71,6 +76,8 @@ def create_environment(*, autoescape: bool, **options: Any) -> Environment:
         "select_cost_headers": formatting.select_cost_headers,
         "block_titles": formatting.BLOCK_TITLES,
         "table_1_file": formatting.TABLE_1_FILE,
+        "table_1_markdown_file": formatting.TABLE_1_MARKDOWN_FILE,
+        "table_1_csv_file": formatting.TABLE_1_CSV_FILE,
         "reference_titles": REFERENCE_TITLES,
         "generation_costs": GENERATION_COSTS,
         "live_costs": LIVE_COSTS,
@@ -137,6 +144,7 @@ def format_drift_markdown(report: Report) -> str:
     segment_rows = rows[rows["reading"] == "segment"]
     return load_markdown_template("drift.md.j2").render(
         report=report,
+        caveats=list_main_caveats(report, report.columns),
         means=index_summaries(rows, readings),
         column_name=column_name,
         significance=_list_significant_drifts(report),

@@ -19,9 +19,11 @@ from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
+from bench.analysis.records.selection import list_original_titles
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.scores import build_tidy_scores
+from bench.config.shared_titles import NameLookup
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
 from bench.reporting.export import bundle, data_files, parquet, vbench_files, workbook
@@ -47,9 +49,10 @@ from bench.reporting.paper_files import list_empty_curves, list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.saved_options import encode_options
 from bench.reporting.tables import latex, protocol
-from bench.reporting.tables.display import arrange_for_display, arrange_for_figures, label_toy_models
+from bench.reporting.tables.display import arrange_for_display, arrange_for_figures
 from bench.reporting.tables.formatting import TABLE_1_FILE
-from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_table, format_table_1_latex
+from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_table
+from bench.reporting.tables.table_1_files import build_table_1_files
 from bench.reporting.tables.tex_characters import find_rejected_characters
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
@@ -57,7 +60,6 @@ from bench.store.external_videos import describe_inaccessible
 from bench.store.files import path_exists
 from bench.store.findings.hidden_videos import describe_hidden_videos
 from bench.store.records import Record
-from metrics.names import find_name
 
 WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}
 """The CSV file that each sheet of the workbook repeats, by sheet name."""
@@ -84,36 +86,38 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     report = add_shorter_lengths(report, whole_videos, options)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
     filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
-    folder = ReportFolder(path)
 
-    # 2. Print the answer.
-    progress.show_summary(report)
-    if table_1_note and not report.has_table_1:
-        log_message(f"note: {table_1_note}")
+    with ReportFolder(path) as folder:
+        # 2. Print the answer.
+        progress.show_summary(report)
+        if table_1_note and not report.has_table_1:
+            log_message(f"note: {table_1_note}")
 
-    # 3. Write the tables, the figures and the previews.
-    progress.show_step("tables")
-    tables = build_data_tables(report, with_failures)
-    _write_tables(report, tables, options, folder)
-    with explain_missing_glyphs(row.title for row in report.rows):
-        progress.show_step("figures")
-        figures = draw_plots(report, tables, folder)
-        videos = _write_videos(report, filmstrip_videos, options, folder, progress)
-        progress.show_step("filmstrips and the page")
-        draw_sheets(arrange_for_figures(report), videos.previews, folder)
-        draw_filmstrip(arrange_for_figures(report), filmstrip_videos, videos.previews, folder)
+        # 3. Write the tables, the figures and the previews.
+        progress.show_step("tables")
+        tables = build_data_tables(report, with_failures)
+        _write_tables(report, tables, options, folder)
+        with explain_missing_glyphs(row.title for row in report.rows):
+            progress.show_step("figures")
+            figures = draw_plots(report, tables, folder)
+            videos = _write_videos(report, filmstrip_videos, options, folder, progress)
+            progress.show_step("filmstrips and the page")
+            draw_sheets(arrange_for_figures(report), videos.previews, folder)
+            draw_filmstrip(arrange_for_figures(report), filmstrip_videos, videos.previews, folder)
 
-    # 4. Write the page, which links to all of them.
-    for_page = arrange_for_display(report)
-    empty_curves = list_empty_curves(report, tables[TIME_WINDOWS_FILE])
-    progress.show_empty_curves(empty_curves)
-    paper_files = list_paper_files({*folder.written}.difference(empty_curves))
+        # 4. Write the page, which links to all of them.
+        for_page = arrange_for_display(report)
+        empty_curves = list_empty_curves(report, tables[TIME_WINDOWS_FILE])
+        progress.show_empty_curves(empty_curves)
+        paper_files = list_paper_files({*folder.written}.difference(empty_curves))
 
-    def render(video_links: Mapping[str, str]) -> str:
-        return render_page(for_page, figures, videos.previews, videos.sample, video_links, paper_files, videos.review)
+        def render(video_links: Mapping[str, str]) -> str:
+            return render_page(
+                for_page, figures, videos.previews, videos.sample, video_links, paper_files, videos.review
+            )
 
-    folder.write_text("index.html", render(build_video_links(sources, path)))
-    folder.remove_stale_files(encode_options(options))
+        folder.write_text("index.html", render(build_video_links(sources, path)))
+        folder.remove_stale_files(encode_options(options))
     if options.bundle is not None:
         with muted_messages():  # The first page has logged the same messages.
             page = None if options.compact else render(video_links={})
@@ -209,11 +213,16 @@ def find_highlighted_model(report: Report, name: str) -> str:
     shown = {row.method for row in report.rows}
     aliases = {name: make_method_name(name), **report.results.sources.stored_titles}
     aliases = {alias: method for alias, method in aliases.items() if method in shown}
-    method = find_name(name, [(row.method, row.title) for row in report.rows], aliases, error=ConfigError)
+    titles = [(row.method, row.title) for row in report.rows]
+    owners = {title: method for title, method in report.results.sources.stored_titles.items() if method in shown}
+    owners |= {row.title: row.method for row in report.rows} | {method: method for method in shown}
+    owner = owners.get(name) or owners.get(make_method_name(name))
+    originals = [(method, title) for method, title in list_original_titles(report.results.sources) if method in shown]
+    method = NameLookup(titles, aliases, {name: owner} if owner else {}, originals).find(name)
     if method in shown:
         return method
-    titles = ", ".join(row.title for row in report.rows)
-    raise ConfigError(f"--highlight {name}: unknown model. Available: {titles}")
+    available = ", ".join(row.title for row in report.rows)
+    raise ConfigError(f"--highlight {name}: unknown model. Available: {available}")
 
 
 def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFrame]:
@@ -248,7 +257,7 @@ def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFram
 
 
 def build_text_files(report: Report) -> dict[str, str]:
-    """Return the contents of the plain-text, Markdown and LaTeX files, by file name."""
+    """Return the contents of the plain-text, Markdown and LaTeX files, and of Table 1 as CSV, by file name."""
     texts = {
         "table1.md": format_results_markdown(report),
         "table1.tex": latex.format_results_latex(report),
@@ -259,7 +268,7 @@ def build_text_files(report: Report) -> dict[str, str]:
         terminal.TERMINAL_TABLE_FILE: terminal.format_summary(report, all_columns=True),
     }
     if report.table_1 is not None:
-        texts[TABLE_1_FILE] = format_table_1_latex(report.table_1, label_toy_models(report))
+        texts |= build_table_1_files(report.table_1, report)
     if report.stability:
         texts["stability.tex"] = latex.format_stability_latex(report)
     if layout := protocol.lay_out_protocol(report):

@@ -108,6 +108,19 @@ class StabilityCurves:
         return curves
 
     @cached_property
+    def drift_window_seconds(self) -> list[float]:
+        """The length of the first and of the last window of each curve in `drifts`. More videos get shorter windows."""
+        if self._drift_windows is None:
+            return []
+        shared_seconds = find_shared_seconds(self.results)
+        seconds = []
+        for method in self.drifts:
+            windows = pairwise(self._drift_windows.edges[method])
+            lengths = [stop - start for start, stop in windows if start >= shared_seconds]
+            seconds += [lengths[0], lengths[-1]]
+        return seconds
+
+    @cached_property
     def _drift_windows(self) -> ScoredWindows | None:
         return self._score(DRIFT_METRIC)
 

@@ -16,7 +16,9 @@ from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.scorecard.notes import describe_baseline_wins, find_baseline_wins
 from bench.analysis.scorecard.verdict import describe_scope
 from bench.analysis.sentences.formulas import explain_formulas
+from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.scope import describe_toys
+from bench.analysis.sentences.unfinished import qualify_if_unfinished
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
 from metrics.motion.mawe_formulas import APPENDIX, FORMULAS, Formula, get_formula_by_metric, name_formula
@@ -79,12 +81,20 @@ class Table1:
         return explain_formulas(others, self.curves.results.records)
 
     @property
+    def drift_windows(self) -> str:
+        """The length of the windows that the drift column compares, such as "1.9 s windows". Empty without it."""
+        seconds = self.curves.drift_window_seconds
+        if not seconds:
+            return ""
+        return format_range(f"{min(seconds):.1f}", f"{max(seconds):.1f}") + " s windows"
+
+    @property
     def drift_legend(self) -> str:
         """The sentence on the drift column. Empty without that column."""
         if not self.curves.drifts:
             return ""
         start = ", after the shared first chunk" if find_shared_seconds(self.curves.results) else ""
-        return f"CLIP drift: a video's last time window minus its first{start}."
+        return f"CLIP drift: the last of a video's {self.drift_windows} minus the first{start}."
 
     @property
     def finding_legend(self) -> list[str]:
@@ -146,7 +156,7 @@ def build_table_1(
         formulas=formulas,
         main_rows=main_rows,
         reference_rows=rows[len(main_rows) :],
-        answer=write_answer(rows, ranked_places, results),
+        answer=qualify_if_unfinished(write_answer(rows, ranked_places, results), models, results),
         baseline_wins=baseline_wins,
         curves=StabilityCurves(results, models, [column.name for column in ranked_columns], highlight),
     )

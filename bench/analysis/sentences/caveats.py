@@ -4,7 +4,7 @@ import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from bench._system.console import join_words
+from bench._system.console import count_noun, join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import GUARD_METRICS, MAWE, MAWE_APPENDIX, MAWE_SCRIPT, STILLNESS
@@ -21,7 +21,7 @@ from bench.analysis.ranking.mismatches import (
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow, has_any_mean
 from bench.analysis.records.first_frames import list_rates
 from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list, format_range
-from bench.analysis.sentences.scope import describe_toys
+from bench.analysis.sentences.scope import describe_toys, uses_toy_network
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
 from bench.config.profile import Settings
@@ -29,6 +29,7 @@ from bench.identity.mixtures import describe_mixed_videos
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.planning.conversions.sentences import describe_converted_videos, describe_stretched_videos
 from bench.planning.prompt_languages import describe_unreadable_prompts
+from bench.planning.toy_vocabulary import find_unknown_words
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.alignment.languages import reads_only_english
@@ -104,6 +105,30 @@ def warn_about_scores(
     """Yield the warnings of `write_caveats`, except the one on toy models."""
     yield from write_warnings(rows, columns, records, _read_scoring(rows, columns, records), advise=advise)
     yield from warn_of_unreadable_prompts(columns, records, advise=advise)
+    yield from warn_of_unknown_words(rows, columns, records, advise=advise)
+
+
+def warn_of_unknown_words(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool
+) -> Iterator[str]:
+    """Yield a warning if toy models, or the toy network of a column, have read words that they were not trained on."""
+    toy_models = {row.method for row in rows if row.is_toy}
+    with_toy_start = {row.method for row in rows if row.has_toy_videos}
+    text_metrics = [column_metric(column.name) for column in columns if "prompt" in column.inputs]
+    prompts = {}
+    for record in records:
+        is_toy_video = record.method in toy_models or (record.method in with_toy_start and bool(record.start))
+        scores = [record.scores[metric] for metric in text_metrics if metric in record.scores]
+        settings = [score.settings for score in scores if is_measured(score)]
+        if record.status == "ok" and (is_toy_video or uses_toy_network(settings)):
+            prompts[record.prompt_key] = record.prompt
+    unknown = find_unknown_words(prompts.values())
+    if unknown.num_prompts:
+        examples = f" ({without_backticks(unknown.examples)})" if advise else ""  # pdfLaTeX rejects many scripts.
+        yield (
+            f"{count_noun(unknown.num_prompts, 'prompt has', 'prompts have')} words outside the vocabulary of the toy "
+            f"networks{examples}, which know only drawn shapes."
+        )
 
 
 def warn_of_unreadable_prompts(

@@ -73,7 +73,7 @@ def describe_toy_weights(
     """Return a sentence on the models and the metrics that use toy weights, or "" if none does."""
     models = [row for row in rows if row.is_model and row.ok]
     toy_models = [row.title for row in models if row.is_toy]
-    toy_metrics = [display_title(column) for column in columns if _uses_toy_network(settings[column.name])]
+    toy_metrics = [display_title(column) for column in columns if uses_toy_network(settings[column.name])]
     toys = []
     if toy_models:
         which = "" if len(toy_models) == len(models) else f" ({format_model_list(toy_models)})"
@@ -83,5 +83,6 @@ def describe_toy_weights(
     return f"Toy {', and toy '.join(toys)}: not comparable with papers." if toys else ""
 
 
-def _uses_toy_network(settings: Sequence[Settings]) -> bool:
+def uses_toy_network(settings: Sequence[Settings]) -> bool:
+    """Return whether the settings of some scores name toy weights."""
     return any(str(value).startswith(TOY_WEIGHTS_PREFIX) for entry in settings for value in entry.values())

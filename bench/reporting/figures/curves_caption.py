@@ -8,9 +8,11 @@ from bench._system.console import join_words
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds
 from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.sentences.caveats import warn_of_unknown_words
 from bench.analysis.sentences.footnotes import LEGEND, OWN_START
 from bench.analysis.sentences.formulas import cite_formulas, find_column_formula, with_formula
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
+from bench.analysis.sentences.unfinished import describe_unfinished
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
 from bench.reporting.tables.legend import explain_unranked
 from bench.reporting.tables.tex_source import escape_latex
@@ -82,7 +84,9 @@ def _list_shared_sentences(report: Report, metrics: Sequence[MetricInfo], points
     if any(row.own_start for row in rows):
         sentences.append(LEGEND[OWN_START])
     sentences.append(explain_unranked(rows))
+    sentences.append(describe_unfinished(report.rows, report.results))
     sentences.append(describe_toys(rows, _list_drawn_metrics(report, points), report.results.records))
+    sentences += warn_of_unknown_words(rows, metrics, report.results.records, advise=False)
     return list(filter(None, sentences))
 
 

@@ -7,7 +7,7 @@
 | `scores.tex`                | `arrange_for_paper`                                                  |
 | `stability.tex`             | `arrange_for_display`                                                |
 | `paper-table.tex`           | `label_toy_models`, `arrange_for_paper`                              |
-| `mawe-scuts-clip.tex`       | `label_toy_models`                                                   |
+| `mawe-scuts-clip.*`         | `label_toy_models`                                                   |
 | Figures                     | `arrange_for_figures`. The training curves also get `name_formulas`. |
 | Data files and `table1.tex` | None. They keep the stored titles and row order.                     |
 """

@@ -26,6 +26,9 @@ HAS_MEDIAN = "ᵐ"
 TABLE_1_FILE = "mawe-scuts-clip.tex"
 """The file with the three metrics of Table 1. `table1.tex` has all metrics."""
 
+TABLE_1_MARKDOWN_FILE, TABLE_1_CSV_FILE = "mawe-scuts-clip.md", "mawe-scuts-clip.csv"
+"""The same table in other formats."""
+
 BLOCK_TITLES = {"systems": "Models", "floors": "Trivial baselines", "ceiling": "Ground truth"}
 """The heading of each block of rows in the Markdown and LaTeX tables."""
 

@@ -22,7 +22,8 @@ from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.analysis.ranking.marks import rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.results_folder import STORED_LABELS
-from bench.analysis.sentences.caveats import write_caveats
+from bench.analysis.sentences.caveats import warn_about_scores
+from bench.analysis.sentences.costs import describe_startup_costs
 from bench.analysis.sentences.footnotes import (
     ENCODING_SIGN,
     LEGEND,
@@ -36,6 +37,8 @@ from bench.analysis.sentences.footnotes import (
 )
 from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations, explain_mawe_column
 from bench.analysis.sentences.joined_clips import describe_joined_clips
+from bench.analysis.sentences.scope import describe_toys
+from bench.analysis.sentences.unfinished import describe_unfinished
 from bench.analysis.temporal.windows import column_metric
 from bench.reporting.tables.display import (
     arrange_for_display,
@@ -123,7 +126,7 @@ def format_scores_latex(report: Report) -> str:
     table = build_score_table(displayed, "scores", with_units=True)
     if deviations := describe_mawe_deviations(displayed.columns, report.results.records):
         table = replace(table, caption=f"{table.caption} {escape_latex(deviations)}")
-    further_tables = [*_build_first_seconds_tables(report, "scores"), *build_review_tables(displayed, "scores")]
+    further_tables = [*_build_first_seconds_tables(report, "scores"), *_build_review_tables(displayed, "scores")]
     return render_tex_tables([table, *further_tables])
 
 
@@ -134,7 +137,7 @@ def format_stability_latex(report: Report) -> str:
     columns = [by_name[name] for name in STABILITY_METRICS if name in by_name]
     columns = [replace(column, title=f"{column.title} ({column.unit})") for column in columns]
     table = build_score_table(replace(displayed, columns=tuple(columns)), "stability")
-    return render_tex_tables([table, *build_review_tables(displayed, "stability")])
+    return render_tex_tables([table, *_build_review_tables(displayed, "stability")])
 
 
 def build_score_table(report: Report, label: str, *, with_units: bool = False, mark_unranked: bool = True) -> TexTable:
@@ -163,7 +166,7 @@ def build_score_table(report: Report, label: str, *, with_units: bool = False, m
     ]
     comments = list_comments(report, columns, _list_printed_scores(report, layout))
     table = TexTable(" ".join(sentences), headers, groups, comments, label, units if with_units else ())
-    return replace(table, repeats_last_column=layout.show_counts)
+    return replace(table, repeats_last_column=layout.show_counts, repeated_caption=format_main_caveats(report, columns))
 
 
 def _choose_layout(rows: Sequence[TableRow], columns: Sequence[MetricInfo], *, mark_unranked: bool) -> _ScoreLayout:
@@ -243,7 +246,29 @@ def _build_first_seconds_tables(report: Report, main_label: str) -> list[TexTabl
     header, *rows = table
     escaped_rows = [list(map(escape_latex, row)) for row in rows]
     label = f"{main_label}-first-seconds"
-    return [TexTable(f"{FIRST_SECONDS_CAPTION}.", header[1:], [("", escaped_rows)], label=label)]
+    first_seconds = TexTable(f"{FIRST_SECONDS_CAPTION}.", header[1:], [("", escaped_rows)], label=label)
+    return [_add_main_caveats(first_seconds, report, [column for column in report.columns if column.needs_reference])]
+
+
+def _build_review_tables(report: Report, main_label: str) -> list[TexTable]:
+    return [_add_main_caveats(table, report, ()) for table in build_review_tables(report, main_label)]
+
+
+def list_main_caveats(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
+    """Return the sentences on an unfinished run and on toys. Every caption has them, since a table may stand alone."""
+    results = report.results
+    sentences = [describe_unfinished(report.rows, results), describe_toys(report.rows, columns, results.records)]
+    return [sentence for sentence in sentences if sentence]
+
+
+def format_main_caveats(report: Report, columns: Sequence[MetricInfo]) -> str:
+    """Return `list_main_caveats` as LaTeX source."""
+    return escape_latex(" ".join(list_main_caveats(report, columns)))
+
+
+def _add_main_caveats(table: TexTable, report: Report, columns: Sequence[MetricInfo]) -> TexTable:
+    caveats = format_main_caveats(report, columns)
+    return replace(table, caption=f"{table.caption} {caveats}".rstrip(), repeated_caption=caveats)
 
 
 def format_costs_latex(report: Report) -> str:
@@ -253,6 +278,8 @@ def format_costs_latex(report: Report) -> str:
         caption = "Scoring time: mean per video."
     else:
         caption = "Generation cost: mean per video, and peak memory."
+    if startup_costs := describe_startup_costs(report.rows, report.results.records):
+        caption = f"{caption} {escape_latex(startup_costs)}"
     tables = _build_cost_tables(report, GENERATION_COSTS, caption, "costs")
     tables += _build_cost_tables(report, LIVE_COSTS, "Playback during generation: mean per video.", "costs-playback")
     if not tables:
@@ -272,7 +299,8 @@ def _build_cost_tables(report: Report, costs: Mapping[str, str], caption: str, l
     for hardware, rows in group_by_hardware(report.rows):
         title = "" if hardware == UNKNOWN_HARDWARE else f"Generated on {hardware}"
         groups.append((title, [_format_cost_row(row, headers) for row in rows]))
-    return [TexTable(caption, list(headers.values()), groups, label=label)]
+    timed_metrics = select_scored_columns(report) if "metric_seconds" in headers else ()
+    return [_add_main_caveats(TexTable(caption, list(headers.values()), groups, label=label), report, timed_metrics)]
 
 
 def _format_cost_row(row: TableRow, keys: Iterable[str]) -> TexRow:
@@ -355,7 +383,8 @@ def _list_caveats(report: Report, layout: _ScoreLayout) -> Iterator[str]:
     if report.protocol:
         sentences += report.protocol.caveats
     sentences += list_coverage_caveats(report, layout.columns)
-    sentences += write_caveats(report.rows, layout.columns, report.results.records, advise=False)
+    sentences += list_main_caveats(report, layout.columns)
+    sentences += warn_about_scores(report.rows, layout.columns, report.results.records, advise=False)
     for sentence in sentences:
         if sentence[:1].islower():  # It starts with a model's name, which must keep its spelling.
             yield escape_latex(f"Note: {sentence}")

@@ -1,4 +1,4 @@
-"""The plain LaTeX tables for the body of a paper: one number per cell, and a short caption."""
+"""The plain LaTeX table for the body of a paper: one number per cell, and a short caption."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -7,12 +7,10 @@ from typing import NamedTuple
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.lengths import merge_sentences
-from bench.analysis.leaderboard.main_columns import find_table_1_columns
-from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import NO_VALUE, write_legend
-from bench.analysis.sentences.caveats import list_skipped_checks, warn_of_unreadable_prompts
+from bench.analysis.sentences.caveats import list_skipped_checks, warn_of_unknown_words, warn_of_unreadable_prompts
 from bench.analysis.sentences.detector import find_detector_accuracies
 from bench.analysis.sentences.footnotes import (
     ENCODING_SIGN,
@@ -20,36 +18,31 @@ from bench.analysis.sentences.footnotes import (
     LOWER_BOUND,
     OWN_START,
     UNRANKED_SIGN,
-    explain_intervals,
-    shows_heavy_tailed_mawe,
 )
 from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations
-from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.outcomes import count_first_failures
-from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
+from bench.analysis.sentences.scope import describe_prompt_count
 from bench.reporting.tables.display import arrange_for_paper, label_toy_models, select_scored_columns
 from bench.reporting.tables.formatting import (
     ARROWS,
     BLOCK_TITLES,
     FEWER_VIDEOS,
     HAS_MEDIAN,
-    TABLE_1_FILE,
     FormattedScore,
     format_counted_name,
     format_score,
-    format_table_1_name,
 )
 from bench.reporting.tables.latex import (
     explain_bold,
+    format_main_caveats,
     format_marked_mean,
     has_detector_column,
     list_comments,
     list_coverage_caveats,
+    list_main_caveats,
 )
-from bench.reporting.tables.legend import explain_marks, explain_signs
-from bench.reporting.tables.protocol import LATEX_MARKS
+from bench.reporting.tables.legend import explain_signs
 from bench.reporting.tables.review import describe_review, format_mean_time
-from bench.reporting.tables.table_1_text import list_means, split_header
 from bench.reporting.tables.tex_layout import TexRow, TexTable
 from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
 from metrics.api import MetricInfo
@@ -65,7 +58,6 @@ FULL_UNITS = (DynamicDegree.info.unit, MotionAmplitude.info.unit)
 """A header names these units in full, because papers print other quantities under the same titles."""
 
 UNRANKED = "Not ranked"
-VARIANTS = "Variants"
 
 
 class _Column(NamedTuple):
@@ -114,6 +106,7 @@ def format_paper_table(report: Report) -> str:
         notes=merge_sentences({length: block.comments for length, block in blocks.items()}),
         label=PAPER_TABLE_FILE.removesuffix(".tex"),
         is_plain=True,
+        repeated_caption=format_main_caveats(report, _select_columns(arrange_for_paper(report))),
     )
     return render_tex_tables([table])
 
@@ -124,59 +117,13 @@ def _identify_columns(columns: Sequence[_Column]) -> list[tuple[str, str, int]]:
     return [(*title, titles[:index].count(title)) for index, title in enumerate(titles)]
 
 
-def format_table_1_latex(table: Table1, report: Report) -> str:
-    """Return `mawe-scuts-clip.tex`. The caption has the answer, and the legend follows the table.
-
-    Args:
-        table: The content.
-        report: Its report, with the titles to print.
-    """
-    titles = {row.method: row.title for row in report.rows}
-    rows = [replace(model, title=titles[model.method]) for model in table.models]
-    columns = table.paper_columns
-    metrics = find_table_1_columns(report.results, report.columns)
-    cells = [_format_cell(row, column) for row in rows for column in columns]
-    groups: dict[str, list[TexRow]] = {}
-    for row in rows:
-        if not row.is_model:
-            title = BLOCK_TITLES[row.block]
-        elif row.is_variant_below_rule:
-            title = VARIANTS
-        else:
-            title = ""
-        means = [_format_table_1_mean(row, column) for column in columns]
-        groups.setdefault(title, []).append([escape_latex(format_table_1_name(row)), *means])
-
-    signs = [*explain_signs(rows, columns, is_table_1=True, median_sign=HAS_MEDIAN), _explain_partial_means(cells)]
-    marks = explain_marks(rows, columns, best=LATEX_MARKS["best"], second=LATEX_MARKS["second"])
-    formulas = cite_formulas(columns, report.results.records)
-    intervals = [list_means(table, column) for column in table.formulas.values()]
-    if intervals and shows_heavy_tailed_mawe(rows, columns):
-        intervals.append(explain_intervals(rows, columns, report.results.records).text)
-    source = TexTable(
-        caption=_join_caption([_describe_means(report), table.answer, table.baseline_note], "", ()),
-        headers=["\n".join(filter(None, split_header(table, column))) for column in columns],
-        groups=list(groups.items()),
-        notes=[*list_comments(report, metrics, cells), *_list_partial_means(rows, columns), *intervals],
-        label=TABLE_1_FILE.removesuffix(".tex"),
-        is_plain=True,
-        legend=_join_caption([*_list_caveats(report, columns), formulas], marks, signs),
-    )
-    return render_tex_tables([source])
-
-
-def _format_table_1_mean(row: TableRow, column: MetricInfo) -> str:
-    """Return a mean as the paper prints it: the best in bold and the second best underlined, significant or not."""
-    return _format_mean(replace(_format_cell(row, column), mark=row.marks.get(column.name, "")))
-
-
 def _build_block(report: Report) -> _Block:
     motion = {}
     if report.scorecard.shows_motion:
         motion = {row.model.method: escape_latex(row.motion_text) for row in report.scorecard.rows}
     report = arrange_for_paper(report)
     columns = _select_columns(report)
-    cells = [_format_cell(row, column) for row in report.rows for column in columns]
+    cells = [format_plain_cell(row, column) for row in report.rows for column in columns]
     has_reviewed_leader = report.review is not None and any(row.leads for row in report.review.rows.values())
     only_review_has_bold = has_reviewed_leader and not any(cell.mark for cell in cells)
     marks = "" if only_review_has_bold else explain_bold(report, columns)
@@ -184,7 +131,7 @@ def _build_block(report: Report) -> _Block:
         rows=report.rows,
         columns=_list_printed_columns(report, columns, motion),
         caption=_write_caption(report, columns, cells, marks, has_motion=bool(motion)),
-        comments=[*list_comments(report, columns, cells), *_list_partial_means(report.rows, columns)],
+        comments=[*list_comments(report, columns, cells), *list_partial_means(report.rows, columns)],
     )
 
 
@@ -193,7 +140,7 @@ def _list_printed_columns(report: Report, columns: Sequence[MetricInfo], motion:
     printed = []
     review_position = len(columns)
     for column in columns:
-        means = {row.method: _format_mean(_format_cell(row, column)) for row in report.rows}
+        means = {row.method: _format_mean(row, column) for row in report.rows}
         printed.append(_Column(column.title, _format_unit(column), means))
         if is_time_to_failure(column):
             review_position = len(printed)
@@ -262,21 +209,25 @@ def _format_row(row: TableRow, columns: Sequence[_Column]) -> TexRow:
     return [escape_latex(format_counted_name(row)), *cells]
 
 
-def _format_cell(row: TableRow, column: MetricInfo) -> FormattedScore:
+def format_plain_cell(row: TableRow, column: MetricInfo) -> FormattedScore:
     """Return the parts of a score that this table prints. It has no confidence intervals."""
     return replace(format_score(row, column), interval="")
 
 
-def _format_mean(cell: FormattedScore) -> str:
-    """Return the source of a cell. Signs replace the median and the count of videos, which the caption gives."""
+def replace_details_with_signs(cell: FormattedScore) -> FormattedScore:
+    """Return a cell with a sign for its median and for its count of videos, which the caption gives."""
     if cell.median:
         cell = replace(cell, sign=HAS_MEDIAN + cell.sign)
     if cell.count:
         cell = replace(cell, sign=FEWER_VIDEOS + cell.sign)
-    return format_marked_mean(cell, minus_sign="$-$")
+    return cell
 
 
-def _list_partial_means(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:
+def _format_mean(row: TableRow, column: MetricInfo) -> str:
+    return format_marked_mean(replace_details_with_signs(format_plain_cell(row, column)), minus_sign="$-$")
+
+
+def list_partial_means(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:
     """Return a comment for each model that has means over fewer videos, with the number of videos in each."""
     comments = []
     for row in rows:
@@ -307,16 +258,16 @@ def _write_caption(
             signs.append(LEGEND[LOWER_BOUND])
     signs += [
         *explain_signs(report.rows, columns, median_sign=HAS_MEDIAN),
-        _explain_partial_means(cells),
+        explain_partial_means(cells),
         write_legend(has_bound=False, motion_reference=report.scorecard.motion_reference if has_motion else ""),
     ]
-    caveats = _list_caveats(report, columns)
+    caveats = [*list_main_caveats(report, columns), *list_caveats(report, columns)]
     if report.length:  # The titles of the blocks give the lengths.
         caveats = [report.duration_note if caveat == report.shortening_note else caveat for caveat in caveats]
-    return _escape_sentences([sample, *caveats], marks, signs)
+    return escape_sentences([sample, *caveats], marks, signs)
 
 
-def _escape_sentences(opening: Sequence[str], marks: str, signs: Sequence[str]) -> list[str]:
+def escape_sentences(opening: Sequence[str], marks: str, signs: Sequence[str]) -> list[str]:
     """Return the source of a caption's sentences, without empty or repeated ones. Only `marks` is already source."""
     sentences = [*dict.fromkeys(filter(None, [*map(escape_latex, opening), marks, *map(escape_latex, signs)]))]
     for sign in map(escape_latex, (OWN_START, UNRANKED_SIGN, HAS_MEDIAN, ENCODING_SIGN)):
@@ -324,28 +275,14 @@ def _escape_sentences(opening: Sequence[str], marks: str, signs: Sequence[str]) 
     return sentences
 
 
-def _join_caption(opening: Sequence[str], marks: str, signs: Sequence[str]) -> str:
-    return " ".join(_escape_sentences(opening, marks, signs))
-
-
-def _describe_means(report: Report) -> str:
-    """Return the first sentence of Table 1's caption, such as "Means over 50 prompts, 240 frames."."""
-    sample = [describe_prompt_count(report.results)]
-    if len(report.results.seeds) > 1:
-        sample.append(f"{len(report.results.seeds)} seeds")
-    frames = [record.num_frames for record in report.results.records if record.status == "ok"]
-    sample.append(f"{format_range(str(min(frames)), str(max(frames)))} frames")
-    return f"Means over {', '.join(sample)}."
-
-
-def _list_caveats(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
-    """Return the sentences of a caption on toy networks, and on what the scores cover. Some may be empty."""
+def list_caveats(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
+    """Return the sentences of a caption on how the scores were computed, and what they cover. Some may be empty."""
     return [
-        describe_toys(report.rows, columns, report.results.records),
         describe_mawe_deviations(columns, report.results.records),
         *list_coverage_caveats(report, columns),
         *list_skipped_checks(report.rows, columns, report.results.records),
         *warn_of_unreadable_prompts(columns, report.results.records, advise=False),
+        *warn_of_unknown_words(report.rows, columns, report.results.records, advise=False),
         "Broken videos count as failed." if any(row.broken for row in report.rows) else "",
     ]
 
@@ -359,7 +296,7 @@ def _count_videos(rows: Sequence[TableRow]) -> str:
     return f"{fewest} to {most} videos"
 
 
-def _explain_partial_means(cells: Sequence[FormattedScore]) -> str:
+def explain_partial_means(cells: Sequence[FormattedScore]) -> str:
     """Return the sentence on `FEWER_VIDEOS`, or "" if every mean covers all of its model's videos."""
     counts = {cell.count for cell in cells if cell.count}
     if not counts:

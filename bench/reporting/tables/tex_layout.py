@@ -65,6 +65,7 @@ class TexTable:
         is_plain: Whether to set the table tightly, and in one column if it fits. Other tables span both columns.
         legend: The notes to print below the table, as LaTeX source.
         repeats_last_column: Whether every part of a split table ends with the last column.
+        repeated_caption: The sentences of the caption that every part of a split table needs, as LaTeX source.
         keeps_layout: Whether the table is only scaled, because programs read it.
     """
 
@@ -77,6 +78,7 @@ class TexTable:
     is_plain: bool = False
     legend: str = ""
     repeats_last_column: bool = False
+    repeated_caption: str = ""
     keeps_layout: bool = False
 
 
@@ -130,7 +132,7 @@ def _split_table(table: TexTable) -> list[TexTable]:
     first, *others = (replace(part, is_plain=False) for part in parts)
     captioned = [replace(first, caption=rf"{table.caption} Continued in Table~\ref{{tab:{table.label}-2}}.")]
     for number, part in enumerate(others, 2):
-        caption = rf"Further columns of Table~\ref{{tab:{table.label}}}."
+        caption = rf"Further columns of Table~\ref{{tab:{table.label}}}. {table.repeated_caption}".rstrip()
         captioned.append(replace(part, caption=caption, label=f"{table.label}-{number}", notes=()))
     return captioned
 

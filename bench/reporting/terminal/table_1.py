@@ -43,8 +43,9 @@ def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
     """Return the title, the answer, the table, the legend and the notes.
 
     A short screen drops the optional notes and shortens the legend. Then it drops the variants, the other rows below
-    the rule, and the faults. The answer, the warnings, the rows that they name, errors and missing videos always stay.
-    If the first lines must still scroll away, the answer follows the table.
+    the rule, and the faults. The answer, the warnings, the rows that they name, errors and missing videos always stay,
+    and so does the length of the drift's windows. If the first lines must still scroll away, the answer follows the
+    table.
     """
     title = screen.wrap(f"Table 1 {table.subtitle}")
     answer = screen.wrap(table.answer)
@@ -60,6 +61,8 @@ def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
     ) -> str:
         rows = _format_rows(shown, screen, num_hidden=len(table.rows) - len(shown.rows))
         legend = _write_legend(table, shown, brief=brief, with_glossary=not screen.has_brief_findings)
+        if _has_drift_column(table, rows) and table.drift_legend not in optional_notes:
+            legend = f"{legend} {DRIFT_HEADER}: {table.drift_windows}.".lstrip()
         notes = [baseline_note, legend, scorecard.brief_review, *scorecard.warnings, *optional_notes]
         note_separator = " " if joins_notes else "\n"
         footer = screen.wrap(note_separator.join(filter(None, notes)))
@@ -68,8 +71,7 @@ def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
             return text
         return separator.join(filter(None, (title, rows, answer, footer)))
 
-    header, *_ = _tabulate(table, screen)
-    shows_drift = DRIFT_HEADER in header or SHORT_DRIFT_HEADER in header
+    shows_drift = _has_drift_column(table, _format_rows(table, screen, num_hidden=0))
     notes = [*scorecard.qualifications, table.drift_legend] if shows_drift else scorecard.qualifications
     layouts = [lay_out(table, notes, separator="\n\n")]
     layouts += [lay_out(table, notes[:count]) for count in reversed(range(len(notes) + 1))]
@@ -81,6 +83,12 @@ def format_table_1(table: Table1, scorecard: Scorecard, screen: Screen) -> str:
     # If only the first lines must scroll away, most rows are still visible beside the answer.
     fallback = layouts[-1] if screen.has_room(layouts[-1], 0) and not screen.details else layouts[0]
     return next((layout for layout in layouts if screen.has_room(layout, RESERVED_LINES)), fallback)
+
+
+def _has_drift_column(table: Table1, formatted_rows: str) -> bool:
+    """Return whether the result of `_format_rows` had room for the drift."""
+    header, _, _ = formatted_rows.partition("\n")
+    return bool(table.curves.drifts) and SHORT_DRIFT_HEADER in header.split()
 
 
 def _shorten_stepwise(table: Table1, optional: Sequence[str]) -> Iterator[Table1]:

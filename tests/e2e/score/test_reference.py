@@ -16,11 +16,16 @@ from PIL import Image
 
 import bench
 from bench import report, run, score
+from bench.analysis.leaderboard.report import build_run_report
+from bench.analysis.records.sources import gather
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.execution.reference_scoring import compare
+from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION
+from bench.reporting.tables.latex import format_results_latex
 from bench.store.records import Record, StoredScore
+from bench.store.store import Store
 from metrics.reference.fidelity import IDENTICAL_PSNR, NO_REFERENCE, Psnr
 from tests.support.commands import call
 
@@ -86,6 +91,15 @@ def test_every_table_labels_its_first_seconds_columns(rows: Path, blank_figures:
         for name in ("index.html", "table1.txt", "table1.md", "table1.tex"):
             text = (folder / name).read_text().replace("--", "–")
             assert ("PSNR 0–2 s" in text, "SSIM 0–2 s" in text) == (shown, False), name
+
+
+@pytest.mark.slow
+def test_the_table_of_the_first_seconds_says_that_its_models_are_toys(rows: Path) -> None:
+    scored(rows, "int4", reference=rows / "bf16")
+    data = build_run_report(gather([Store(rows / "out")]))
+    toys = replace(data, rows=tuple(replace(row, is_toy=True) for row in data.rows))
+    (caption,) = (line for line in format_results_latex(toys).splitlines() if FIRST_SECONDS_CAPTION in line)
+    assert "Toy models" in caption
 
 
 @pytest.mark.slow

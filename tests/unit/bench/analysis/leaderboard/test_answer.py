@@ -111,14 +111,16 @@ def test_a_column_whose_best_mean_comes_from_easier_prompts_has_no_mark_and_does
 
 def test_a_best_model_with_errors_is_named_with_its_number_of_videos():
     report = build_from_values({"a": [None, *STEADY[1:]], "b": WORSE, "lost": [None] * 12})
-    assert report.table_1.answer == f"{A_LEADS}, {SURVIVES}. But A has only 11/12 videos."
+    assert (
+        report.table_1.answer == f"Incomplete: Lost has no video. {A_LEADS}, {SURVIVES}. But A has only 11/12 videos."
+    )
 
 
-def test_pending_videos_are_no_caveat_if_no_model_has_more():
+def test_pending_videos_are_no_caveat_on_the_leader_if_no_model_has_more():
     report = build_from_videos(make_scored_videos("a", GOOD, range(1)) + make_scored_videos("b", POOR, range(1)))
     interim = replace(report, rows=tuple(replace(row, planned=4) for row in report.rows))
     assert interim.table_1.shows_video_counts
-    assert interim.table_1.answer == report.table_1.answer
+    assert interim.table_1.answer == f"Unfinished: 6 of 8 videos are pending. {report.table_1.answer}"
 
 
 def test_an_unranked_model_neither_wins_nor_beats_another():

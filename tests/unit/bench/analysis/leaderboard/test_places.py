@@ -13,7 +13,8 @@ from bench.analysis.leaderboard.report import set_variants_apart
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables.display import arrange_for_display
-from bench.reporting.tables.paper_table import format_table_1_latex
+from bench.reporting.tables.formatting import TABLE_1_FILE
+from bench.reporting.tables.table_1_files import build_table_1_files
 from bench.reporting.terminal.summary import format_summary
 from tests.support.stable_runs import stability_scores
 from tests.support.table_1 import TERMINAL, build_from_videos, make_scored_video
@@ -83,7 +84,7 @@ def read_page(report):
 
 
 def read_latex(report):
-    source = re.sub(r"(?m)^%.*", "", format_table_1_latex(report.table_1, report))
+    source = re.sub(r"(?m)^%.*", "", build_table_1_files(report.table_1, report)[TABLE_1_FILE])
     rows = {}
     for match in re.finditer(r"(?m)^(M\d|Variant|Pan|Still)(.*?) & (.*)", source):
         competes = "daggerdbl" not in match[2] and match.start() < source.index("Variants")

@@ -18,10 +18,13 @@ from bench.reporting.export.data_files import tabulate_segments, tabulate_summar
 from bench.reporting.figures.style import create_figure
 from bench.reporting.tables.drift import format_drift
 from bench.reporting.templates import format_drift_markdown
+from bench.reporting.terminal.screen import Screen
+from bench.reporting.terminal.summary import format_summary
 from bench.store.store import Store
 from metrics.curves import compute_curve
 from tests.support.curve_runs import FPS, METRICS, NUM_FRAMES, build_report, describe_run, make_video
 from tests.support.sample_run import PROMPTS
+from tests.support.table_1 import write_formats
 
 SEEDS = range(6)
 
@@ -186,6 +189,22 @@ def test_videos_that_end_soon_after_the_first_chunk_have_curves_but_no_drift(num
     report = build_report(make_video("a", clip=(0.9, 0.6), num_frames=num_frames, seams=seams), continuing=["a"])
     assert len(select_curve(report, "a", "clip")) == 2
     assert report.table_1.curves.drifts == {}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("num_videos", "windows"), [(1, "4.0 s windows"), (10, "3.0 s windows")])
+def test_the_drift_states_the_length_of_its_windows_wherever_it_is_shown(num_videos, windows):
+    report = build_report(*(make_video("a", prompt=Prompt(f"p{n}", f"Prompt {n}")) for n in range(num_videos)))
+    formats = write_formats(report)
+    for height in (8, 9, 10, 11, 12):
+        formats[height] = format_summary(report, Screen(80, details=False, height=height))
+    for name in ("terminal", "page", "table1.txt", "drift.md", 8, 9, 10, 11, 12):
+        assert windows in " ".join(formats[name].split()), name
+
+
+def test_the_drift_gives_a_range_if_the_last_window_of_a_model_is_shorter():
+    videos = [make_video("a"), make_video("b"), make_video("c", num_frames=110)]
+    assert build_report(*videos).table_1.drift_windows == "3.0 to 4.0 s windows"
 
 
 def test_the_drift_is_the_mean_of_each_videos_own_change():

@@ -21,6 +21,7 @@ from bench.errors import StoreError
 from bench.reporting import write_report
 from bench.reporting.html.previews import Preview, Previews
 from bench.reporting.html.review import SHORTCUTS_AND_HINTS, choose_review_sample, describe_review_form
+from bench.reporting.tables.latex import format_stability_latex
 from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
 from bench.store.reviews import REVIEW_FORMAT, REVIEW_KINDS, read_review
@@ -323,3 +324,12 @@ def test_the_review_of_a_large_report_reaches_every_output_and_a_bundle(tmp_path
     assert "reviewers" not in without_review
     means = load(tmp_path / "run.zip").summarize().query("metric == @REVIEWED_METRIC")
     assert means[["mean", "n", "lower_bound"]].to_numpy().tolist() == [[1.5, 1, False]] * 2
+
+
+@pytest.mark.slow
+def test_the_table_of_a_review_says_that_its_models_are_toys(tmp_path):
+    study = Study(tmp_path, {"a": [CLEAN], "b": [CLEAN]})
+    study.info = replace(study.info, settings={"methods": {name: {"weights": "mini:svd"} for name in "ab"}})
+    study.add({"a-p0": 2.0, "b-p0": None})
+    (caption,) = re.findall(r"(.*)\n\\label\{tab:stability-review\}", format_stability_latex(study.report()))
+    assert "Toy models" in caption

@@ -18,6 +18,7 @@ from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import build_text_files
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo
+from tests.support.curve_runs import describe_run, make_video
 from tests.support.rankings import FAR, GROUPS, find_row
 from tests.support.reports import CLIP, make_report, report_from_scores
 from tests.support.table_1 import build_from_videos, make_scored_video, make_scored_videos, write_formats
@@ -128,6 +129,9 @@ def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
         assert any("frozen frames" in text for text in write_caveats(scored, [exposure, stillness], [])) == is_warned
 
 
+TOY_PROMPTS = ("a red circle", "a red square")
+
+
 @pytest.mark.parametrize(
     ("settings", "said"),
     [
@@ -142,7 +146,44 @@ def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
 def test_every_format_names_a_substitute_clip_model(settings: dict[str, str], said: str) -> None:
     data = report_from_scores({"a": [1.0, 2.0]}, column=CLIP)
     records = [replace(r, scores={"clip": replace(r.scores["clip"], settings=settings)}) for r in data.results.records]
+    records = [
+        replace(video, prompt=replace(video.prompt, text=text))
+        for video, text in zip(records, TOY_PROMPTS, strict=True)
+    ]
     assert [sentence[: len(said)] for sentence in make_report(data.info, records).caveats] == ([said] if said else [])
+
+
+def build_toy_report(text, *, model="hub:svd", first_chunk="hub:modelscope", clip="", **changes):
+    """Return Table 1 for one prompt, given the weights of the model, of its first chunk and of CLIP."""
+    video = make_video("svd", num_frames=24, prompt=Prompt("p", text), **changes)
+    video = replace(video, scores={**video.scores, "clip": replace(video.scores["clip"], settings={"weights": clip})})
+    settings = {"methods": {"svd": {"weights": model}}, "first_chunk": {"weights": first_chunk}}
+    return make_report(replace(describe_run([video]), settings=settings), [video])
+
+
+@pytest.mark.parametrize(
+    ("text", "options", "is_warned"),
+    [
+        ("A red tiger.", {"model": "mini:svd"}, True),
+        ("A red tiger.", {"clip": "mini:clip_score"}, True),
+        ("A red tiger.", {"first_chunk": "mini:text_to_video"}, True),
+        ("A red tiger.", {"first_chunk": "mini:text_to_video", "start": ""}, False),
+        ("A red tiger.", {}, False),
+        ("A red circle.", {"model": "mini:svd", "clip": "mini:clip_score"}, False),
+    ],
+)
+def test_unknown_words_are_a_caveat_only_if_a_toy_has_read_them(text, options, is_warned):
+    assert any("vocabulary" in caveat for caveat in build_toy_report(text, **options).caveats) == is_warned
+
+
+@pytest.mark.slow
+def test_every_format_says_once_that_the_toys_lack_a_word_and_no_caption_quotes_it():
+    formats = write_formats(build_toy_report("A red 虎", model="mini:svd", clip="mini:clip_score"))
+    latex = ("mawe-scuts-clip.tex", "paper-table.tex", "table1.tex", "scores.tex")
+    for name in ("terminal", "pipe", "page", "table1.md", "mawe-scuts-clip.md", *latex):
+        assert " ".join(formats[name].split()).count("outside the vocabulary") == 1, name
+    assert [name for name in latex if "虎" in formats[name]] == []
+    assert "'虎'" in formats["terminal"]
 
 
 def test_videos_without_any_value_are_not_called_unscored() -> None:
