@@ -59,6 +59,7 @@ from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.planned_run import PlannedRun, default_folder
 from bench.planning.programs import describe_incomplete_programs
 from bench.planning.prompt_languages import predict_unreadable_prompts
+from bench.planning.prompt_selection import note_default_prompts
 from bench.planning.readiness import describe_load_problems
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
@@ -148,6 +149,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         options = repair.restore_options()
     plan_run = partial(_plan_run, options, plugins)
     planned = plan_run(())
+    if repair is None:
+        note_default_prompts(options, planned.grid.profile)
 
     # 2. Open the results folder, whose default name depends on the grid, and keep the settings of its scores.
     earlier_plans = list(plan_with_inheritance(planned, plan_run))

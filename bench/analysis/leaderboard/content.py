@@ -52,6 +52,7 @@ from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.model_events import describe_model_events
 from bench.analysis.sentences.names import format_metric_list
 from bench.analysis.sentences.scope import describe_shortening
+from bench.analysis.sentences.unfinished import qualify_if_unfinished
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
 from bench.planning.scoring_settings import DEFAULT_PROFILE
@@ -203,7 +204,10 @@ class Report:
         """The answer of the report: one sentence, one row per model, and a few notes."""
         if self.original is not None:
             return self.original.scorecard
-        return self.build_scorecard(self._choose_scorecard_columns())
+        scorecard = self.build_scorecard(self._choose_scorecard_columns())
+        if self.has_table_1:  # Its own answer says whether it is unfinished.
+            return scorecard
+        return replace(scorecard, verdict=qualify_if_unfinished(scorecard.verdict, self.rows, self.results))
 
     def build_scorecard(self, main_columns: Sequence[MetricInfo]) -> Scorecard:
         """Return the scorecard of some columns. Without columns, it shows the time to failure."""
