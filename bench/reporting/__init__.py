@@ -42,7 +42,6 @@ def write_report(
     from bench.analysis.leaderboard.options import ReportOptions
     from bench.analysis.records.sources import gather
     from bench.reporting.export.workbook import require_openpyxl
-    from bench.reporting.folder import fetch_earlier_report
     from bench.reporting.write import write_report_files
     from bench.store.files import check_output
 
@@ -53,7 +52,9 @@ def write_report(
         raise ConfigError(f"--review-prompts {options.review_prompts}: expected a number of prompts")
     if options.xlsx:
         require_openpyxl()
-    folder = folder or stores[0].path / "report"
+    if folder is None:
+        stores[0].upload("run.json")  # A folder of release 0.1.0 is read from a temporary copy until its first write.
+        folder = stores[0].path / "report"
     if options.compact and options.bundle is None:
         raise ConfigError("--compact applies to a bundle. Add --bundle FILE.zip")
     if options.bundle is not None:
@@ -63,7 +64,7 @@ def write_report(
         sources.log_warnings()
         for store in stores:
             if store.is_remote:
-                fetch_earlier_report(store, folder)
+                store.remote_report.fetch(for_update=folder == store.remote_report.path)
         return write_report_files(sources, folder, options, progress)
     except OSError as cause:
         raise StoreError(

@@ -1,5 +1,6 @@
 """Summarize the first video of each large model, so that a fault shows before hours are spent on more videos."""
 
+import io
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -15,7 +16,6 @@ from bench.reporting.figures.contact_sheets import compose_sheet
 from bench.reporting.figures.style import can_draw, report_style
 from bench.reporting.html.previews import STRIP_HEIGHT, choose_strip_frames, join_thumbnails, make_thumbnail
 from bench.reporting.terminal.screen import Screen
-from bench.store.files import atomic_write
 from bench.store.records import Record, describe_status
 from bench.store.store import Store
 from metrics.content import KINDS, SUSPICIONS, ContentCheck, ContentFindings
@@ -148,8 +148,8 @@ def _write_sheet(strips: Sequence[tuple[Record, Image.Image]], store: Store) -> 
         rows = [(record.title if can_draw(record.title) else record.method, strip) for record, strip in strips]
         with report_style():
             sheet = compose_sheet(rows)
-        with atomic_write(store.path / SHEET_FILE) as temporary:
-            sheet.save(temporary, format="PNG")
-        log_message(f"Contact sheet: {store.upload(SHEET_FILE)}")
+        encoded = io.BytesIO()
+        sheet.save(encoded, format="PNG")
+        log_message(f"Contact sheet: {store.write_output(SHEET_FILE, encoded.getvalue())}")
     except Exception as error:  # noqa: BLE001 - A picture must not end the run.
         log_message(f"warning: the run continues without {SHEET_FILE}: {escape_text(str(error) or repr(error))}")

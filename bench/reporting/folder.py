@@ -1,30 +1,42 @@
 """The output folder of a report.
 
-Every file is written atomically. An existing symbolic link is replaced rather than followed, so a report never writes
-outside its folder.
+A report replaces or deletes only what a report wrote, and nobody has changed since. Anything else that is in the way is
+renamed (`bench.store.own_files`). Every file is written atomically, and no link inside the folder is followed.
 """
 
+import threading
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from types import TracebackType
+from typing import Self
 
+from bench._system.console import log_message, normalize_nfc
 from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
-from bench.store.files import encode_text
-from bench.store.json_files import read_json, write_json
+from bench.store.bundles import read_bundled_digests
+from bench.store.files import TEMPORARY_PATTERN, encode_text, file_digest, make_writer_tag, remove_leftovers
+from bench.store.json_files import encode_json, read_json, write_json
 from bench.store.mounts import atomic_seekable_write
-from bench.store.store import Store
-from generators.paths import is_file, is_symlink
-
-FILE_LIST = ".files.json"
-"""Name of the file that lists everything the last report wrote, and its options."""
-
-SUBFOLDERS = ("vbench", "videos")
-"""The subfolders that a report writes to."""
+from bench.store.own_files import is_taken, set_aside, warn_of_renames
+from bench.store.report_list import (
+    FILE_LIST,
+    PENDING_FOLDER,
+    SUBFOLDERS,
+    describe_incomplete,
+    encode_digests,
+    find_report_digest,
+    list_pending,
+    read_digests,
+    read_list,
+)
+from generators.paths import is_dir, is_symlink
 
 
 class ReportFolder:
-    """A report's output folder, which tracks the files written to it.
+    """A report's output folder, which tracks the files written to it. Several threads may write different files.
+
+    As a context manager, it warns of the renamed files at the end, and adds to an error that the report is incomplete.
 
     Attributes:
         path: The folder. It is created if necessary.
@@ -37,24 +49,55 @@ class ReportFolder:
     def __init__(self, path: Path) -> None:
         self.path = path
         self.written: set[str] = set()
+        self._digests: dict[str, set[str]] = {}  # of the files in `written`
+        self._renames: dict[str, str] = {}
+        self._subfolder_lock = threading.Lock()
         try:
             path.mkdir(parents=True, exist_ok=True)
+            for folder in (path, *self._list_subfolders()):
+                remove_leftovers(folder, TEMPORARY_PATTERN)
+            self._earlier = read_digests(path)
+            self._known = {path: _index_contents(self._earlier, path)}
+            listed = read_list(path / FILE_LIST)
+            if listed is not None and listed.sha256 is None:  # Edits count from now on, even if this report fails.
+                write_json(path / FILE_LIST, {**read_file_list(path), **encode_digests(self._earlier)})
         except OSError as cause:
             raise StoreError(
                 f"{path}: cannot be written ({cause.strerror}). Make the results folder writable, or use --out."
             ) from cause
-        for name in SUBFOLDERS:
-            if is_symlink(path / name):
-                (path / name).unlink()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: TracebackType | None) -> None:
+        warn_of_renames(self._renames)
+        incomplete = describe_incomplete(self.path)
+        if isinstance(error, OSError):
+            raise StoreError(
+                f"{self.path}: the report cannot be written ({describe_write_error(error)}). "
+                f"Free some disk space, or choose another folder with --out.\n{incomplete}"
+            ) from error
+        if isinstance(error, StoreError):
+            error.args = (f"{error}\n{incomplete}",)
+        elif error is not None:
+            log_message(f"warning: {incomplete}")
 
     @contextmanager
     def replacing(self, name: str) -> Iterator[Path]:
         """Yield a temporary path, and rename it to `name` if the block succeeds."""
         path = self.path / name
-        path.parent.mkdir(exist_ok=True)
+        if path.parent != self.path and path.parent not in self._list_subfolders():
+            self._announce(name, set())  # If the report stops here, the next one can remove the empty subfolder.
+            self._make_subfolder(path.parent.name)
         with atomic_seekable_write(path) as temporary:
             yield temporary
-        self.written.add(name)
+            digest = file_digest(temporary)
+            self._announce(name, {digest})
+            present = find_report_digest(self.path, name)
+            if is_taken(path) and present != digest and not self._is_known(self.path, name, present):
+                self._set_aside(name)
+        self._known[self.path].add((_fold_case(name), digest))
+        self._add(name, digest)
 
     def write_text(self, name: str, text: str) -> None:
         """Write a UTF-8 text file."""
@@ -62,55 +105,99 @@ class ReportFolder:
             temporary.write_bytes(encode_text(text))
 
     def keep_existing(self, name: str) -> bool:
-        """Keep a file from an earlier report as part of this one. Return False if the file does not exist."""
-        path = self.path / name
-        is_kept = is_file(path) and not is_symlink(path)
-        if is_kept:
-            self.written.add(name)
-        return is_kept
+        """Keep a file from an earlier report as part of this one. Return False if it is missing or was changed."""
+        digest = find_report_digest(self.path, name)
+        if digest is None or not self._is_known(self.path, name, digest):
+            return False
+        self._add(name, digest)
+        return True
+
+    def can_reuse(self, report: Path, name: str) -> bool:
+        """Return whether the folder of another report has a file as that report wrote it."""
+        return self._is_known(report, name, find_report_digest(report, name))
 
     def remove_stale_files(self, options: Mapping[str, object] | None = None) -> None:
-        """Delete the files that the previous report wrote and this one did not, such as those of an omitted model.
-
-        Only files named in `FILE_LIST` are deleted, so the user's own files stay. A corrupt list is ignored.
+        """Finish the report: delete the unchanged files that only earlier reports wrote, and store the new list.
 
         Args:
             options: The options of this report, which are stored with the new list. See `saved_options`.
         """
-        for name in set(list_report_files(self.path)) - self.written:
-            path = self.path / name
-            is_inside = path.resolve().is_relative_to(self.path.resolve())
-            if is_inside and is_file(path):
-                try:
-                    retry_while_open(path.unlink)
-                except OSError as cause:
-                    raise StoreError(f"{path}: cannot be deleted ({describe_write_error(cause)})") from cause
-        write_json(self.path / FILE_LIST, {"files": sorted(self.written), **(options or {})})
+        spellings = {_fold_case(name): self.path / name for name in self.written}
+        for name in sorted(self._earlier.keys() - self.written):
+            if find_report_digest(self.path, name) not in self._earlier[name]:
+                continue
+            path, namesake = self.path / name, spellings.get(_fold_case(name))
+            if namesake is None or not path.samefile(namesake):  # The file system may ignore case.
+                _delete(path)
+        for subfolder in self._list_subfolders():
+            if any(name.startswith(f"{subfolder.name}/") for name in self._earlier):
+                _remove_if_empty(subfolder)
+        if is_taken(self.path / FILE_LIST) and read_list(self.path / FILE_LIST) is None:
+            self._set_aside(FILE_LIST)
+        listing = {"files": sorted(self.written), **encode_digests(self._digests), **(options or {})}
+        write_json(self.path / FILE_LIST, listing)
+        for path in list_pending(self.path):
+            _delete(path)
+        _remove_if_empty(self.path / PENDING_FOLDER)
+
+    def _add(self, name: str, digest: str) -> None:
+        self.written.add(name)
+        self._digests[name] = {digest}
+
+    def _is_known(self, report: Path, name: str, digest: str | None) -> bool:
+        """Return whether a report has written this content under this name into the folder `report`."""
+        if report not in self._known:
+            self._known[report] = _index_contents(read_digests(report), report)
+        return (_fold_case(name), digest) in self._known[report]
+
+    def _announce(self, name: str, digests: set[str]) -> None:
+        """Store what is about to be written, in a new file: a long list is slow to rewrite, and appending can fail."""
+        self._make_subfolder(PENDING_FOLDER)
+        pending = self.path / PENDING_FOLDER / f"{make_writer_tag()}~.json"
+        pending.write_bytes(encode_json(encode_digests({name: digests})))
+
+    def _list_subfolders(self) -> list[Path]:
+        paths = (self.path / name for name in SUBFOLDERS)
+        return [path for path in paths if is_dir(path) and not is_symlink(path)]
+
+    def _make_subfolder(self, name: str) -> None:
+        path = self.path / name
+        with self._subfolder_lock:
+            if is_symlink(path) or (is_taken(path) and not is_dir(path)):
+                self._set_aside(name)
+            path.mkdir(exist_ok=True)
+
+    def _set_aside(self, name: str) -> None:
+        self._renames[name] = set_aside(self.path / name).relative_to(self.path).as_posix()
 
 
-def fetch_earlier_report(store: Store, destination: Path) -> None:
-    """Download the report of a run in object storage, so that the new report in `destination` reuses its previews.
+def _index_contents(digests: Mapping[str, set[str]], report: Path) -> set[tuple[str, str]]:
+    """Return the folded name and the hash of the listed contents, and of those that the folder got from a bundle."""
+    contents = {(_fold_case(name), digest) for name in digests for digest in digests[name]}
+    return contents | {(_fold_case(name), digest) for name, digest in read_bundled_digests(report).items()}
 
-    Raises:
-        StoreError: The new report belongs in that storage, which is not writable.
-    """
-    path = store.path / "report"
-    store.fetch_report_files([FILE_LIST])
-    if destination == path:
-        write_json(path / FILE_LIST, read_file_list(path))
-        try:
-            store.upload(f"report/{FILE_LIST}")
-        except StoreError as error:
-            raise StoreError(f"{error}. To write the report to a local folder, add --out DIR") from error
-    store.fetch_report_files(list_report_files(path))
+
+def _fold_case(name: str) -> str:
+    """Return a form that is equal for all names that macOS or Windows takes for the same file."""
+    return normalize_nfc(name).casefold()
+
+
+def _delete(path: Path) -> None:
+    try:
+        retry_while_open(lambda: path.unlink(missing_ok=True))
+    except OSError as cause:
+        raise StoreError(f"{path}: cannot be deleted ({describe_write_error(cause)})") from cause
+
+
+def _remove_if_empty(folder: Path) -> None:
+    with suppress(OSError):
+        folder.rmdir()
 
 
 def list_report_files(path: Path) -> list[str]:
-    """Return the names of the files that the last report wrote into the folder `path`."""
-    files = read_file_list(path).get("files")
-    if not isinstance(files, list):
-        return []
-    return [str(name) for name in files]
+    """Return the names of the files that the last finished report wrote into the folder `path`."""
+    listed = read_list(path / FILE_LIST)
+    return [] if listed is None else list(listed.files)
 
 
 def read_file_list(path: Path) -> Mapping[str, object]:

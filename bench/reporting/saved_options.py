@@ -12,7 +12,8 @@ import numpy as np
 
 from bench._system.console import log_message
 from bench.analysis.leaderboard.options import ReportOptions
-from bench.reporting.folder import FILE_LIST, read_file_list
+from bench.reporting.folder import read_file_list
+from bench.store.report_list import FILE_LIST
 
 FILE_OPTIONS = ("bundle", "compact", "imports", "plugins")
 

@@ -15,7 +15,7 @@ from bench._system.urls import require_local_input, require_local_output
 from bench.errors import ConfigError, StoreError
 from bench.store.files import file_digest, is_visible
 from bench.store.folder import create_local_folder
-from bench.store.json_files import check_format
+from bench.store.json_files import check_format, read_json
 from bench.store.store import Store, find_latest_run, open_store
 from generators.paths import is_file, list_files_below
 
@@ -116,6 +116,17 @@ def unpack(bundle: Path, into: Path, records_only: bool = False) -> Store:
             f"{bundle}: not a report bundle ({cause}). Create one with `report --bundle FILE.zip`"
         ) from cause
     return Store(folder)
+
+
+def read_bundled_digests(report: Path) -> dict[str, str]:
+    """Return the hash of each file by name, if `report` is the report folder of an unpacked bundle."""
+    report = report.resolve()
+    try:
+        digests = _parse_listing(report.parent, read_json(report.parent / LISTING_FILE))
+    except StoreError:  # There is no bundle, or that name belongs to another program's file.
+        return {}
+    prefix = f"{report.name}/"
+    return {name.removeprefix(prefix): digest for name, digest in digests.items() if name.startswith(prefix)}
 
 
 def _parse_listing(bundle: Path, content: object) -> dict[str, str]:

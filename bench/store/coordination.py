@@ -29,7 +29,7 @@ from msgspec import Meta
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
 from bench.store.file_locks import hold_lock
-from bench.store.files import path_exists, read_bytes, remove_leftovers, write_text
+from bench.store.files import encode_text, path_exists, read_bytes, remove_leftovers, write_bytes
 from bench.store.folder import Folder
 from bench.store.json_files import parse_as, read_json, write_json
 from bench.store.mounts import describe_limited_mount
@@ -182,10 +182,10 @@ class Coordination:
 
         def append() -> None:
             # Some mounts cannot append to a file.
-            logged = read_bytes(path).decode(errors="replace") if path_exists(path) else ""
-            new_entries = [entry for entry in entries if entry not in logged]
+            logged = read_bytes(path) if path_exists(path) else b""
+            new_entries = [entry for entry in map(encode_text, entries) if entry not in logged]
             if new_entries:
-                write_text(path, logged + "".join(new_entries))
+                write_bytes(path, logged + b"".join(new_entries))
 
         if entries:
             self._files.update("run.log", append)

@@ -37,6 +37,9 @@ WRITER_LOCK = ".lock"
 MAX_TEMPORARY_ENDING = 50
 """The number of characters that a temporary file takes from its final name. The result fits into 255 bytes."""
 
+TEMPORARY_PATTERN = ".tmp-*.*.*~*.tmp*"
+"""Matches the temporary files of this release and their locks, in one folder."""
+
 ABANDONED_AFTER_SECONDS = 86400.0
 """The time without a change after which a temporary file is removed, if no lock shows whether its writer is alive."""
 
@@ -254,14 +257,14 @@ def make_folders(folder: Path, *names: str) -> None:
         raise storage_error(message, cause) from cause
 
 
-def remove_leftovers(folder: Path) -> None:
-    """Remove the temporary files and locks that killed processes left below a folder.
+def remove_leftovers(folder: Path, pattern: str = "**/.*") -> None:
+    """Remove the temporary files and locks that killed processes left below a folder, among those that match a pattern.
 
     Locks may not be visible across machines, so another machine's files are removed only after a day without a change.
     So are all temporary files on a file system without locks.
     """
     with suppress(OSError):  # The next command tries again.
-        for path in sorted(folder.rglob(".*")):
+        for path in sorted(folder.glob(pattern)):
             with suppress(OSError):  # Its writer has finished in the meantime, or is another user.
                 _remove_if_abandoned(path)
 
@@ -276,7 +279,8 @@ def _remove_if_abandoned(path: Path) -> None:
         lock = temporary.with_name(temporary.name + WRITER_LOCK)
         try:
             with make_lock(lock).acquire(blocking=False):
-                temporary.unlink(missing_ok=True)
+                if exists(temporary):
+                    temporary.unlink()
                 delete_locked_file(lock)
         except Timeout:
             return

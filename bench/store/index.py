@@ -21,8 +21,10 @@ from bench.errors import StoreError, raise_if_transient
 from bench.store.external_videos import HashedFiles, has_stored_size, hash_video, size_on_disk, stat_fingerprint
 from bench.store.files import atomic_write, find_file, read_bytes
 from bench.store.folder import FileStamp, Folder
+from bench.store.own_files import is_taken, set_aside, warn_of_renames
 from bench.store.records import Record, read_record
 from bench.store.retries import retry_transient
+from generators.paths import is_file
 from metrics.decoding import READER_VERSION
 from metrics.decoding.sources import stored_file
 from metrics.errors import VideoError
@@ -65,9 +67,7 @@ class Index:
         """The content of the index file. It is empty if the file is corrupt or was written by another release."""
         if self._path is not None:
             with suppress(StoreError, msgspec.DecodeError, RecursionError):
-                text = memoryview(read_bytes(self._path))
-                digest, content = text[:DIGEST_BYTES], text[DIGEST_BYTES:]
-                if hashlib.sha256(content).digest() == digest:
+                if (content := _read_verified(self._path)) is not None:
                     with gc_disabled():
                         stored = msgspec.msgpack.decode(content, type=_IndexContent)
                     return stored if stored.written_by == _reader_version() else _IndexContent()
@@ -133,10 +133,19 @@ class Index:
             if is_settled(state.changed)
         }
         videos = {name: video for name, video in self._content.videos.items() if video.marks}
-        with suppress(StoreError, UnicodeEncodeError, OverflowError):  # msgpack cannot encode every name and number.
+        with suppress(StoreError, OSError, UnicodeEncodeError, OverflowError):  # msgpack cannot encode everything.
             content = msgspec.msgpack.encode(_IndexContent(_reader_version(), records, videos))
+            if is_taken(self._path) and (not is_file(self._path) or _read_verified(self._path) is None):
+                warn_of_renames({INDEX_FILE: set_aside(self._path).name})
             with atomic_write(self._path) as temporary:
                 temporary.write_bytes(hashlib.sha256(content).digest() + content)
+
+
+def _read_verified(path: Path) -> memoryview | None:
+    """Return the content of an index file, or None if it does not match its hash."""
+    text = memoryview(read_bytes(path))
+    digest, content = text[:DIGEST_BYTES], text[DIGEST_BYTES:]
+    return content if hashlib.sha256(content).digest() == digest else None
 
 
 def _reader_version() -> str:

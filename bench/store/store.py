@@ -46,14 +46,16 @@ from bench.store.files import (
 from bench.store.first_chunks import FirstChunks
 from bench.store.folder import Folder, ObjectStorage
 from bench.store.index import INDEX_FILE, Index
+from bench.store.own_files import is_taken, set_aside_stored, warn_of_renames, write_outputs
 from bench.store.record_merging import has_new_video, merge_records
 from bench.store.record_secrets import RecordRedactor
 from bench.store.records import Record, read_record, write_record
 from bench.store.relocation import Relocation
+from bench.store.remote_report import RemoteReport
 from bench.store.run_info import RunInfo, external_methods, read_info, read_secrets, write_info
 from bench.store.scored_files import ScoredFiles
 from generators.api import Frames, InitialChunk
-from generators.paths import is_file, list_files_below
+from generators.paths import is_file
 from generators.supervision.redaction import find_secrets
 from metrics.decoding import ColorConversion, read_frames
 from metrics.decoding.sources import absolute_path, find_existing_spelling
@@ -73,6 +75,7 @@ class Store:
     Attributes:
         coordination: The locks and the files through which writers tell each other what they are doing.
         first_chunks: The shared first chunks.
+        remote_report: The report, if the run is in object storage.
         checks_video_sizes: Whether a record counts as corrupt if its generated video is missing or truncated. A command
             that cannot regenerate the video turns this off, so that the record keeps its scores.
         reads_scores_only: Whether the caller neither writes nor reads frames, so that moved videos need not be hashed.
@@ -82,9 +85,9 @@ class Store:
         self._files = files or Folder(Path(path))
         self._corruption_errors: tuple[str, ...] = ()
         self._index = Index(self.path / INDEX_FILE if files is None else None)
-        self._report_files: set[str] = set()
         self.coordination = Coordination(self._files)
         self.first_chunks = FirstChunks(self._files)
+        self.remote_report = RemoteReport(self._files)
         self.redactor = RecordRedactor()
         self.checks_video_sizes = True
         self.reads_scores_only = False
@@ -127,26 +130,17 @@ class Store:
         self._files.upload(name)
         return self._files.address(name)
 
-    def fetch_report_files(self, names: Iterable[str]) -> None:
-        """Download files of the earlier report. `upload_report` deletes those whose copies are gone by then."""
-        existing = [f"report/{name}" for name in names if self._files.stat(f"report/{name}") is not None]
-        self._files.fetch(*existing)
-        self._report_files.update(existing)
+    def write_output(self, name: str, content: bytes) -> str:
+        """Write a file for the user to read, and return its path or address. See `bench.store.own_files`."""
+        write_outputs(self._files, {name: content})
+        return self._files.address(name)
 
     def upload_report(self, page: Path) -> str:
-        """Upload a report page and the new files in its folder, and return the page's path or URL."""
-        if not page.is_relative_to(self.path):
+        """Upload a report that belongs in object storage, and return the page's path or URL."""
+        if not self.is_remote or page.parent != self.remote_report.path:
             return str(page)
-        try:
-            for name in sorted(self._report_files):
-                if not path_exists(self.path / name):
-                    self._files.remove(name)
-        except StoreError as error:
-            log_message(f"warning: outdated files of the earlier report remain. {error}")
-        files = [path for path in list_files_below(page.parent) if path != page]
-        for name in [path.relative_to(self.path).as_posix() for path in (*files, page)]:
-            self._files.upload(name)
-        return self._files.address(name)
+        self.remote_report.upload(page.name)
+        return self._files.address(f"report/{page.name}")
 
     # -- the run ---------------------------------------------------------------------------------------------------
 
@@ -172,6 +166,9 @@ class Store:
             except CorruptFileError as error:
                 damage = (str(error),)
         planned = change(stored)
+        if stored is None and self._holds_foreign_info():
+            warn_of_renames({"run.json": set_aside_stored(self._files, "run.json")})
+            damage = ()
         make_folders(self.path, "starts", *(f"cells/{method}" for method in planned.methods))
         remove_leftovers(self.path)
         self.first_chunks.finish_pending()
@@ -192,6 +189,11 @@ class Store:
         self._files.update("run.json", rewrite)
         vars(self).pop("relocation", None)  # The move is stored, and must not apply to new records.
         return damage
+
+    def _holds_foreign_info(self) -> bool:
+        """Return whether run.json is another program's, because it is invalid in a folder that never held a run."""
+        is_unused = is_taken(self.path / "run.json") and not self._files.list_names("cells/")
+        return is_unused and not (self.exists() and self.info_or_none())  # Another command may have just started.
 
     def _redact_earlier_records(self) -> None:
         """Remove the secrets of an earlier release's run.json from the records, while that file still names them."""

@@ -11,12 +11,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pandas as pd
 
 from bench._system.urls import require_local_output
 from bench.config.provenance import installed_version
 from bench.errors import StoreError
+from bench.store.folder import Folder
+from bench.store.own_files import write_outputs
 from bench.validation.cuts import summarize_cuts
 from bench.validation.figures import save_severity_figures
 from bench.validation.flow_error import summarize_flow_errors
@@ -41,7 +44,7 @@ def run_validation(
     """Validate the metrics and write the pages, the figures and `numbers.json`.
 
     Args:
-        out: The output directory. It is created if necessary.
+        out: The output directory. It is created if necessary. The user's files that are in the way are renamed.
         counts: The sample sizes. The default is `FULL`.
         say: Called with a message before each stage.
         workers: The number of processes, or 0 for one per core.
@@ -69,7 +72,10 @@ def run_validation(
         cuts=summarize_cuts(measure("cuts and pans", list_cut_tasks(counts))),
         changes=summarize_invariance(measure("harmless changes", list_invariance_tasks(counts))),
     )
-    save_severity_figures(sweep, tables.answers, out)
-    write_pages(tables, out, quick=counts.scenes < FULL.scenes)
+    with TemporaryDirectory() as name:
+        scratch = Path(name)
+        save_severity_figures(sweep, tables.answers, scratch)
+        write_pages(tables, scratch, quick=counts.scenes < FULL.scenes)
+        write_outputs(Folder(out), {path.name: path.read_bytes() for path in scratch.iterdir()})
     versions = {name: installed_version(name) or "missing" for name in RECORDED_PACKAGES}
     return ValidationResults(counts, (), tables.flow, tables.cuts, tables.answers, tables.changes, versions)

@@ -196,6 +196,36 @@ def test_a_second_report_downloads_no_video_and_removes_only_its_own_files(serve
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
+def test_a_report_keeps_the_users_objects_even_if_its_upload_fails(server, bench):
+    def read_report():
+        server.files.invalidate_cache()
+        paths = server.files.find(f"{server.url}/report")
+        return {path.partition("/report/")[2]: server.files.cat_file(path) for path in paths}
+
+    bench(format_run(server))
+    bench(f"report {server.url}")
+    clean = read_report()
+    own = {"table1.tex": b"edited", "table1.saved-1.tex": b"earlier", "tables.xlsx": b"mine", "notes.txt": b"notes"}
+    for name, content in own.items():
+        server.files.pipe_file(f"{server.url}/report/{name}", content)
+    server.before = lambda method, path, _: "AccessDenied" if method == "PUT" and "/table1.md" in path else None
+    assert "/run/report is incomplete" in bench(f"report {server.url} --methods pan --xlsx", code=4)
+    server.before = lambda *_: None
+    server.requests.clear()
+    bench(f"report {server.url} --xlsx")
+    assert not [path for method, path in server.requests if method == "PUT" and path.endswith("notes.txt")]
+    assert "warning" not in bench(f"report {server.url}")
+    after = read_report()
+    assert {name: after[name] for name in after.keys() - clean.keys()} == {
+        "table1.saved-1.tex": b"earlier",
+        "table1.saved-2.tex": b"edited",
+        "tables.saved-1.xlsx": b"mine",
+        "notes.txt": b"notes",
+    }
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("num_prompts", [2, pytest.param(50, marks=pytest.mark.by_hand)])
 def test_resuming_takes_one_request_per_record_and_first_chunk(server, bench, num_prompts):
     sections = " ".join(f"--set methods.{name}.class=still" for name in "abcdefghi")

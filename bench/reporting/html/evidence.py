@@ -24,6 +24,7 @@ from bench.reporting.html.previews import (
     compute_preview_size,
     decode_scored_frames,
     draw_strip,
+    find_earlier_preview,
     warn_of_missing,
     write_in_parallel,
 )
@@ -60,7 +61,9 @@ def write_evidence(
     sources = report.with_whole_videos.results.sources
     videos = list_failed_videos(report)
     viewable = sources.viewable_keys
-    available = [video for video in videos if video.record.key in viewable or _find_stored_report(sources, video)]
+    available = [
+        video for video in videos if video.record.key in viewable or _find_stored_report(sources, video, folder)
+    ]
     selected = available if every else limit_evidence(available)
     evidence = {video.record.key: plan_evidence(video) for video in selected}
     jobs = {}  # Identical videos share their files, which must have only one writer.
@@ -74,18 +77,17 @@ def write_evidence(
     return written, list(errors.values())
 
 
-def _find_stored_report(sources: Sources, video: FailedVideo) -> Path | None:
+def _find_stored_report(sources: Sources, video: FailedVideo, folder: ReportFolder) -> Path | None:
     """Return the report folder of the video's own run or bundle, if it has the evidence."""
     store, _ = sources.places[video.record.key]
     report = store.path / "report"
     evidence = plan_evidence(video)
-    paths = (report / evidence.clip, report / evidence.image)
-    return report if all(path.is_file() and not path.is_symlink() for path in paths) else None
+    return report if all(folder.can_reuse(report, name) for name in (evidence.clip, evidence.image)) else None
 
 
 def _write_files(sources: Sources, video: FailedVideo, folder: ReportFolder) -> None:
     evidence = plan_evidence(video)
-    stored_report = _find_stored_report(sources, video)
+    stored_report = _find_stored_report(sources, video, folder)
     if stored_report is not None:
         for name in (evidence.clip, evidence.image):
             with folder.replacing(name) as temporary:
@@ -93,7 +95,8 @@ def _write_files(sources: Sources, video: FailedVideo, folder: ReportFolder) -> 
         return
     record = video.record
     stills: dict[int, Frames] = {}
-    frames = collect_thumbnails(_decode(sources, record, video.clip.stop), evidence.stills, stills, STILL_HEIGHT)
+    decoded = _decode(sources, record, video.clip.stop, folder)
+    frames = collect_thumbnails(decoded, evidence.stills, stills, STILL_HEIGHT)
     try:
         with folder.replacing(evidence.clip) as clip, folder.replacing(evidence.image) as image:
             size = compute_preview_size(record.height, record.width)
@@ -105,10 +108,10 @@ def _write_files(sources: Sources, video: FailedVideo, folder: ReportFolder) -> 
         raise StoreError(f"{evidence.clip}: cannot create this clip ({cause}). The page omits it.") from cause
 
 
-def _decode(sources: Sources, record: Record, num_frames: int) -> Iterator[VideoFrame]:
+def _decode(sources: Sources, record: Record, num_frames: int, folder: ReportFolder) -> Iterator[VideoFrame]:
     """Yield the first frames of a video, or of its preview if the video is gone, as in a bundle."""
     store, stored = sources.places[record.key]
-    preview = sources.preview(record)
+    preview = find_earlier_preview(sources, record, folder)
     if preview is not None and not store.has_video_file(stored):
         return decode_plain_video(preview, num_frames)
     return decode_scored_frames(sources, replace(record, num_frames=num_frames))

@@ -189,9 +189,17 @@ def _is_from_bundle(record: Record) -> bool:
     return bool(record.source) and not parse_stored_path(record.source).is_absolute()
 
 
+def find_earlier_preview(sources: Sources, record: Record, folder: ReportFolder) -> Path | None:
+    """Return the preview in the video's own results folder or bundle, unless someone has changed it."""
+    path = sources.preview(record)
+    if path is None or not folder.can_reuse(path.parents[1], f"videos/{path.name}"):
+        return None
+    return path
+
+
 def _write_preview(sources: Sources, record: Record, preview: Preview, folder: ReportFolder) -> None:
     """Write a video's preview and filmstrip. An existing preview from another folder or a bundle is copied."""
-    existing = sources.preview(record)
+    existing = find_earlier_preview(sources, record, folder)
     indices = choose_strip_frames(record.num_frames)
     thumbnails: dict[int, Frames] = {}
     try:

@@ -23,7 +23,7 @@ from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_own_metrics, list_table_1_paragraphs
 from bench.store.cell import Cell
 from bench.store.cell_names import get_key
-from bench.store.files import write_text
+from bench.store.files import encode_text
 from bench.store.records import Record
 from bench.store.store import Store
 from metrics.api import MetricInfo
@@ -82,8 +82,8 @@ def print_score_summary(
     if len(records) > SCREEN_VIDEOS or not screen.details:
         remarks += scores_table.list_failed_videos(records, columns)
     if len(records) > SCREEN_VIDEOS:
-        write_text(store.path / VIDEO_TABLE, scores_table.format_video_table(records, columns) + "\n")
-        remarks.append(f"Scores of each video: {store.upload(VIDEO_TABLE)}")
+        video_table = encode_text(scores_table.format_video_table(records, columns) + "\n")
+        remarks.append(f"Scores of each video: {store.write_output(VIDEO_TABLE, video_table)}")
     stored = list(store.records_without_series())
     remarks.append(advise_on_formats(stored, str(store), is_cut=bool(find_common_lengths(stored))))
     if screen.details:

@@ -121,12 +121,12 @@ def test_judge_reads_the_answers_and_keeps_the_options_of_the_report(store, caps
     ]
     Path("judged.json").write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": answers}))
 
-    options = (page.parent / FILE_LIST).read_text()
+    options = json.loads((page.parent / FILE_LIST).read_text()) | {"sha256": None}
     assert call("judge", "review.json", "judged.json", "--run", "secret", *(["--report", out] if out else [])) == 0
     output = capsys.readouterr().out
     assert "Ours: +" in output
     assert "2 prompts, 1 reviewer" in output
-    assert (page.parent / FILE_LIST).read_text() == options
+    assert json.loads((page.parent / FILE_LIST).read_text()) | {"sha256": None} == options
     assert "Our study" in page.read_text()
     assert re.search(r"Ours .* 4\.00 & 2/2", (page.parent / "paper-table.tex").read_text())
     assert re.search(r"Walrus .* 6\.00 & 2/2", (page.parent / "paper-table.tex").read_text())

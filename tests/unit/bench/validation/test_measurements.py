@@ -220,7 +220,10 @@ def test_validate_measures_a_metric_and_writes_its_card(workdir, run_command, mo
     monkeypatch.setattr(tasks, "find_flow_estimators", lambda: {"dis": ""})
     monkeypatch.setattr(tasks, "PAN_SPEEDS", (2.0,))
     assert "--quick" in run_command("validate --help").out
+    (workdir / "cards").mkdir()
+    (workdir / "cards/README.md").write_text("mine")
     run_command("validate --quick --out cards")
+    assert (workdir / "cards/README.saved-1.md").read_text() == "mine"
     numbers = json.loads((workdir / "cards/numbers.json").read_text())
     verdicts = {row["fault"]: row["verdict"] for row in numbers["answers"]}
     assert verdicts["freeze"] == "blind" != verdicts["cut"]
