@@ -224,9 +224,11 @@ def choose_line_style(report: Report, method: str) -> LineStyle:
 def choose_panel_style(report: Report, method: str) -> LineStyle:
     """Return the style of a model's line in a panel of its own, where the other models are gray."""
     style: LineStyle = {"color": COLORS[0], "linewidth": 1.1, "marker": "o", "markersize": 2.5, "markeredgewidth": 0}
-    if _find_fixed_styles(report):  # One color for all panels would be that of the first published model.
-        own_style = choose_line_style(report, method)
-        style |= {"color": own_style["color"], "linestyle": own_style["linestyle"]}
+    fixed = _find_fixed_styles(report)
+    if fixed:  # One color for all panels would be that of the first published model.
+        style["color"], _ = get_method_style(report, method)
+    if method in fixed:
+        style["linestyle"] = choose_line_style(report, method)["linestyle"]
     return style | HIGHLIGHT_STYLE if method == report.highlight else style
 
 

@@ -79,10 +79,6 @@ class Table1Layout:
         """MAWE with each of its formulas, SCuts and CLIP."""
         return self.table.paper_columns
 
-    def explain_marks(self, marks: Mapping[str, str]) -> str:
-        """Return the sentence on the best and second-best means, given the template that sets each mark."""
-        return explain_marks(self.rows, self.columns, best=marks["best"], second=marks["second"])
-
 
 def build_table_1_files(table: Table1, report: Report) -> dict[str, str]:
     """Return the contents of `mawe-scuts-clip.tex`, `.md` and `.csv`, by file name."""
@@ -140,6 +136,7 @@ def _format_latex(layout: Table1Layout) -> str:
     groups = [
         (heading, [_format_latex_row(row, layout.columns) for row in rows]) for heading, rows in layout.groups.items()
     ]
+    marks = explain_marks(layout.rows, layout.columns, best=LATEX_MARKS["best"], second=LATEX_MARKS["second"])
     source = TexTable(
         caption=" ".join(escape_sentences(layout.caption, "", ())),
         headers=["\n".join(filter(None, split_header(layout.table, column))) for column in layout.columns],
@@ -147,7 +144,7 @@ def _format_latex(layout: Table1Layout) -> str:
         notes=_list_latex_comments(layout),
         label=TABLE_1_FILE.removesuffix(".tex"),
         is_plain=True,
-        legend=" ".join(escape_sentences(layout.caveats, layout.explain_marks(LATEX_MARKS), layout.signs)),
+        legend=" ".join(escape_sentences(layout.caveats, marks, layout.signs)),
     )
     return render_tex_tables([source])
 
@@ -169,9 +166,13 @@ def _list_latex_comments(layout: Table1Layout) -> list[str]:
 
 
 def _format_markdown(layout: Table1Layout) -> str:
+    best, second = MARKDOWN_MARKS["best"], MARKDOWN_MARKS["second"]
+    marks = explain_marks(layout.rows, layout.columns, best=best, second=second, brief=True)
+    if marks and any(row.is_below_rule for row in layout.rows):  # A Markdown table has no divider.
+        marks += " The rows below a heading do not compete."
     return load_markdown_template(f"{TABLE_1_MARKDOWN_FILE}.j2").render(
         layout=layout,
-        marks=Markdown(layout.explain_marks(MARKDOWN_MARKS)),
+        marks=Markdown(marks),
         format_name=format_table_1_name,
         format_mean=_format_markdown_mean,
     )

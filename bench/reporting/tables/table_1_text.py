@@ -7,6 +7,7 @@ from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.metric_names import MAWE
 from bench.analysis.ranking.marks import sort_rows
 from bench.analysis.scorecard.card import Scorecard
+from bench.analysis.sentences.unfinished import qualify_if_unfinished
 from bench.reporting.tables.formatting import format_header, format_score
 from metrics.api import MetricInfo
 
@@ -42,5 +43,8 @@ def add_table_1_answer(report: Report) -> Scorecard:
     scorecard, table = report.scorecard, report.table_1
     if table is None:
         return scorecard
-    sentences = [scorecard.verdict or table.answer, table.baseline_note, _list_other_formula(table)]
+    answer = (
+        qualify_if_unfinished(scorecard.verdict, report.rows, report.results) if scorecard.verdict else table.answer
+    )
+    sentences = [answer, table.baseline_note, _list_other_formula(table)]
     return replace(scorecard, verdict="\n".join(filter(None, sentences)))
