@@ -17,7 +17,7 @@ def identify(settings, hashes, folders=()):
     return identify_local_weights("subject_consistency_long", score)
 
 
-@pytest.mark.parametrize("parent", ["~/.cache", "/data", "../shared", "weights"])
+@pytest.mark.parametrize("parent", ["~/.cache", "/data", "../project", "weights"])
 @pytest.mark.parametrize("location", ["dino", "dino/", "dino/model.safetensors"])
 @pytest.mark.parametrize(("digest", "expected"), [(OTHER, {"weights": f"sha256:{OTHER}"}), (PUBLISHED, {})])
 def test_weights_are_identified_wherever_they_are(parent, location, digest, expected):
