@@ -75,8 +75,8 @@ def warn_of_renames(renames: Mapping[str, str]) -> None:
     if renames:
         pairs = escape_text(", ".join(f"{old} to {new}" for old, new in sorted(renames.items())))
         log_message(
-            f"warning: renamed in the output folder: {pairs}. A file that is in the way is kept if it was edited, or "
-            "if longvideo-bench has no record of writing it."
+            "warning: the output folder had files in the way that were edited, or are not recorded as earlier output. "
+            f"They were renamed: {pairs}"
         )
 
 
