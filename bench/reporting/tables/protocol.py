@@ -16,6 +16,7 @@ from bench._system.containers import group_by
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.lengths import merge_sentences
 from bench.analysis.leaderboard.protocol_answer import choose_protocol_title, describe_protocol, write_protocol_answer
+from bench.analysis.leaderboard.protocol_coverage import describe_missing_videos
 from bench.analysis.leaderboard.protocol_suites import describe_other_suite
 from bench.analysis.leaderboard.protocol_table import MEASURED, ProtocolRow, ProtocolTable
 from bench.analysis.leaderboard.protocol_values import expand_column
@@ -67,7 +68,7 @@ class Line(NamedTuple):
     @property
     def name(self) -> str:
         """The model's title, with its number of videos if it lacks some, and with its sign."""
-        return f"{add_count_label(self.row.title, self.row.count_label)} {self.sign}".rstrip()
+        return f"{add_count_label(self.row.title, self.row.count.label)} {self.sign}".rstrip()
 
     @property
     def source(self) -> str:
@@ -262,20 +263,7 @@ def _list_legend(table: ProtocolTable, longest: ProtocolTable, marks_imports: bo
 
 
 def _describe_fewer_videos(table: ProtocolTable) -> Iterator[str]:
-    """Yield a sentence for each model whose means cover fewer videos than those of another model."""
-    largest: dict[str, int] = {}
-    for row in table.rows:
-        for name in row.columns.keys() & table.columns.keys():
-            largest[name] = max(largest.get(name, 0), row.columns[name].num_videos)
-    for row in table.rows:
-        counts = {name: values.num_videos for name, values in row.columns.items() if name in largest}
-        fewer = [name for name, count in counts.items() if 0 < count < largest[name]]
-        clauses = []
-        for (count, most), names in group_by(fewer, lambda name: (counts[name], largest[name])).items():  # noqa: B023
-            columns = join_words([table.columns[name].title for name in names])
-            clauses.append(f"{count} of {most} videos" + (f" in {columns}" if len(names) < len(counts) else ""))
-        if clauses:
-            yield f"{row.title} has only {join_words(clauses)}."
+    return describe_missing_videos([(row.title, row.count, row.columns) for row in table.rows], table.columns)
 
 
 def _describe_mixed_suites(table: ProtocolTable) -> Iterator[str]:

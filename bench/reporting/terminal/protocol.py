@@ -107,8 +107,8 @@ def format_protocol_text(layout: ProtocolLayout, screen: Screen = PIPE) -> str:
 
 def _list_remarks(layout: ProtocolLayout, line: Line) -> Iterator[str]:
     """Yield a row's label and marks in words."""
-    if line.row.count_label:
-        yield line.row.count_label
+    if line.row.count.label:
+        yield line.row.count.label
     cells = [(layout.table.columns[name].title, cell) for name, cell in line.cells.items()]
     for mark, words in (("best", "best"), ("second", "second-best")):
         if titles := [title for title, cell in cells if cell.mark == mark]:

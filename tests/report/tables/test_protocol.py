@@ -114,6 +114,21 @@ def test_the_screen_leads_with_the_measured_rows_and_the_scorecard_follows(tmp_p
     assert "time to failure" not in text
 
 
+@pytest.mark.parametrize("screen", [Screen(), Screen(width=200, details=True)], ids=["pipe", "details"])
+def test_the_details_have_the_table_once_with_all_its_columns(tmp_path, screen):
+    report = build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.01}, "moviegen-128"))
+    text = format_summary(report, screen)
+    lines = [re.split(r"  +", line) for line in text.splitlines()]
+    (header,) = (cells for cells in lines if "Subject ↑" in cells)
+    assert header == ["model", *lay_out_protocol(report).headers.values(), "source"]
+    ours = dict(zip(header, next(cells for cells in lines if cells[0] == "Ours" and "imported" in cells), strict=False))
+    mark = "*" if screen.width else ""
+    assert ours["Quality ↑"] == f"{report.protocol.rows[1].values['quality']:.2f}{mark}"
+    assert ("best Subject, " in text) == (screen.width is None)
+    assert text.count("were computed with VBench-Long") == text.count("Ours leads in Quality") == 1
+    assert not re.search("‡|measured results", text)
+
+
 @pytest.mark.slow
 def test_the_page_leads_with_the_measured_rows(tmp_path):
     store = write_protocol_run(tmp_path / "a", PAIR, published=PUBLISHED)
@@ -230,6 +245,29 @@ def test_an_imported_table_needs_no_editing(tmp_path):
     assert "{[}$-$0." in printed
     assert not re.search(r"multicolumn|underline|dagger|easured|--metrics|-0\.", printed)
     assert "comparable" not in tex + format_protocol_markdown(lay_out_protocol(report)) + format_summary(report)
+
+
+def test_a_column_in_which_all_models_are_equal_has_no_mark(tmp_path):
+    layout = lay_out_protocol(build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.01})))
+    assert [line.cells["dynamic_degree"] for line in layout.measured] == [("50.00", "", "")] * 2
+    assert [line.cells["quality"].mark for line in layout.measured] == ["", "best"]
+
+
+def test_every_form_bounds_a_small_p_value(tmp_path):
+    scores = {"base": draw_scores(0, num_prompts=20), "ours": draw_scores(1, shift=0.1, num_prompts=20)}
+    report = build_report(write_protocol_run(tmp_path / "a", scores))
+    assert "(20 prompts, p < 0.0001)" in build_protocol_lead(report).answer
+    assert re.search(r"p \S*(<|textless)\S* 0\.0001", format_latex(report))
+
+
+def test_a_significant_test_without_a_winner_says_why(tmp_path):
+    """`ours` has the best mean only because it lacks the hard prompts."""
+    easy = np.linspace(0.7, 0.8, 10)
+    base = np.concatenate([easy + 0.01, [0.1, 0.1]])
+    scores = {"base": {"look": base, "move": base}, "ours": {"look": easy, "move": easy}}
+    answer = build_protocol_lead(build_report(write_protocol_run(tmp_path / "a", scores))).answer
+    assert answer.startswith("No clear winner in Total: Ours has -1.00")
+    assert "p = 0.002). Ours has the best mean, but Base is significantly better on shared videos." in answer
 
 
 def test_three_models_have_a_second_best_and_sort_by_their_total(tmp_path):
