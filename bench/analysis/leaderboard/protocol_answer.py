@@ -94,20 +94,26 @@ def choose_protocol_title(report: Report) -> str:
 
 
 def describe_protocol(report: Report) -> str:
-    """Return the title of a report's protocol, with the number of prompts and the length if these are known."""
+    """Return the title of a report's protocol, with the number of prompts and the length if all blocks share them."""
     title = choose_protocol_title(report)
-    *shorter, longest = report.protocol_reports
-    results = longest.with_whole_videos.results
+    blocks = report.protocol_reports
+    scope, *others = {_describe_block(block, with_length=len(blocks) == 1) for block in blocks}
+    return f"{title} ({scope})" if scope and not others else title
+
+
+def _describe_block(block: Report, *, with_length: bool) -> str:
+    """Return a phrase such as "8 prompts with 5 samples each, 30 s", or "" if the prompts are not known."""
+    results = block.with_whole_videos.results
     records = [record for record in results.records if record.status == "ok"]
     has_names = any(record.num_frames or record.prompt.text for record in records)
-    if not has_names or _shares_no_prompt(longest) or _has_unscored_videos(longest):
-        return title
+    if not has_names or _shares_no_prompt(block) or _has_unscored_videos(block):
+        return ""
     prompts = describe_prompt_count(results)
-    scope = prompts if shorter else describe_scope(results)
+    scope = describe_scope(results) if with_length else prompts
     num_samples = set(Counter((record.method, record.prompt_key) for record in records).values())
     if len(num_samples) == 1 and max(num_samples) > 1:
         scope = scope.replace(prompts, f"{prompts} with {max(num_samples)} samples each")
-    return f"{title} ({scope})"
+    return scope
 
 
 def _shares_no_prompt(report: Report) -> bool:

@@ -240,9 +240,10 @@ def _list_legend(table: ProtocolTable, longest: ProtocolTable, marks_imports: bo
     yield from _describe_mixed_suites(table)
 
     lost = set()
-    longest_rows = {row.method: row for row in longest.rows}
-    for row in table.rows:
-        lost |= longest_rows[row.method].columns.keys() - row.columns.keys()
+    if table.has_videos:  # Otherwise each length has its own files, and nothing was shortened.
+        longest_rows = {row.method: row for row in longest.rows}
+        for row in table.rows:
+            lost |= longest_rows[row.method].columns.keys() - row.columns.keys()
     if lost_titles := [column.title for name, column in longest.columns.items() if name in lost]:
         yield f"A dash in {join_words(lost_titles)}: the scores cover whole videos, and cannot be shortened."
 

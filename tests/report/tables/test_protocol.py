@@ -316,6 +316,20 @@ def test_each_length_may_have_its_own_folder(tmp_path):
     assert not re.search("shortened|beginning|cannot be compared|no row", format_latex(report))
 
 
+@pytest.mark.parametrize(("num_prompts", "title"), [(8, "VBench-Long (8 prompts)."), (7, "VBench-Long.")])
+def test_the_files_of_each_length_may_have_other_models_columns_and_prompts(workdir, run_command, num_prompts, title):
+    for model in ("base", "short"):
+        write_long_files(f"eval/4s/{model}", NAMES[:num_prompts], without=["temporal_flickering"])
+    for model in ("base", "ours"):
+        write_long_files(f"eval/8s/{model}", num_clips=4)
+    output = run_command("report --profile vbench-long-quality eval/{seconds}s/* --seconds 4,8 --out paper")
+    tex = Path("paper/protocol.tex").read_text(encoding="utf-8")
+    assert rf"\caption{{{title} " in tex
+    assert "shortened" not in output.text + tex
+    assert ">3 models" in Path("paper/index.html").read_text(encoding="utf-8")
+    assert re.findall(r"(?m)^(\d s: \w+)  ", output.out) == ["4 s: base", "4 s: short", "8 s: base", "8 s: ours"]
+
+
 def test_a_length_without_any_value_gets_a_note_instead_of_a_block(tmp_path):
     report = build_lengths([import_run(tmp_path / "a", {"base": 0, "ours": 0.01}, num_frames=48)], 3, 6)
     tex = format_latex(report)

@@ -14,8 +14,8 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.protocol_table import ProtocolTable
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.protocols.deviations import _all_video_deviations, _setting_deviations, _video_deviations
-from bench.analysis.protocols.imports import save_results
 from bench.analysis.protocols.result_files import load_results
+from bench.analysis.protocols.saved_imports import save_results
 from bench.analysis.records.sources import gather
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
@@ -329,15 +329,15 @@ def test_out_of_range_results_are_rejected_by_name(tmp_path: Path) -> None:
     off = vbench_results(tmp_path / "x.json", {"color": 0.5, "overall_consistency": 320.0})
     with pytest.raises(ConfigError, match="overall_consistency of ours is 320, but must be between 0 and 1"):
         gather([store], imports=[f"ours={off}"])
-    save_results(str(off), store.path)  # as earlier releases did
+    save_results("", off, store.path)  # as earlier releases did
     assert any("is 320" in note for note in gather([store]).notes)
 
 
 def test_saved_imports_appear_in_later_reports(tmp_path: Path) -> None:
     store = write_scored_run(tmp_path / "a")
-    save_results(str(vbench_results(tmp_path / "x.json", {"color": 0.5})), store.path)
+    save_results("", vbench_results(tmp_path / "x.json", {"color": 0.5}), store.path)
     assert "color" in gather([store]).records[0].scores
-    save_results(str(vbench_results(tmp_path / "y.json", {"scene": 0.5}, "other")), store.path)
+    save_results("", vbench_results(tmp_path / "y.json", {"scene": 0.5}, "other"), store.path)
     assert any("Imported results are not shown" in note for note in gather([store]).notes)
 
 
