@@ -318,7 +318,7 @@ def report(
 
     Args:
         runs: Results folders, s3:// addresses or bundles, which are combined in one table. Defaults to the latest
-            folder under results/.
+            folder under results/. With `profile`, folders with one model's result files each, or patterns of them.
         out: The output directory; required for several runs, a bundle or `profile`. Defaults to `report/` in the
             results folder.
         methods: The models to show, in order, each as "NAME" or "NAME=TITLE". Defaults to all.
@@ -336,15 +336,16 @@ def report(
         frames: Compare only this many frames from the start, using the stored series. If the frame rates differ,
             every video keeps the duration that these frames have at the highest rate. With several lengths, the
             protocol's table and `paper-table.tex` get a block for each, and all other outputs describe the longest.
-        seconds: The same in seconds, such as `[30, 60, 120]`.
+        seconds: The same in seconds, such as `[30, 60, 120]`. With `profile`, `{seconds}` in each path stands for the
+            length.
         title: The heading of the page. Defaults to the name of the results folder.
         highlight: A model to emphasize in the figures.
         filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
             prompts, for other people to judge. Without it, only the report's page offers these studies.
         all_runs: Whether to include the videos of earlier commands, which have other prompts, seeds or settings.
-        profile: Build this protocol's table from `imports` alone, without videos or a results folder.
-        names: With `profile`, the pattern of the videos' file names. See `score`.
+        profile: Build this protocol's table from the result files in `runs` and `imports` alone, without videos.
+        names: With `profile`, the pattern of the videos' file names, as in `score`. `{model}` may also be a folder.
 
     Raises:
         BenchError: A run cannot be read, a model is unknown, or the report cannot be written.

@@ -35,7 +35,7 @@ def _parse_lengths(
         "report",
         "report results/scores",
         "report results/ours results/baselines --out comparison",
-        "report --profile vbench-long-quality --import base=eval/base --import ours=eval/ours --out paper",
+        "report --profile vbench-long-quality eval/* --out tables",
         "report results/scores --metrics time_to_failure,scuts --highlight ours --filmstrip 'red balloon'",
     ],
 )
@@ -50,13 +50,15 @@ def _parse_lengths(
     "--profile",
     default="",
     metavar="NAME",
-    help="Build this protocol's table from the files of --import alone, without videos or a results folder.",
+    help="Build this protocol's table from result files alone. Each of RUNS is then a folder with one model's files, "
+    "and --import adds further models.",
 )
 @click.option(
     "--names",
     default="",
     metavar="PATTERN",
-    help="With --profile: how the videos' file names identify prompts and samples, as in `score`. Default: detected.",
+    help="With --profile: how the videos' file names identify prompts and samples, as in `score`. {model} splits the "
+    "files into models, and may also stand for a folder, as in '{model}/{prompt}-{seed}'. Default: detected.",
 )
 @click.option(
     "--methods", default="", metavar="A,B=TITLE", help="Models to show, in order, with optional titles. Default: all."
@@ -92,7 +94,8 @@ def _parse_lengths(
     "--seconds",
     callback=partial(_parse_lengths, click.FloatRange(min=0, min_open=True)),
     metavar="S,...",
-    help="The same in seconds, such as 30,60,120. Use this instead of --frames if the frame rates differ.",
+    help="The same in seconds, such as 30,60,120. Use this instead of --frames if the frame rates differ. With "
+    "--profile, {seconds} in each path stands for the length, as in 'eval/{seconds}s/*'.",
 )
 @click.option(
     "--all-runs",

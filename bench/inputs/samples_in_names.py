@@ -3,6 +3,7 @@
 - If a model's names differ only in their numbers and have no spaces, a number counts the prompts, and the next one
   counts the samples. A label such as `seed` or `rank` has the same meaning as in `score`.
 - Otherwise, a name is a prompt, with the sample after a hyphen or an underscore, as in VBench's `PROMPT-0`.
+- VBench scores every video in a folder, so a few stray names may have another form. They are read by themselves.
 
 Example:
     >>> read_samples("ours", ["rank1-3-0_ema", "rank0-4-1_ema"])
@@ -20,7 +21,7 @@ from bench._system.console import escape_text
 from bench._system.containers import group_by
 from bench.errors import ConfigError
 from bench.inputs.file_names import PROMPT_LABELS, tokenize_name
-from bench.inputs.pairing.by_pattern import check_pattern, read_fields
+from bench.inputs.pairing.by_pattern import check_pattern, fits_pattern, read_fields
 from bench.inputs.pairing.numbers import (
     GENERIC_WORDS,
     JOB_LABELS,
@@ -38,11 +39,14 @@ LABELED_SAMPLE = re.compile(
 )
 """The `_seed42` in a name, or a folder such as `sample_1`."""
 
+_FINAL_LABEL = re.compile(rf"{LABELED_SAMPLE.pattern}(?=/|$)", re.IGNORECASE)
+"""A labeled sample that ends a name or a folder, unlike the `_take_2` in `they_take_2_steps`."""
+
 _LEADING_NUMBERS = re.compile(rf"^(?:(?:{'|'.join(sorted(JOB_LABELS))})?\d+[-_]+)+", re.IGNORECASE)
 """The `rank0-017_` before a prompt. It may count the videos instead of the prompts."""
 
-_TRAILING_NUMBERS = re.compile(r"[-_]+(?P<number>\d+)(?:[-_][a-zA-Z]*\d*){0,3}$")
-"""The `-0` or `-0_ema` after a prompt."""
+_TRAILING_NUMBER = re.compile(r"(?<![-_])(?=(?P<separator>[-_]+)(?P<number>\d+)(?P<suffix>(?:[-_][a-zA-Z]*\d*){0,3})$)")
+"""The position of a `-0` or `-0_ema` at the end of a name. A name may have several."""
 
 
 class Sample(NamedTuple):
@@ -52,38 +56,93 @@ class Sample(NamedTuple):
     seed: int
 
 
+class NameReading(NamedTuple):
+    """The prompt in a name, the seed that it states or "", and whether its form differs from that of most names."""
+
+    prompt: str
+    seed: str
+    is_stray: bool = False
+
+
 def read_samples(model: str, names: Sequence[str], pattern: str = "") -> list[Sample]:
-    """Return the sample of each of a model's videos. Samples without distinct seeds are counted in the given order.
+    """Return the sample of each of a model's videos. See `read_names` and `number_samples`."""
+    return number_samples(read_names(model, names, pattern))
+
+
+def read_names(model: str, names: Sequence[str], pattern: str = "") -> list[NameReading]:
+    """Read the names of a model's videos.
 
     Args:
         model: The model's title.
-        names: The names without extensions, in natural order. They start with subfolders if these tell samples apart.
+        names: The distinct names without extensions, in natural order. They start with subfolders if these tell samples
+            apart.
         pattern: The value of `--names`, or "".
 
     Raises:
-        ConfigError: The pattern does not fit, or the names can be read in two ways.
+        ConfigError: The pattern does not fit most names, or the names can be read in two ways.
     """
     if pattern == "*":
-        prompts, seeds = [str(number) for number in range(len(names))], [""] * len(names)
-    elif pattern:
+        return [NameReading(str(number), "") for number in range(len(names))]
+    if not names:
+        return []
+    if pattern:
         check_pattern(pattern)
-        fields = [read_fields(name, pattern) for name in names]
-        prompts = [_read_prompt_field(values) for values in fields]
-        seeds = [values.get("seed", "") for values in fields]
-    elif _are_numbered(model, names):
-        prompts, seeds = _read_numbers(model, names)
+        fields = {name: read_fields(name, pattern) for name in select_fitting(names, pattern)}
+        readings = {name: NameReading(_read_prompt_field(own), own.get("seed", "")) for name, own in fields.items()}
     else:
-        prompts, seeds = _read_texts(names)
+        readings = _detect_form(model, names)
+    if strays := [name for name in names if name not in readings]:
+        readings |= {name: reading._replace(is_stray=True) for name, reading in _read_texts(strays).items()}
+    return [readings[name] for name in names]
 
-    stated = [Sample(prompt, int(seed)) for prompt, seed in zip(prompts, seeds, strict=True) if seed]
-    if len(set(stated)) == len(names) and all(sample.seed <= LARGEST_SEED for sample in stated):
-        return stated
-    counts: Counter[str] = Counter()
-    samples = []
-    for prompt in prompts:
-        samples.append(Sample(prompt, counts[prompt]))
-        counts[prompt] += 1
-    return samples
+
+def select_fitting(names: Sequence[str], pattern: str) -> list[str]:
+    """Return the names that a pattern fits. Raise ConfigError unless these are most of the names."""
+    misfits = {name: None for name in names if not fits_pattern(name, pattern)}
+    if misfits and 2 * len(misfits) >= len(names):
+        read_fields(next(iter(misfits)), pattern)  # This raises the error that `score` gives.
+    return [name for name in names if name not in misfits]
+
+
+def number_samples(readings: Sequence[NameReading]) -> list[Sample]:
+    """Return a distinct sample for each name. A prompt's samples are counted unless they state distinct seeds.
+
+    Stray names come last, so they take no seed from another name.
+    """
+    seeds: dict[int, int] = {}
+    for positions in group_by(range(len(readings)), lambda position: readings[position].prompt).values():
+        ordered = sorted(positions, key=lambda position: readings[position].is_stray)
+        regular = [position for position in ordered if not readings[position].is_stray] or ordered
+        stated = [int(readings[position].seed) for position in regular if readings[position].seed]
+        if len(set(stated)) < len(regular) or max(stated) + len(ordered) - len(regular) > LARGEST_SEED:
+            stated = list(range(len(regular)))
+        further = range(max(stated) + 1, max(stated) + 1 + len(ordered) - len(regular))
+        seeds.update(zip(ordered, (*stated, *further), strict=True))
+    return [Sample(reading.prompt, seeds[position]) for position, reading in enumerate(readings)]
+
+
+def _is_most(count: int, total: int) -> bool:
+    return 3 * count > 2 * total
+
+
+def _detect_form(model: str, names: Sequence[str]) -> dict[str, NameReading]:
+    """Read the names that have the prevailing form, and leave out the others."""
+    commonest = max(group_by(names, _mask_numbers).values(), key=len)
+    for group in (commonest, names):
+        if _is_most(len(group), len(names)) and _are_numbered(model, group):
+            return _read_numbers(model, group)
+    by_kind = group_by(names, lambda name: bool(_list_words(name)))
+    if len(by_kind) > 1:  # Numbers alone are never the text of a prompt.
+        fewer, more = sorted(by_kind.values(), key=len)
+        others = _detect_form(model, fewer) if len(fewer) == len(more) else {}
+        return {**_detect_form(model, more), **others}
+    readings = _read_texts(names)
+    with_seed = {name: reading for name, reading in readings.items() if reading.seed}
+    return with_seed if _is_most(len(with_seed), len(names)) else readings
+
+
+def _mask_numbers(name: str) -> tuple[str, ...]:
+    return tuple(token if token.isalpha() else "" for token in tokenize_name(name))
 
 
 def _read_prompt_field(fields: Mapping[str, str]) -> str:
@@ -105,8 +164,8 @@ def _are_numbered(model: str, names: Sequence[str]) -> bool:
     return any(map(str.isdecimal, tokenize_name(names[0])))
 
 
-def _read_numbers(model: str, names: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return the number of each name's prompt, and its seed or ""."""
+def _read_numbers(model: str, names: Sequence[str]) -> dict[str, NameReading]:
+    """Read names in which a number counts the prompts."""
     fields = find_number_fields([tokenize_name(name) for name in names], names[0])
     candidates = [field for field in fields if field.may_count_prompts and not field.names_model]
     if any(field.varies and field.label != "sample" for field in candidates):
@@ -117,7 +176,8 @@ def _read_numbers(model: str, names: Sequence[str]) -> tuple[list[str], list[str
         return _read_texts(names)
     prompts = list(map(str, number.values))
     trailing = [field for field in fields if field.position > number.position]
-    return prompts, list(read_seeds(fields, trailing, prompts)) or [""] * len(names)
+    seeds = read_seeds(fields, trailing, prompts) or [""] * len(names)
+    return dict(zip(names, map(NameReading, prompts, seeds), strict=True))
 
 
 def _choose_prompt_number(model: str, names: Sequence[str], candidates: Sequence[NumberField]) -> NumberField | None:
@@ -137,46 +197,72 @@ def _choose_prompt_number(model: str, names: Sequence[str], candidates: Sequence
     return first
 
 
-def _read_texts(names: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return the text of each name's prompt, and its seed or "". The prompt may be the name of a subfolder."""
-    parts = [LABELED_SAMPLE.sub("", name).strip("/").split("/") for name in names]
+def _read_texts(names: Sequence[str]) -> dict[str, NameReading]:
+    """Read names that contain their prompt, possibly as a subfolder. A number that few names have is the prompt's."""
+    labels = {name: match["number"] for name in names if (match := LABELED_SAMPLE.search(name))}
+    if not _is_most(len(labels), len(names)):
+        labels = {name: match["number"] for name in labels if (match := _FINAL_LABEL.search(name))}
+    parts = [(LABELED_SAMPLE.sub("", name) if name in labels else name).strip("/").split("/") for name in names]
     levels = range(1, min(map(len, parts)) + 1)
     level = max(levels, key=lambda level: len({_list_words(own[-level]) for own in parts}))
-    prompts = []
-    seeds = []
-    for name, own_parts in zip(names, parts, strict=True):
-        text = _LEADING_NUMBERS.sub("", own_parts[-level])
-        trailing = _TRAILING_NUMBERS.search(text)
-        text = text[: trailing.start()] if trailing else text
-        prompts.append(text or name)
-        seed = LABELED_SAMPLE.search(name) or trailing
-        seeds.append(seed["number"] if seed else "")
-    return prompts, seeds
+    texts = [own[-level] for own in parts]
+    if _is_most(sum(bool(_LEADING_NUMBERS.match(text) and _list_words(text)) for text in texts), len(texts)):
+        texts = [_LEADING_NUMBERS.sub("", text) for text in texts]
+    readings = {}
+    for name, text, trailing in zip(names, texts, _find_trailing_numbers(texts), strict=True):
+        prompt = (text[: trailing.start()] if trailing else text) or name
+        seed = labels.get(name) or (trailing["number"] if trailing else "")
+        readings[name] = NameReading(str(int(prompt)) if prompt.isdecimal() else prompt, seed)
+    return readings
+
+
+def _find_trailing_numbers(texts: Sequence[str]) -> list[re.Match[str] | None]:
+    """Return the sample number at the end of each text, or None. Further words must be common, as `_ema` is.
+
+    A hyphen is VBench's separator, so it takes precedence. Behind it, a suffix need only occur in a third of the names,
+    which may then have several variants.
+
+    Example:
+        >>> [match["number"] for match in _find_trailing_numbers(["a_photo_of_2_cats-0", "a_photo_of_3_cats-1"])]
+        ['0', '1']
+    """
+
+    def describe(match: re.Match[str]) -> tuple[bool, tuple[str, ...]]:
+        return "-" in match["separator"], _mask_numbers(match["suffix"])
+
+    def is_plausible(match: re.Match[str]) -> bool:
+        count = counts[describe(match)]
+        is_variant = "-" in match["separator"] and "-" not in match["suffix"] and 3 * count >= len(texts)
+        return not match["suffix"] or is_variant or _is_most(count, len(texts))
+
+    candidates = [list(_TRAILING_NUMBER.finditer(text)) for text in texts]
+    counts = Counter(describe(match) for own in candidates for match in own)
+    return [max(filter(is_plausible, own), key=lambda match: describe(match)[0], default=None) for own in candidates]
 
 
 def align_prompts(samples: Mapping[str, Sequence[Sample]]) -> dict[str, list[Sample]]:
-    """Return the samples by model, with one spelling of each prompt. As in `score`, `a_fox` is `A fox`."""
-    by_words = [group_by({sample.prompt for sample in own}, tokenize_name) for own in samples.values()]
-    aligned = {}
-    for model, own in samples.items():
-        aligned[model] = [Sample(_choose_spelling(prompt, by_words), seed) for prompt, seed in own]
-    return aligned
+    """Return the samples by model, with one spelling of each prompt. As in `score`, `a_fox` is `A fox`.
+
+    The first spelling in the alphabet is chosen, unless a model has several prompts with the same words.
+    """
+    spellings: dict[tuple[str, ...], set[str]] = {}
+    ambiguous = set()
+    for own in samples.values():
+        for words, prompts in group_by({sample.prompt for sample in own}, tokenize_name).items():
+            spellings.setdefault(words, set()).update(prompts)
+            if len(prompts) > 1:
+                ambiguous.add(words)
+    chosen = {prompt: min(own) for words, own in spellings.items() if words not in ambiguous for prompt in own}
+    return {model: [Sample(chosen.get(prompt, prompt), seed) for prompt, seed in own] for model, own in samples.items()}
 
 
 def describe_shifted_numbers(samples: Mapping[str, Sequence[Sample]]) -> Iterator[str]:
     """Yield a warning if one model has the prompts 0 to N - 1, and another one 1 to N. Each may just lack a video."""
     prompts = {model: {sample.prompt for sample in own} for model, own in samples.items()}
+    from_zero = {len(own): model for model, own in reversed(prompts.items()) if own == set(map(str, range(len(own))))}
     for model, own in prompts.items():
-        if len(own) < 2 or own != set(map(str, range(1, len(own) + 1))):
-            continue
-        if others := [other for other in prompts if prompts[other] == set(map(str, range(len(own))))]:
+        if len(own) > 1 and len(own) in from_zero and own == set(map(str, range(1, len(own) + 1))):
             yield (
-                f"The videos of {model} are numbered from 1, and those of {others[0]} from 0. Equal numbers were "
-                "paired. If they are different prompts, pass --names '*' to pair the videos in order."
+                f"The videos of {model} are numbered from 1, and those of {from_zero[len(own)]} from 0. Equal numbers "
+                "were paired. If they are different prompts, pass --names '*' to pair the videos in order."
             )
-
-
-def _choose_spelling(prompt: str, by_words: Sequence[Mapping[tuple[str, ...], Sequence[str]]]) -> str:
-    """Return the first spelling in the alphabet, unless a model has several prompts with these words."""
-    spellings = [own.get(tokenize_name(prompt), ()) for own in by_words]
-    return prompt if max(map(len, spellings)) > 1 else min(text for own in spellings for text in own)

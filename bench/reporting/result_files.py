@@ -11,13 +11,17 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.protocol_answer import build_protocol_lead
 from bench.analysis.leaderboard.protocol_values import get_import_scale
-from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.leaderboard.result_file_lengths import build_length_blocks, merge_by_length, select_in_all_lengths
+from bench.analysis.protocols.import_arguments import match_paths, parse_import_argument
+from bench.analysis.records.result_file_models import load_model_files
 from bench.analysis.records.result_file_runs import gather_result_files
+from bench.analysis.records.result_file_sources import SECONDS, find_file_sources
 from bench.analysis.records.sources import Sources
 from bench.analysis.sentences.names import format_range
 from bench.config.profile import load_profile
 from bench.config.protocol import Protocol, get_protocol, packaged_protocols
 from bench.errors import ConfigError
+from bench.inputs.method_names import assign_method_names
 from bench.reporting.export import data_files
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.folder import ReportFolder
@@ -26,13 +30,13 @@ from bench.reporting.progress import SILENT, ReportProgress
 from bench.reporting.tables import protocol as tables
 from bench.reporting.write import log_rejected_characters
 
-SUPPORTED_OPTIONS = ("imports", "methods", "metrics", "sort", "title", "plugins")
+SUPPORTED_OPTIONS = ("imports", "methods", "metrics", "sort", "title", "plugins", "seconds", "shorter_lengths")
 """The fields of `ReportOptions` that need no videos."""
 
 
 def write_result_file_report(
     profile_name: str,
-    runs: Sequence[str],
+    folders: Sequence[str],
     out: str | Path | None,
     options: ReportOptions,
     names: str = "",
@@ -42,9 +46,9 @@ def write_result_file_report(
 
     Args:
         profile_name: The name or the file of a profile with a protocol.
-        runs: The results folders that the user named, which must be none.
+        folders: The folders with each model's result files, or patterns that match them.
         out: The output folder.
-        options: The result files, and the models and columns to show.
+        options: Further result files, their lengths, and the models and columns to show.
         names: The pattern of the videos' file names, or "".
         progress: Receives the table before the files are written.
 
@@ -52,53 +56,66 @@ def write_result_file_report(
         ConfigError: An option needs videos, or a result file is invalid or does not fit the protocol.
         StoreError: The report cannot be written.
     """
-    _check_options(profile_name, runs, options)
+    lengths = [] if options.seconds is None else [*(options.shorter_lengths or ()), options.seconds]
+    _check_options(profile_name, folders, options)
     if out is None or "://" in str(out):
         raise ConfigError("--profile needs a local folder for the table. Add --out DIR")
     profile = load_profile(profile_name)
     protocol = get_protocol(profile)
     if protocol is None:
         raise ConfigError(f"--profile {profile_name} defines no table. Available: {', '.join(packaged_protocols())}")
-    sources = gather_result_files(profile, options.imports, names, Path(out))
-    _check_columns(protocol, sources)
-    sources = sources.with_models(options.methods)
-    report = build_full_report(sources, options)
+    files = load_model_files(find_file_sources(folders, options.imports, lengths), names)
+    methods = assign_method_names([title for found in files.values() for title in found.files], {})
+    by_length = {}
+    for length, found in files.items():
+        if not found.files:
+            raise ConfigError(f"--profile found no score in the result files. {' '.join(found.warnings)}")
+        by_length[length] = gather_result_files(profile, profile_name, found, methods, names, Path(out), length)
+        _check_columns(protocol, by_length[length])
+    by_length = select_in_all_lengths(by_length, options.methods)
+    report = build_length_blocks(by_length, options)
     if build_protocol_lead(report) is None:
         raise ConfigError(
             f"--profile {profile.name}: the selected models and metrics have no value in its table. Remove --methods "
             f"and --metrics, or select among its columns: {', '.join(protocol.columns)}"
         )
 
-    if samples := _describe_samples(sources):
+    for samples in merge_by_length({length: [_describe_samples(own)] for length, own in by_length.items()}):
         log_message(f"note: {samples}")
-    for warning in sources.import_warnings:
+    for warning in report.results.sources.import_warnings:
         log_message(f"warning: {warning}")
     progress.show_summary(report)
     texts = _format_files(report, options.title)
     log_rejected_characters(texts)
-    folder = ReportFolder(Path(out))
-    for name, text in texts.items():
-        folder.write_text(name, text)
-    folder.remove_stale_files({"has_imports": True})
+    with ReportFolder(Path(out)) as folder:
+        for name, text in texts.items():
+            folder.write_text(name, text)
+        folder.remove_stale_files({"has_imports": True})
     return folder.path / "index.html"
 
 
-def _check_options(profile_name: str, runs: Sequence[str], options: ReportOptions) -> None:
+def _check_options(profile_name: str, folders: Sequence[str], options: ReportOptions) -> None:
     if not profile_name:
         raise ConfigError("--names applies to result files without their videos. Add --profile, or remove --names")
-    if runs:
-        raise ConfigError(
-            "--profile builds a table from result files alone, and reads no results folder. Remove the folders, or "
-            "remove --profile to use the protocol that they were scored with"
-        )
-    if not options.imports:
-        raise ConfigError("--profile needs result files. Add --import MODEL=FOLDER for each model")
-    unsupported = [field.name for field in fields(options) if field.name not in (*SUPPORTED_OPTIONS, "shorter_lengths")]
+    arguments = [*folders, *options.imports]
+    if not arguments:
+        raise ConfigError("--profile needs result files. Add --import MODEL=PATH, or a folder, for each model")
+    unsupported = [field.name for field in fields(options) if field.name not in SUPPORTED_OPTIONS]
     if given := [f"--{name.replace('_', '-')}" for name in unsupported if getattr(options, name)]:
         raise ConfigError(
             f"--profile reads no videos, so it cannot be combined with {join_words(given)}. To add the videos, use "
             "`score --import`, and report its results folder"
         )
+    fixed = [argument for argument in arguments if SECONDS not in argument]
+    if options.seconds is not None and fixed:
+        raise ConfigError(
+            "--profile reads no videos, so it cannot be combined with --seconds, unless each length has its own result "
+            f"files. Write {SECONDS} for the length in every path, as in 'eval/{SECONDS}s/*'. It is missing from "
+            f"{escape_text(fixed[0])}"
+        )
+    for argument in arguments:
+        if options.seconds is None and SECONDS in argument and not match_paths(parse_import_argument(argument)[1]):
+            raise ConfigError(f"{escape_text(argument)}: {SECONDS} needs the lengths. Add them, as in --seconds 30,60")
 
 
 def _check_columns(protocol: Protocol, sources: Sources) -> None:
@@ -123,7 +140,7 @@ def _describe_samples(sources: Sources) -> str:
         titles_by_count.setdefault(f"{count_noun(len(counts), 'prompt')} with {samples} each", []).append(title)
     if not titles_by_count:
         return ""
-    found = "; ".join(f"{count} for {join_words(titles)}" for count, titles in titles_by_count.items())
+    found = "; ".join(f"{count} for {join_words(titles, most=4)}" for count, titles in titles_by_count.items())
     return escape_text(f"The file names give {found}. If that is wrong, pass their pattern as --names.")
 
 

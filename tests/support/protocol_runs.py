@@ -11,7 +11,7 @@ import numpy as np
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
-from bench.analysis.protocols.imports import save_results
+from bench.analysis.protocols.saved_imports import save_results
 from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
@@ -82,7 +82,7 @@ def import_long_results(store, model, dimensions, stated=None):
         content[name] = [mean, videos, videos]
     path = store.path.parent / f"{model}_eval_results.json"
     path.write_text(json.dumps(content))
-    save_results(f"{model}={path}", store.path)
+    save_results(model, path, store.path)
 
 
 def build_report(store, **options):

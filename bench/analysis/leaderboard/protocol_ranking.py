@@ -183,7 +183,8 @@ def _flag_incomparable(
         excluded = set()
         for name, column in values[row.method].items():
             is_measured_speed = bool(protocol.columns[name].speed) and not column.is_imported
-            if not by_metric.is_comparable(column.metric) or (is_measured_speed and not has_one_hardware):
+            has_other_hardware = is_measured_speed and not has_one_hardware
+            if not by_metric.is_comparable(column.metric) or has_other_hardware or column.is_partly_replaced:
                 excluded.add(name)
         flagged.append(_exclude(replace(row, incomparable=frozenset(), has_other_duration=False), excluded, sums))
     return flagged
@@ -218,7 +219,10 @@ def _split_pairs(
 def _find_places(
     rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame, obstacles: Mapping[str, str]
 ) -> Places:
-    """Return the places in a column by Table 1's rules. If a competitor has only a mean, the means alone decide."""
+    """Return the places in a column by Table 1's rules. If a competitor has only a mean, the means alone decide.
+
+    A column of equal means has no places.
+    """
     printed = []
     means = {}
     for row in rows:
@@ -226,7 +230,7 @@ def _find_places(
         if summary.mean is not None and _competes(row, column.name):
             means[row.method] = round(summary.mean, row.decimals[column.name])
             printed.append(replace(row, scores={column.name: replace(summary, mean=means[row.method])}))
-    if len(means) < 2 or column.better == "neither":
+    if len(set(means.values())) < 2 or column.better == "neither":
         return Places(column, {})
     if any(obstacles[method] for method in means):
         return Places(column, {method: get_sign(column) * mean for method, mean in means.items()})

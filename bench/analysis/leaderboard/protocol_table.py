@@ -13,7 +13,9 @@ from dataclasses import dataclass, field, replace
 from msgspec import structs
 
 from bench._system.console import count_noun
+from bench.analysis.leaderboard.protocol_coverage import VideoCount, count_file_names, count_videos
 from bench.analysis.leaderboard.protocol_ranking import ProtocolRanking, RankedValues, rank_protocol
+from bench.analysis.leaderboard.protocol_suites import describe_other_suite
 from bench.analysis.leaderboard.protocol_values import (
     ColumnValues,
     Direction,
@@ -59,7 +61,7 @@ class ProtocolRow:
         missing: For each total without a value, the columns that it lacks.
         imported: The columns that were imported instead of measured.
         source: The publication of the values, or `MEASURED`.
-        count_label: See `TableRow.count_label`.
+        count: The number of videos behind the row, and the number that it should have.
         mawe_formula: The formula with which its metric `mawe` was measured, if there is exactly one.
         method: The name of a measured model.
         columns: The values of a measured model's videos, in each column that is not a total.
@@ -70,7 +72,7 @@ class ProtocolRow:
     missing: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     imported: tuple[str, ...] = ()
     source: str = MEASURED
-    count_label: str = ""
+    count: VideoCount = field(default_factory=lambda: VideoCount(0, 0))
     mawe_formula: Formula | None = None
     method: str = ""
     columns: ModelValues = field(default_factory=dict, repr=False)
@@ -170,11 +172,19 @@ def protocol_table(
     if not has_videos and all(row.has_flag(FlagKind.NO_SHARED_PROMPTS) for row in finished_rows):
         finished_rows = [replace(row, flags=()) for row in finished_rows]  # The answer says so, once.
     measured = tuple(protocol_row(protocol, results, row) for row in finished_rows)
+    models = [own.columns for row, own in zip(finished_rows, measured, strict=True) if row.is_model]
+    measured = tuple(
+        replace(own, count=count_videos(row, own.columns, models, has_videos=has_videos))
+        for row, own in zip(finished_rows, measured, strict=True)
+    )
     titles_by_deviation: dict[str, list[str]] = {}
-    for row, measured_row in zip(finished_rows, measured, strict=True):
+    for row in measured:
         records = results.finished(row.method)
-        required = protocol if has_videos else _keep_counts(protocol, records)
-        for deviation in find_deviations(required, results.info, records, measured_row.values, measured_row.imported):
+        required, counts = protocol, None
+        if not has_videos:
+            required, counts = count_file_names(_keep_counts(protocol, records), results, row.columns, models)
+        others = find_deviations(required, results.info, records, row.values, row.imported, counts)
+        for deviation in (*describe_other_suite(protocol, row.columns), *others):
             titles_by_deviation.setdefault(deviation, []).append(row.title)
     deviations = []
     for deviation, titles in titles_by_deviation.items():
@@ -270,7 +280,6 @@ def protocol_row(protocol: Protocol, results: Results, row: TableRow) -> Protoco
         means,
         missing,
         imported=_list_imported_columns(results, row.method, columns),
-        count_label=row.count_label,
         mawe_formula=find_formula(results.finished(row.method), MAWE),
         method=row.method,
         columns=columns,

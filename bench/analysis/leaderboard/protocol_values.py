@@ -12,13 +12,24 @@ import pandas as pd
 from bench._system.console import join_words
 from bench.analysis.broken import penalize_broken
 from bench.analysis.dataframes.comparisons import prompt_codes
-from bench.analysis.protocols.deviations import has_dimension_tags
-from bench.analysis.protocols.imports import ImportedResults, is_imported, is_measured
-from bench.analysis.protocols.result_files import LAST_FRAME, MAX_RATING, MEAN_TOLERANCE, get_video_scale
+from bench.analysis.protocols.deviations import find_dimension, has_dimension_tags
+from bench.analysis.protocols.imports import PARTLY_REPLACED, ImportedResults, is_imported, is_measured
+from bench.analysis.protocols.result_files import (
+    CLIP_DRIFT,
+    CLIP_GAP,
+    IN_CLIP,
+    LAST_FRAME,
+    MAX_RATING,
+    MEAN_TOLERANCE,
+    STATIC_FILTER,
+    Parts,
+    get_video_scale,
+)
 from bench.analysis.protocols.suites import HELIOS, OTHER_SUITES, VBENCH, get_suite
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import Array
 from bench.analysis.stats.totals import WeightedSum
+from bench.analysis.temporal.windows import VIDEO
 from bench.config.prompt import DIMENSION_PREFIX
 from bench.config.protocol import MOVING, Column, Protocol
 from metrics.aggregation.drift import DRIFTS
@@ -42,6 +53,8 @@ class ColumnValues:
         metric: The name under which the records store these values.
         suite: The tool that computed the values, or "" if they were measured here.
         num_unmatched: The number of further videos in an imported mean, which match no record.
+        is_filtered: Whether VBench's static filter omitted the videos that move.
+        is_partly_replaced: Whether the model's imports mix two folders of videos. See `PARTLY_REPLACED`.
     """
 
     mean: float
@@ -49,6 +62,8 @@ class ColumnValues:
     metric: str = ""
     suite: str = ""
     num_unmatched: int = 0
+    is_filtered: bool = False
+    is_partly_replaced: bool = False
 
     @property
     def is_imported(self) -> bool:
@@ -80,20 +95,91 @@ def _read_values(protocol: Protocol, results: Results, method: str, name: str) -
     if scored is not None and any(map(is_measured, scores)):
         return scored
 
-    imported = _read_imported_videos(protocol, results, method, name)
+    dimension = name
+    if protocol.full == MAX_RATING or (not column.part and column.reading in (VIDEO, MOVING)):
+        values = _read_import(protocol, results, method, name, scored)
+    else:
+        dimension = find_dimension(column)
+        values = _read_imported_detail(protocol, results, method, name) or scored
+    if values is None:
+        return None
+    parts = [*_list_imported_parts(results, method, dimension, column.metric).values()]
+    parts += _list_unmatched(results, method, dimension)
+    return replace(
+        values,
+        is_filtered=any(STATIC_FILTER in own for own in parts),
+        is_partly_replaced=any(PARTLY_REPLACED in own for own in parts),
+    )
+
+
+def _read_import(
+    protocol: Protocol, results: Results, method: str, name: str, scored: ColumnValues | None
+) -> ColumnValues | None:
+    """Return the imported scores of the dimension `name`. `scored` has the values of the column's own metric."""
+    scores = [record.scores.get(protocol.columns[name].metric) for record in results.finished(method)]
+    imported = _read_imported_videos(protocol, results, method, name, protocol.columns[name].metric)
     stated = _read_stated_mean(protocol, results.sources.imported, method, name)
     if stated is not None and imported is not None:
         return replace(imported, mean=stated.mean, num_unmatched=stated.num_unmatched)
     if stated is not None:
         return stated
 
-    is_other_dimension = imported is not None and imported.metric != name and imported.metric in protocol.columns
-    if imported is None or is_other_dimension:
+    if imported is None:
         return scored
+    if imported.metric != name and imported.metric in protocol.columns:
+        # Two dimensions share this metric. Only result files show which one was imported, and a bundle has none.
+        return None if _read_stated_mean(protocol, results.sources.imported, method, imported.metric) else scored
     has_last_frames = any(score is not None and LAST_FRAME in score.parts for score in scores)
     if scored is not None and scored.metric == imported.metric and not has_last_frames:
         return replace(scored, suite=imported.suite)  # This keeps the column's digits in protocol.csv.
     return imported
+
+
+def _read_imported_detail(protocol: Protocol, results: Results, method: str, name: str) -> ColumnValues | None:
+    """Return a column that shows a detail of a dimension. Result files have only `IN_CLIP` and `CLIP_DRIFT`."""
+    column = protocol.columns[name]
+    dimension, detail = find_dimension(column), column.part or column.reading
+    stated = _read_stated_mean(protocol, results.sources.imported, method, dimension)
+    matched = _list_imported_parts(results, method, dimension, column.metric)
+    unmatched = _list_unmatched(results, method, dimension)
+    if not matched and not unmatched:  # A mean that the user wrote by hand counts for the column that it names.
+        sums = results.sources.imported.sums if results.sources.imported else ()
+        is_sum = (method, name) in sums
+        return None if is_sum else _read_stated_mean(protocol, results.sources.imported, method, name)
+    if detail not in (IN_CLIP, CLIP_DRIFT):
+        return None
+
+    whole = _read_imported_videos(protocol, results, method, dimension, column.metric)
+    if detail == IN_CLIP and all(CLIP_GAP in parts for parts in (*matched.values(), *unmatched)):
+        if stated is not None and whole is not None:  # The score is the detail, and the file's mean weights the clips.
+            return replace(whole, mean=stated.mean, num_unmatched=stated.num_unmatched)
+        return stated or whole
+
+    def read(parts: Parts) -> float:
+        value = parts.get(detail)
+        return column.times * value if isinstance(value, int | float) else math.nan
+
+    by_video = {index: read(parts) for index, parts in matched.items() if not math.isnan(read(parts))}
+    others = [value for value in map(read, unmatched) if not math.isnan(value)]
+    origin = whole or stated
+    if origin is None or not (by_video or others):
+        return None
+    return ColumnValues(fmean([*by_video.values(), *others]), by_video, origin.metric, origin.suite, len(others))
+
+
+def _list_imported_parts(results: Results, method: str, dimension: str, metric: str) -> dict[int, Parts]:
+    """Return the details of a model's imported scores, by record index. They are stored under one of the two names."""
+    parts = {}
+    for name in (metric, dimension):
+        for index in without_other_suites(results, select_videos(results, method, ""), name):
+            score = results.records[index].scores.get(name)
+            if score is not None and is_imported(score):
+                parts[index] = score.parts
+    return parts
+
+
+def _list_unmatched(results: Results, method: str, dimension: str) -> list[Parts]:
+    return results.sources.imported.list_unmatched(method, dimension) if results.sources.imported else []
 
 
 def _read_column(results: Results, column: Column, videos: Sequence[int]) -> ColumnValues | None:
@@ -146,11 +232,13 @@ def _replace_with_part(scores: pd.DataFrame, results: Results, column: Column) -
     return penalize_broken(scores.assign(value=values), results.records, results.info.metrics)
 
 
-def _read_imported_videos(protocol: Protocol, results: Results, method: str, name: str) -> ColumnValues | None:
-    """Return the imported values of a model's videos in a column, or None."""
+def _read_imported_videos(
+    protocol: Protocol, results: Results, method: str, name: str, own_metric: str
+) -> ColumnValues | None:
+    """Return the imported values of a model's videos in the dimension `name`, or None."""
     if name not in DIMENSIONS or protocol.full == MAX_RATING:
         return None
-    for metric in (name, protocol.columns[name].metric):  # The second applies if another model was measured.
+    for metric in (name, own_metric):  # The second applies if another model was measured.
         by_video = {}
         suite = ""
         for index in without_other_suites(results, select_videos(results, method, ""), metric):
@@ -184,7 +272,7 @@ def _read_stated_mean(
     if not scale:
         return None
     suite = HELIOS if imported.full == MAX_RATING else imported.suites.get((method, name), VBENCH)
-    num_unmatched = len(imported.unmatched_gaps.get((method, name), ()))
+    num_unmatched = len(imported.list_unmatched(method, name))
     return ColumnValues(scale * imported.means[method][name], suite=suite, num_unmatched=num_unmatched)
 
 

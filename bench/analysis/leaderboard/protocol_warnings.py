@@ -6,6 +6,7 @@ from bench._system.console import join_words
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.lengths import merge_sentences
 from bench.analysis.leaderboard.protocol_table import ProtocolTable
+from bench.analysis.protocols.import_warnings import describe_sums
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.sentences.caveats import MOTION_METRICS, list_skipped_checks, warn_about_scores
 from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
@@ -39,7 +40,9 @@ def _warn(report: Report, *, advise: bool) -> list[str]:
     else:
         warnings = [_describe_mixed_suites(table), UNCHECKED_VIDEOS if advise else ""]
     if advise:
-        return [*warnings, *report.warnings]
+        titles = {row.method: row.title for row in table.rows}
+        return [*warnings, *report.warnings, describe_sums(titles, sources.imported.sums if sources.imported else ())]
+    warnings.append(_describe_partly_replaced(table))
     gaps = find_clip_gaps(sources, table.protocol)
     return [*warnings, *describe_clip_gaps(gaps, advise=False), *describe_joined_clips(sources)]
 
@@ -74,6 +77,11 @@ def _describe_tested_duration(table: ProtocolTable) -> str:
         f"{join_words([*dict.fromkeys(differing)])} covers only their common duration."
     )
     return f"{sentence} {COVERS_WHOLE_VIDEOS}" if any(row.imported for row in table.rows) else sentence
+
+
+def _describe_partly_replaced(table: ProtocolTable) -> str:
+    titles = [row.title for row in table.rows if any(values.is_partly_replaced for values in row.columns.values())]
+    return f"The scores of {join_words(titles)} come from more than one set of videos." if titles else ""
 
 
 def _describe_mixed_suites(table: ProtocolTable) -> str:

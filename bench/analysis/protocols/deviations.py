@@ -13,6 +13,7 @@ from typing import Any
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.hardware import hardware_name, includes_loading
+from bench.analysis.protocols.imports import is_imported, is_measured
 from bench.analysis.protocols.local_weights import identify_local_weights
 from bench.analysis.protocols.suites import OTHER_SUITES, get_suite
 from bench.analysis.temporal.derived_scores import source_metric
@@ -56,6 +57,7 @@ def find_deviations(
     records: Sequence[Record],
     values: Mapping[str, float],
     imported: Collection[str] = (),
+    counts: Counter[str] | None = None,
 ) -> Iterator[str]:
     """Yield each deviation of one model from a protocol, as a clause.
 
@@ -65,10 +67,11 @@ def find_deviations(
         records: The model's finished videos.
         values: The model's values, by column of the protocol.
         imported: The columns whose values our own metrics did not compute.
+        counts: The number of videos of each prompt, if the model has more than `records`.
     """
     used = {record.prompt.text_hash for record in records}
     prompts = [prompt for prompt in info.prompts if prompt.text_hash in used]
-    yield from _prompt_deviations(protocol.asked, prompts, Counter(record.prompt_key for record in records))
+    yield from _prompt_deviations(protocol.asked, prompts, counts or Counter(record.prompt_key for record in records))
     shapes = [(record.num_frames, stated_rate(record), (record.width, record.height)) for record in records]
     yield from _all_video_deviations(protocol, shapes)
     totals = {formula.name for formula in protocol.totals}
@@ -112,6 +115,12 @@ def get_column_note(column: Column, records: Sequence[Record]) -> str:
     own_scores = [score for score in scores if score.value is not None and "imported" not in score.settings]
     uses_clip = column.part != "in_clip" and any(score.settings.get("between") != DREAMSIM for score in own_scores)
     return column.note if uses_clip else ""
+
+
+def find_dimension(column: Column) -> str:
+    """Return the name under which VBench would report a column's metric."""
+    metric = column.metric.removesuffix("_long")
+    return "temporal_flickering" if metric == "flickering" else metric
 
 
 def has_dimension_tags(prompt: Prompt) -> bool:
@@ -158,12 +167,19 @@ def _explain_empty_column(protocol: Protocol, name: str, records: Sequence[Recor
     scores = [score for score in scores if get_suite(score) not in OTHER_SUITES]
     if any(score.status == "skipped" for score in scores):
         return "not measured, for lack of weights"
+    if not any(map(is_measured, scores)) and _has_import(records, (measured, find_dimension(column))):
+        return "not given by the imported result files"
     if any(score.value is not None for score in scores):
         if column.part:
             return f"no score has a value for the detail {column.part!r}"
         return "not defined for videos as short as these"
     reasons = [score.reason for score in scores if score.reason]
     return f"without a value ({reasons[0]})" if reasons else "not measured"
+
+
+def _has_import(records: Sequence[Record], metrics: Sequence[str]) -> bool:
+    scores = [record.scores[metric] for record in records for metric in metrics if metric in record.scores]
+    return any(is_imported(score) and get_suite(score) not in OTHER_SUITES for score in scores)
 
 
 def _speed_deviations(protocol: Protocol, records: Sequence[Record], values: Mapping[str, float]) -> Iterator[str]:

@@ -1,7 +1,8 @@
 """Find the result files that the values of `--import` name."""
 
 import glob
-from collections.abc import Sequence
+import os
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from bench.errors import ConfigError
@@ -14,41 +15,88 @@ PROMPT_FILE_SUFFIX = "_full_info.json"
 
 
 def parse_import_argument(argument: str) -> tuple[str, Path]:
-    """Split `[MODEL=]PATH` into the model (empty if not given) and the path."""
-    model, equals, path = argument.partition("=")
-    if not equals or Path(argument).exists():  # A file name may contain "=".
-        return "", Path(argument)
-    return model, Path(path)
+    """Split `[MODEL=]PATH` into the model (empty if not given) and the path.
+
+    Both may contain "=", so the path starts at the first place from which it names something.
+
+    Example:
+        >>> parse_import_argument("sink=3=missing/sink=3")[0]
+        'sink=3'
+    """
+    if "=" not in argument or os.path.lexists(expand_home(argument)):
+        return "", expand_home(argument)
+    positions = [position for position, character in enumerate(argument) if character == "="]
+    splits = [(argument[:position], expand_home(argument[position + 1 :])) for position in positions]
+    for model, path in splits:
+        if len(splits) == 1 or match_paths(path):
+            return model, path
+    # The error will name the path. A model's name rarely has a slash.
+    return next((split for split in reversed(splits) if "/" not in split[0]), splits[0])
 
 
-def expand_imports(arguments: Sequence[str]) -> list[str]:
-    """Return one `[MODEL=]FILE` for each file that the arguments name, also through a folder or a pattern.
+def expand_home(text: str) -> Path:
+    """Return a path without its leading `~`, which shells keep behind `MODEL=` and in quotes."""
+    return Path(text if os.path.lexists(text) else os.path.expanduser(text))  # noqa: PTH111
 
-    The files of one argument are sorted by name, so the latest of VBench's timestamped files comes last.
+
+def expand_imports(arguments: Sequence[str]) -> list[tuple[str, Path]]:
+    """Return the model and the path of each file that the arguments name, also through a folder or a pattern.
 
     Raises:
         ConfigError: A folder or a pattern has no result file.
     """
     expanded = []
     for model, path in map(parse_import_argument, arguments):
-        files = _list_files(path)
+        files = list_result_files(path)
+        if not files and not path.is_dir() and not glob.has_magic(str(path)):
+            files = [path]  # Reading it gives the system's reason.
         if not files:
             problem = f"this folder has no {RESULT_FILES}" if path.is_dir() else "this pattern matches no result file"
             raise ConfigError(f"--import {path}: {problem}. Pass the folder that VBench wrote to, or a result file")
-        prefix = f"{model}=" if model else ""
-        expanded += [f"{prefix}{file}" for file in sorted(files, key=lambda file: (file.name, file))]
+        expanded += [(model, file) for file in files]
     return expanded
 
 
-def _list_files(path: Path) -> set[Path]:
-    """Return the result files in a folder or behind a pattern. Any other path is a file, even if it is missing."""
-    if path.is_dir():
-        # Unlike `Path.glob`, this skips hidden files, such as the `._` files that macOS adds to a copy.
-        return {path / name for name in glob.glob(f"**/{RESULT_FILES}", root_dir=path, recursive=True)}  # noqa: PTH207
-    if path.exists() or not glob.has_magic(str(path)):
-        return {path}
+def list_result_files(path: Path) -> list[Path]:
+    """Return the file at a path, or the result files below a folder or behind a pattern.
+
+    They are sorted by name, so the latest of VBench's timestamped files comes last.
+    """
     files: set[Path] = set()
-    for match in glob.glob(str(path), recursive=True):  # noqa: PTH207
-        if not match.endswith(PROMPT_FILE_SUFFIX) and Path(match).exists():
-            files |= _list_files(Path(match))
-    return files
+    for match in match_paths(path):
+        if match.is_dir():
+            files.update(_match_pattern(Path(glob.escape(str(match)), "**", RESULT_FILES)))
+        elif match == path or not match.name.endswith(PROMPT_FILE_SUFFIX):
+            files.add(match)
+    return sorted(files, key=lambda file: (file.name, file))
+
+
+def match_paths(path: Path) -> list[Path]:
+    """Return a path that exists, or else the existing paths that it matches as a pattern."""
+    if os.path.exists(path):  # noqa: PTH110
+        return [path]
+    return sorted({match for match in _match_pattern(path) if match.exists()})
+
+
+def _match_pattern(pattern: Path) -> Iterator[Path]:
+    """Yield the matches of a pattern. As in a shell, it skips hidden files, such as the `._` files of macOS."""
+    if "**" not in pattern.parts:
+        yield from map(Path, glob.glob(str(pattern)))  # noqa: PTH207
+        return
+    position = pattern.parts.index("**")  # The recursion of `glob` does not end if links form loops.
+    rest = pattern.parts[position + 1 :] or ("*",)
+    for root in _match_pattern(Path(*pattern.parts[:position])):
+        for folder in _walk_folders(root, set()):
+            yield from _match_pattern(Path(glob.escape(str(folder)), *rest))
+
+
+def _walk_folders(folder: Path, followed: set[Path]) -> Iterator[Path]:
+    """Yield a folder and all below it. A link is skipped if it leads upward, or to one of the `followed` targets."""
+    yield folder
+    for subfolder in sorted(filter(Path.is_dir, _match_pattern(Path(glob.escape(str(folder)), "*")))):
+        if subfolder.is_symlink():
+            target = subfolder.resolve()
+            if target in followed or folder.resolve().is_relative_to(target):
+                continue
+            followed.add(target)
+        yield from _walk_folders(subfolder, followed)

@@ -1,10 +1,10 @@
 """Warn about result files, once per model and cause. VBench-Long writes one file for each dimension."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
 
-from bench._system.console import join_words, to_one_line
+from bench._system.console import join_words, pluralize, to_one_line
 from bench._system.containers import group_by
 from bench.analysis.protocols.result_files import ResultsFile
 from bench.inputs.method_names import make_method_name
@@ -34,6 +34,34 @@ def summarize_problems(problems: Sequence[ImportProblem]) -> Iterator[str]:
         if dimensions := [problem.dimension for problem in others if problem.dimension != first.dimension]:
             warning += f" The same applies to {join_words([*dict.fromkeys(dimensions)])}."
         yield to_one_line(warning)
+
+
+def describe_empty_dimensions(files: Sequence[tuple[str, ResultsFile]]) -> Iterator[str]:
+    """Yield one warning per model whose files have dimensions without any video. A file's model may be ""."""
+    with_gaps = [(model, results) for model, results in files if results.not_evaluated]
+    for model, own in group_by(with_gaps, lambda file: file[0]).items():
+        dimensions = [*dict.fromkeys(dimension for _, results in own for dimension in results.not_evaluated)]
+        names = _join_files([results.file for _, results in own])
+        warning = (
+            f"{names}{f' ({model})' if model else ''}: VBench evaluated no video for {join_words(dimensions)}, so "
+            f"{pluralize(len(dimensions), 'this result is', 'these results are')} ignored."
+        )
+        if "temporal_flickering" in dimensions:
+            warning += " The static filter keeps only videos of VBench's own prompts. Evaluate others without it."
+        yield to_one_line(warning)
+
+
+def describe_sums(titles: Mapping[str, str], sums: Collection[tuple[str, str]]) -> str:
+    """Return a note on the models, among `titles`, whose means come from sums over frames. Empty if there are none."""
+    shown = [(method, dimension) for method, dimension in sums if method in titles]
+    if not shown:
+        return ""
+    models = join_words([*dict.fromkeys(titles[method] for method, _ in shown)], most=4)
+    dimensions = join_words([*dict.fromkeys(dimension for _, dimension in shown)])
+    return to_one_line(
+        f"The files of {models} have the format of VBench 0.1.2 or older, in which each video's {dimensions} is a sum "
+        "over its frames. They give the mean, but no value per video, no confidence interval and no test."
+    )
 
 
 def describe_wrong_files(files: Sequence[tuple[str, ResultsFile]], models: Mapping[str, ModelFolders]) -> Iterator[str]:
@@ -77,7 +105,7 @@ def _select_distinctive(names: Mapping[str, Set[str]], method: str, other: str) 
 
 def _list_folders(results: ResultsFile) -> set[str]:
     """Return the names of all folders in the paths of a file, in the form of method names."""
-    parents = {path.replace("\\", "/").rpartition("/")[0] for values in results.videos.values() for path in values}
+    parents = {path.rpartition("/")[0] for path in results.paths}
     return {make_method_name(name) for parent in parents for name in re.findall(r"[^/]+", parent)}
 
 

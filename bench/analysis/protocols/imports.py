@@ -1,49 +1,37 @@
-"""Add the results of other benchmarks to a run, and save them in its results folder.
+"""Add the results of other benchmarks to a run.
 
 An import belongs to one model, and to the videos that the model had then.
-Per-video results are matched by file name and become columns marked "imported". Per-model means complete the totals of
-a published table. A column reproduces the mean that its file states, or a warning explains the difference.
+Per-video results become columns marked "imported". Per-model means complete the totals of a published table. A column
+reproduces the mean that its file states, or a warning explains the difference.
 
 Results of VBench-I2V and VBench-2.0 become columns too, but enter no protocol's table and no export.
 """
 
-import hashlib
-import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
-from pathlib import Path
 from statistics import fmean
-from typing import NamedTuple
 
-from bench._system.console import abbreviate, count_noun, join_words, normalize_nfc, to_one_line
+from bench._system.console import abbreviate, count_noun, join_words
 from bench._system.containers import group_by
-from bench._system.shortening import count_shared_items
-from bench.analysis.protocols.import_arguments import parse_import_argument
+from bench.analysis.protocols.import_history import MatchedFile, Remedy, review_history
 from bench.analysis.protocols.import_warnings import ImportProblem
-from bench.analysis.protocols.result_files import (
-    LAST_FRAME,
-    MEAN_TOLERANCE,
-    ResultsFile,
-    check_scale,
-    get_video_scale,
-    load_content,
-    read_results,
-)
+from bench.analysis.protocols.result_files import LAST_FRAME, MEAN_TOLERANCE, Parts, ResultsFile, get_video_scale
+from bench.analysis.protocols.saved_imports import FOLDER
 from bench.analysis.protocols.suites import OTHER_SUITES, get_suite
+from bench.analysis.protocols.video_matching import (
+    ModelResults,
+    assign_results,
+    index_by_name,
+    match_videos,
+    reverse_path,
+)
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE
-from bench.errors import ConfigError
-from bench.store.json_files import nan_to_none, read_json, write_json
-from bench.store.records import Number, Record, StoredScore
+from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
-from generators.paths import exists, list_folder
 from metrics.api import MetricInfo
 
-FOLDER = "imports"
-"""The subfolder of a run in which imported results are saved."""
-
-CLIP_GAP = "lacks_clip_to_clip"
-"""The entry in the `parts` of an imported score that says why it lacks the clip-to-clip score."""
+PARTLY_REPLACED = "partly_replaced"
+"""The part that marks the scores of a model in which one folder of videos has replaced another one only in part."""
 
 RENAMED_DIMENSIONS = {"temporal_flickering": "flickering", "temporal_style": "overall_consistency"}
 """Our metric for each dimension of VBench that has another name."""
@@ -61,10 +49,11 @@ class ImportedResults:
         full: The upper end of the scale of these means, or 0 if there are none.
         videos: The imported values by method, dimension and `ResultsFile.fits_protocols`, and then by record key or
             unmatched path.
-        warnings: Explanations of imported numbers that the tables leave out.
+        warnings: Explanations of imported numbers that the tables leave out, or that come from several evaluations.
         problems: The dimensions that the tables do not show as their file states them.
         suites: The suite behind each of `means`, by method and dimension. Empty for Helios.
-        unmatched_gaps: `CLIP_GAP` or "" for each video that has no record, by method and dimension, and then by path.
+        unmatched: The details of each video that has no record, by method and dimension, and then by path.
+        sums: The method and the dimension of each of `means` that comes from one of `ResultsFile.sums`.
     """
 
     info: RunInfo
@@ -75,80 +64,14 @@ class ImportedResults:
     warnings: tuple[str, ...] = ()
     problems: tuple[ImportProblem, ...] = ()
     suites: Mapping[tuple[str, str], str] = field(default_factory=dict)
-    unmatched_gaps: Mapping[tuple[str, str], Mapping[str, str]] = field(default_factory=dict)
+    unmatched: Mapping[tuple[str, str], Mapping[str, Parts]] = field(default_factory=dict)
+    sums: Collection[tuple[str, str]] = ()
 
-
-class ModelResults(NamedTuple):
-    """The results of one model in a file, and the time of their import. A table of several models has no `method`."""
-
-    method: str
-    results: ResultsFile
-    time: str = ""
-
-
-@dataclass(frozen=True)
-class SavedResults:
-    """A result file that is saved in a results folder.
-
-    Attributes:
-        name: The path of the copy within the folder.
-        model: The model that it was imported for, or "".
-        hashes: The SHA-256 that each described video had at the time, by path. Releases up to 0.21.0 stored only those
-            of matched external videos, or none.
-        time: The time of the import, in ISO 8601.
-    """
-
-    name: str
-    model: str
-    results: ResultsFile
-    hashes: Mapping[str, str]
-    time: str = ""
-
-    def find_replaced_video(self, records: Sequence[Record]) -> str:
-        """Return the file name of a video that was replaced after the import, or "" if the import still applies."""
-        current = {_get_path(record): record.video_sha256 for record in records if record.status == "ok"}
-        replaced = [path for path, sha256 in self.hashes.items() if current.get(path, sha256) != sha256]
-        if not replaced and set(self.hashes.values()).isdisjoint(current.values()):
-            replaced = list(self.hashes)
-        return Path(replaced[0]).name if replaced else ""
-
-
-def save_results(argument: str, run: Path, records: Sequence[Record] = (), current_name: str = "") -> None:
-    """Copy the file of `--import [MODEL=]FILE` into the results folder of `records`, for later reports.
-
-    `current_name` is the name that MODEL has in the records, if it was renamed.
-    """
-    model, path = parse_import_argument(argument)
-    content = load_content(path)
-    target = run / FOLDER / f"{hashlib.sha256(model.encode() + path.read_bytes()).hexdigest()[:16]}.json"
-    results = read_results(content, path.name)
-    hashes = {}
-    if records and len(results.means) == 1:  # A table of several models does not say which videos it describes.
-        (owner,) = assign_results(records, current_name or model, results)
-        model = owner.method  # A later model may have the same file names.
-        hashes = {_get_path(record): record.video_sha256 for record in _list_described(owner, records)}
-    if exists(target):  # Repeating a command must not attach the same results to replaced videos.
-        hashes |= read_json(target).get("hashes", {})
-    saved = {"file": path.name, "row": model, "time": datetime.now(UTC).isoformat(), "hashes": hashes}
-    target.parent.mkdir(exist_ok=True)
-    write_json(target, {**saved, "results": nan_to_none(content)})
-
-
-def _list_described(owner: ModelResults, records: Sequence[Record]) -> Collection[Record]:
-    """Return the videos that a file describes. If no name matches, as with renamed copies, it describes all."""
-    finished = _select_finished(records, owner.method)
-    return _match_videos(owner.results, finished).values() or finished
-
-
-def load_saved_results(run: Path) -> list[SavedResults]:
-    """Return the result files that are saved in a results folder, in the order of their import."""
-    contents = {path.name: read_json(path) for path in list_folder(run / FOLDER, "*.json")}
-    files = []
-    for name, saved in contents.items():
-        results = read_results(saved.get("results", {}), str(saved.get("file", "")))
-        model, time = str(saved.get("row", "")), str(saved.get("time", ""))
-        files.append(SavedResults(f"{FOLDER}/{name}", model, results, saved.get("hashes", {}), time))
-    return sorted(files, key=lambda file: (file.time, file.results.file))
+    def list_unmatched(self, method: str, dimension: str) -> list[Parts]:
+        """Return the details of the videos that one of `means` covers, and that have no record."""
+        if dimension not in self.means.get(method, {}):
+            return []
+        return list(self.unmatched.get((method, dimension), {}).values())
 
 
 def is_measured(score: StoredScore | None) -> bool:
@@ -161,156 +84,151 @@ def is_imported(score: StoredScore) -> bool:
     return score.value is not None and "imported" in score.settings
 
 
-def assign_results(records: Sequence[Record], row: str, results: ResultsFile) -> list[ModelResults]:
-    """Return the results of each model that a file describes. Only a table of Helios' ratings can have several.
-
-    Args:
-        records: The records of a run.
-        row: The name or title of the model that the results describe. If empty, the model is identified by its videos.
-        results: The content of the file.
-
-    Raises:
-        ConfigError: A value is out of range, or the results match no model, or several.
-    """
-    check_scale(results, row)
-    finished = _select_finished(records, row)
-    if not finished:
-        names = ", ".join(dict.fromkeys(record.method for record in records))
-        raise ConfigError(f"--import {row}={results.file}: no finished video of this model. Available: {names}")
-    owners = []
-    for model in _select_models(results, finished):
-        method = _identify_method(finished, row or model, results)
-        owners.append(ModelResults(method, replace(results, means={"": results.means[model]})))
-    return owners
-
-
 def merge_results(run: ImportedResults, row: str, results: ResultsFile) -> ImportedResults:
-    """Merge a result file into a run. A video keeps its measured scores, and otherwise the latest import counts.
+    """Merge one result file into a run. See `assign_results` for the arguments and the errors."""
+    return merge_files(run, match_files(run.records, assign_results(run.records, row, results)))
 
-    See `assign_results` for the arguments and the errors.
-    """
-    for method, own_results, _ in assign_results(run.records, row, results):
-        finished = _select_finished(run.records, method)
-        file = _MatchedFile(method, finished[0].title, own_results, _match_videos(results, finished))
+
+def match_files(records: Sequence[Record], files: Sequence[ModelResults]) -> list[MatchedFile]:
+    """Return each file with the finished videos of its model that it describes."""
+    finished = group_by((record for record in records if record.status == "ok"), lambda record: record.method)
+    by_name = {method: index_by_name(own) for method, own in finished.items()}
+    return [
+        MatchedFile(method, finished[method][0].title, results, match_videos(results, by_name[method]))
+        for method, results, _ in files
+    ]
+
+
+def _advise_removal(method: str, folders: Collection[Collection[str]]) -> str:
+    return (
+        "If some are another model's or checkpoint's, import their files for that model with --import MODEL=FILE, and "
+        f"delete any earlier copies from {FOLDER}/ in the results folder."
+    )
+
+
+def merge_files(
+    run: ImportedResults, files: Sequence[MatchedFile], remedy: Remedy = _advise_removal
+) -> ImportedResults:
+    """Merge result files into a run. A video keeps its measured scores, and otherwise the last file counts."""
+    by_method = group_by(files, lambda file: file.method)
+    histories = {method: review_history(own, remedy) for method, own in by_method.items()}
+    merger = _Merger(run)
+    for file in files:
+        merger.add_file(file, {PARTLY_REPLACED: True} if histories[file.method].is_partly_replaced else {})
+    warnings = [warning for history in histories.values() for warning in history.warnings]
+    return replace(merger.finish(), warnings=(*run.warnings, *warnings))
+
+
+class _Merger:
+    """The fields of `ImportedResults` while files are added. Each file takes time in proportion to its own size."""
+
+    def __init__(self, run: ImportedResults) -> None:
+        self.run = run
+        self.full = run.full
+        self.means = {method: dict(means) for method, means in run.means.items()}
+        self.videos = {key: dict(values) for key, values in run.videos.items()}
+        self.suites = dict(run.suites)
+        self.unmatched = {key: dict(parts) for key, parts in run.unmatched.items()}
+        self.sums = dict.fromkeys(run.sums)
+        self.problems = list(run.problems)
+        self.columns = {column.name: column for column in run.info.metrics}
+        self.measured = {name for record in run.records for name, score in record.scores.items() if is_measured(score)}
+        self.scores: dict[str, dict[str, StoredScore]] = {}
+        self.sharded: set[tuple[str, str]] = set()
+
+    def add_file(self, file: MatchedFile, common_parts: Parts) -> None:
+        """Add one model's results. Every video gets `common_parts` in addition to its own details."""
+        results = file.results
         has_only_other_suites = bool(results.suites) and not any(map(results.fits_protocols, results.suites))
-        full = run.full if has_only_other_suites else results.full
-        if run.full not in (0, full):
+        if not has_only_other_suites:
+            self._set_scale(file)
+        self.means.setdefault(file.method, {})
+        for dimension in results.means[""]:
+            values = results.videos.get(dimension, {})
+            parts = {path: {**results.get_parts(dimension, path), **common_parts} for path in values}
+            self._add_mean(file, dimension, parts)
+            if dimension in results.videos and dimension not in results.sums:
+                self._add_scores(file, dimension, parts)
+
+    def finish(self) -> ImportedResults:
+        """Return the run with all files. If several files have videos of a dimension, its mean covers them all."""
+        for method, dimension in self.sharded:
+            mean = fmean(self.videos[method, dimension, True].values())
+            self.means[method][dimension] = mean / get_video_scale(dimension)
+        records = tuple(
+            replace(record, scores={**record.scores, **self.scores[record.key]})
+            if record.key in self.scores
+            else record
+            for record in self.run.records
+        )
+        info = name_suites(replace(self.run.info, metrics=tuple(self.columns.values())), records)
+        merged = ImportedResults(info, records, self.means, self.full, self.videos, problems=tuple(self.problems))
+        return replace(merged, suites=self.suites, unmatched=self.unmatched, sums=tuple(self.sums))
+
+    def _warn(self, file: MatchedFile, dimension: str, cause: str, text: str) -> None:
+        self.problems.append(ImportProblem(file.title, file.results.file, dimension, cause, text))
+
+    def _set_scale(self, file: MatchedFile) -> None:
+        if self.full not in (0, file.results.full):
             problem = (
                 "the protocol's table omits the earlier imports, because it cannot mix VBench's and Helios' scales"
             )
-            run = file.warn(replace(run, means={method: {} for method in run.means}, videos={}), "", "scale", problem)
-        for dimension in own_results.means[""]:
-            run = _add_mean(run, file, dimension)
-        for dimension in results.videos:
-            run = _add_scores(run, file, dimension)
-        run = replace(run, full=full)
-    return run
+            self._warn(file, "", "scale", problem)
+            self.means = {method: {} for method in self.means}
+            self.videos.clear()
+            self.sharded.clear()
+        self.full = file.results.full
 
+    def _add_mean(self, file: MatchedFile, dimension: str, parts: Mapping[str, Parts]) -> None:
+        results = file.results
+        fits_protocols = results.fits_protocols(dimension)
+        added = {file.identify(path): value for path, value in results.list_averaged_values(dimension).items()}
+        videos = self.videos.setdefault((file.method, dimension, fits_protocols), {})
+        videos.update(added)
+        if not fits_protocols:
+            return
+        column = (file.method, dimension)
+        self.means[file.method][dimension] = results.means[""][dimension]
+        self.suites[column] = results.suites.get(dimension, "")
+        self.unmatched.setdefault(column, {}).update({path: parts[path] for path in parts if path not in file.matched})
+        if added and len(videos) > len(added):
+            self.sharded.add(column)
+        else:
+            self.sharded.discard(column)
+        if dimension in results.sums:
+            self.sums[column] = None
+        else:
+            self.sums.pop(column, None)
 
-class _MatchedFile(NamedTuple):
-    """One model's results, with the record of each path that has one."""
+    def _add_scores(self, file: MatchedFile, dimension: str, parts: Mapping[str, Parts]) -> None:
+        """Give the values of one dimension to the videos that have no measured score."""
+        results, matched = file.results, file.matched
+        metric = _choose_metric(dimension, results.is_long, self.measured)
+        cause, problem = _explain_other_mean(results, matched, dimension, metric)
+        if problem:
+            self._warn(file, dimension, cause, problem)
+        scores = {}
+        for path, value in results.videos[dimension].items():
+            if path not in matched or is_measured(matched[path].scores.get(metric)):
+                continue
+            details = {"dynamic": value, **parts[path]} if metric == DYNAMIC_DEGREE else parts[path]
+            scores[matched[path].key] = StoredScore(value, details, settings={"imported": results.suites[dimension]})
+        if not scores:
+            return
 
-    method: str
-    title: str
-    results: ResultsFile
-    matched: Mapping[str, Record]
-
-    def warn(self, run: ImportedResults, dimension: str, cause: str, text: str) -> ImportedResults:
-        """Return the run with a further problem."""
-        problem = ImportProblem(self.title, self.results.file, dimension, cause, text)
-        return replace(run, problems=(*run.problems, problem))
-
-
-def _select_models(results: ResultsFile, records: Sequence[Record]) -> list[str]:
-    """Return the only model of a file, or those of its models that have the name or title of a record."""
-    if len(results.means) == 1:
-        return list(results.means)
-    models = [model for model in results.means if _select_finished(records, model)]
-    if not models:
-        raise ConfigError(
-            f"--import {results.file}: the model's name must be one of those in the file: "
-            f"{to_one_line(abbreviate(list(results.means)))}. Name the model with `score --title`"
-        )
-    return models
-
-
-def _add_mean(run: ImportedResults, file: _MatchedFile, dimension: str) -> ImportedResults:
-    """Set a model's mean of one dimension. If earlier files have other videos, the mean covers those too."""
-    method, _, results, matched = file
-    fits_protocols = results.fits_protocols(dimension)
-    key = (method, dimension, fits_protocols)
-    earlier = run.videos.get(key, {})
-    values = results.last_frames.get(dimension) or results.videos.get(dimension, {})
-    added = {matched[path].key if path in matched else path: value for path, value in values.items()}
-    if num_replaced := sum(earlier.get(video, value) != value for video, value in added.items()):
-        problem = (
-            f"replaces the {dimension} of {count_noun(num_replaced, 'video')} from an earlier file. If that file "
-            "describes another checkpoint or length, import it as a model of its own"
-        )
-        run = file.warn(run, dimension, "replaced", problem)
-    other_names = {reverse_path(video)[0] for video in earlier.keys() - added.keys()}
-    if num_namesakes := sum(reverse_path(video)[0] in other_names for video in added):
-        problem = (
-            f"the mean {dimension} includes both its videos and those of an earlier import, although "
-            f"{num_namesakes} of them have the same names. If the earlier file describes other videos of this model, "
-            f"such as an older checkpoint's, leave it out or delete it from {FOLDER}/ in the results folder"
-        )
-        run = file.warn(run, dimension, "namesakes", problem)
-
-    videos = {**earlier, **added}
-    mean = results.means[""][dimension]
-    if added and len(videos) > len(added):
-        mean = fmean(videos.values()) / get_video_scale(dimension)
-    run = replace(run, means={method: {}, **run.means}, videos={**run.videos, key: videos})
-    if not fits_protocols:
-        return run
-    gaps = {path: results.clip_gaps.get(dimension, {}).get(path, "") for path in values if path not in matched}
-    column = (method, dimension)
-    return replace(
-        run,
-        means={**run.means, method: {**run.means[method], dimension: mean}},
-        suites={**run.suites, column: results.suites.get(dimension, "")},
-        unmatched_gaps={**run.unmatched_gaps, column: {**run.unmatched_gaps.get(column, {}), **gaps}},
-    )
-
-
-def _add_scores(run: ImportedResults, file: _MatchedFile, dimension: str) -> ImportedResults:
-    """Give the values of one dimension to the videos that have no measured score."""
-    _, _, results, matched = file
-    measured = {name for record in run.records for name, score in record.scores.items() if is_measured(score)}
-    metric = _choose_metric(dimension, results.is_long, measured)
-    cause, problem = _explain_other_mean(results, matched, dimension, metric)
-    if problem:
-        run = file.warn(run, dimension, cause, problem)
-    scores = {}
-    for path, value in results.videos[dimension].items():
-        if path not in matched or is_measured(matched[path].scores.get(metric)):
-            continue
-        parts: dict[str, Number] = {"dynamic": value} if metric == DYNAMIC_DEGREE else {}
-        if dimension in results.last_frames:
-            parts[LAST_FRAME] = results.last_frames[dimension][path]
-        if gap := results.clip_gaps.get(dimension, {}).get(path):
-            parts[CLIP_GAP] = gap
-        scores[matched[path].key] = StoredScore(value, parts, settings={"imported": results.suites[dimension]})
-    if not scores:
-        return run
-
-    columns = {column.name: column for column in run.info.metrics}
-    if metric not in measured:
-        columns[metric] = _imported_column(metric)
-    elif metric == DYNAMIC_DEGREE:
-        tables = "only the protocol's table" if results.fits_protocols(dimension) else "no table"
-        problem = f"{tables} shows {dimension}, because the measured column is in pixels of flow"
-        return file.warn(run, dimension, "pixels", problem)
-    else:
-        problem = f"the {metric} of {count_noun(len(scores), 'video')} is imported, and the others were measured here"
-        run = file.warn(run, dimension, "partly measured", problem)
-    records = tuple(
-        replace(record, scores={**record.scores, metric: scores[record.key]}) if record.key in scores else record
-        for record in run.records
-    )
-    info = name_suites(replace(run.info, metrics=tuple(columns.values())), records)
-    return replace(run, info=info, records=records)
+        if metric not in self.measured:
+            self.columns[metric] = _imported_column(metric)
+        elif metric == DYNAMIC_DEGREE:
+            tables = "only the protocol's table" if results.fits_protocols(dimension) else "no table"
+            problem = f"{tables} shows {dimension}, because the measured column is in pixels of flow"
+            self._warn(file, dimension, "pixels", problem)
+            return
+        else:
+            videos = count_noun(len(scores), "video")
+            problem = f"the {metric} of {videos} is imported, and the others were measured here"
+            self._warn(file, dimension, "partly measured", problem)
+        for key, score in scores.items():
+            self.scores.setdefault(key, {})[metric] = score
 
 
 def _choose_metric(dimension: str, is_long: bool, measured: Collection[str]) -> str:
@@ -349,7 +267,7 @@ def _explain_other_mean(
     if shown != values:
         return "measured", f"{stated}, but the scores that were measured here are kept, which gives {shown_mean:.5g}"
     averaged = f"{stated}, but its videos average {shown_mean:.5g}"
-    if dimension in results.last_frames:
+    if any(LAST_FRAME in results.get_parts(dimension, path) for path in values):
         cause = f"On several GPUs, VBench averages only the last frames ({LAST_FRAME})"
         return "last frames", f"{averaged}. {cause}, so the protocol's table and the tests of its totals do too"
     contrast = ", whereas VBench gives longer videos more weight" if fits_protocols else ""
@@ -375,73 +293,3 @@ def _imported_column(dimension: str, source: str = "VBench's results") -> Metric
     title = dimension.replace("_", " ").capitalize()
     description = f"{title}, imported from {source}; not measured here."
     return MetricInfo(dimension, f"{title} (imported)", "imported", "higher", "1", description)
-
-
-def _select_finished(records: Sequence[Record], model_name: str) -> list[Record]:
-    """Return the finished videos of one model, or of all models if `model_name` is empty."""
-    finished = [record for record in records if record.status == "ok"]
-    by_name = [record for record in finished if model_name in ("", record.method)]
-    return by_name or [record for record in finished if record.title == model_name]
-
-
-def _match_videos(results: ResultsFile, records: Sequence[Record]) -> dict[str, Record]:
-    """Return the record of each path in a file that has one.
-
-    Videos are matched by file name without extension. If several videos have that name, the parent folders decide.
-    """
-    by_name = group_by(records, lambda record: reverse_path(_get_path(record))[0])
-    matched: dict[str, Record] = {}
-    for values in results.videos.values():
-        paths_by_name = group_by(values, lambda path: reverse_path(path)[0])
-        for name, paths in paths_by_name.items():
-            if name in by_name:
-                matched |= _match_namesakes(paths, by_name[name], results.file)
-    return matched
-
-
-def _match_namesakes(paths: Sequence[str], records: Sequence[Record], file: str) -> dict[str, Record]:
-    """Match paths and records that all have one file name. Each must be the other's only closest match."""
-    record_paths = list(map(_get_path, records))
-    matched = {}
-    for path in paths:
-        best, *tied = (records[index] for index in _find_closest(path, record_paths))
-        if rivals := [record.method for record in tied if record.method != best.method]:
-            raise ConfigError(
-                f"--import {file}: {reverse_path(path)[0]} matches videos of both {best.method} and "
-                f"{rivals[0]}. Use --import MODEL=FILE"
-            )
-        if not tied and _find_closest(_get_path(best), paths) == [paths.index(path)]:
-            matched[path] = best
-    return matched
-
-
-def _get_path(record: Record) -> str:
-    return record.source or f"{record.cell_name}.mkv"
-
-
-def _find_closest(path: str, candidates: Sequence[str]) -> list[int]:
-    """Return the indices of the candidates that share the most trailing components with a path."""
-    parts = reverse_path(path)
-    overlaps = [count_shared_items(parts, reverse_path(candidate)) for candidate in candidates]
-    longest = max(overlaps)
-    return [index for index, overlap in enumerate(overlaps) if overlap == longest]
-
-
-def reverse_path(path: str) -> list[str]:
-    """Return the components of a path from last to first, without the file extension."""
-    steps = re.split(r"[/\\]+", normalize_nfc(path).rstrip("/\\"))[::-1]
-    return [re.sub(r"\.[A-Za-z0-9]{1,5}$", "", steps[0]), *steps[1:]]
-
-
-def _identify_method(records: Sequence[Record], name: str, results: ResultsFile) -> str:
-    """Return the method that imported means describe: the named method, the videos' method, or the only method."""
-    candidates = {record.method for record in _select_finished(records, name) if name}
-    if not candidates:
-        candidates = {record.method for record in _match_videos(results, records).values()}
-    if not candidates and not results.videos:
-        candidates = {record.method for record in records}
-    if len(candidates) != 1:
-        names = ", ".join(dict.fromkeys(record.method for record in records))
-        problem = "matches several models" if candidates else "matches no video of this run"
-        raise ConfigError(f"--import {results.file}: {problem}. Use --import MODEL=FILE with one of {names}")
-    return candidates.pop()

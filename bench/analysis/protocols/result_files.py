@@ -4,20 +4,19 @@ Example:
     >>> found = read_results({"color": [0.5, [{"video_path": "v/a red fox-0.mp4", "video_results": 0.5}]]}, "x.json")
     >>> found.means[""], found.videos["color"]
     ({'color': 0.5}, {'v/a red fox-0.mp4': 0.5})
-
-Source: VBench 45e79ec, `vbench2_beta_long/utils.py`, for the paths of clips.
 """
 
 import json
 import math
-import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePosixPath
-from statistics import fmean
-from typing import Any
+from statistics import fmean, stdev
+from typing import Any, NamedTuple, TypeVar
 
 from bench._system.console import escape_surrogates, to_one_line
+from bench._system.containers import group_by
+from bench.analysis.protocols.result_paths import find_source_video, is_filtered, normalize_paths
 from bench.analysis.protocols.suites import (
     I2V_CAMERA_MOTION,
     I2V_CONSISTENCIES,
@@ -28,12 +27,21 @@ from bench.analysis.protocols.suites import (
 )
 from bench.errors import ConfigError, StoreError
 from bench.store.files import read_bytes
+from bench.store.records import Number
+from generators.paths import is_file
+from metrics.vbench.totals import QUALITY
 
-CLIP_PATHS = (
-    re.compile(r"(?P<folder>.*/|)filtered_clips/(?:[^/]+/)*?(?P<name>[^/]+?)(?:-Scene-\d+)?_(?:\d+|full)\.mp4"),
-    re.compile(r"(?P<folder>.*/|)split_clip/(?P<name>[^/]+?)(?:-Scene-\d+)?/"),
-)
-"""The start of the path of a clip of VBench-Long, with and without its filter for static videos."""
+Value = TypeVar("Value")
+
+Parts = Mapping[str, Number]
+"""The details of one video's value, which become the `parts` of its score. Bundles store their names."""
+
+MAX_FILE_BYTES = 2 * 10**9
+"""The size of the largest result file that is read. Parsing takes several times as much memory."""
+
+FORMATS = "Pass VBench's NAME_eval_results.json, or Helios' merged_results.json"
+
+SMALLER_FILES = "Evaluate fewer videos or dimensions at a time, and import all the resulting files"
 
 MAX_FRACTION = 1.0
 """The largest possible mean in VBench."""
@@ -53,8 +61,23 @@ MAX_PERCENT = 100.0
 MEAN_TOLERANCE = 5e-5
 """The difference between two means, as fractions, below which tables print the same percentage."""
 
+ROUNDING_TOLERANCE = 1e-3
+"""The amount by which the similarity of equal frames may exceed 1. CLIP computes in half precision."""
+
 LAST_FRAME = "cur_sim"
 """The appearance style of a video's last frame. On several GPUs, VBench averages it instead of `video_results`."""
+
+IN_CLIP = "in_clip"
+"""A consistency without the clip-to-clip score. Our own metrics have a part of the same name."""
+
+CLIP_GAP = "lacks_clip_to_clip"
+"""The part that says why a consistency lacks the clip-to-clip score."""
+
+CLIP_DRIFT = "std_2s_sample"
+"""Reward Forcing's Drift, under the name of its definition: the standard deviation of Imaging over a video's clips."""
+
+STATIC_FILTER = "static_filter"
+"""The part that marks a flickering which covers only static videos or clips."""
 
 CONSISTENCIES = ("subject_consistency", "background_consistency")
 """The dimensions in which VBench-Long also compares the clips with each other."""
@@ -74,10 +97,11 @@ class ResultsFile:
         videos: Per-video values by dimension and video path. The clips of a video are averaged.
         is_long: Whether the file has the format of VBench-Long.
         suites: The suite that computed each dimension. Empty for Helios.
-        last_frames: The videos' `LAST_FRAME`, for a dimension whose mean follows only from these values.
-        clip_gaps: The reason why a video's value lacks the clip-to-clip score, by dimension and video path.
-        fingerprint: Equal for files with the same results. None if two models could have these results by chance.
-        num_clips: The average number of clips per video, or 0 if the file does not show all of them.
+        parts: The details of these values, by dimension and video path. A video without any is absent.
+        clip_counts: The number of clips of 2 s in each video for which the file lists all of them, by path.
+        sums: The paths in each dimension that has only its mean, because VBench listed sums over frames.
+        not_evaluated: The dimensions without any video. They have no mean.
+        ratings_hash: The hash of a file with one model's ratings from Helios, or None.
     """
 
     file: str
@@ -86,14 +110,77 @@ class ResultsFile:
     videos: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
     is_long: bool = False
     suites: Mapping[str, str] = field(default_factory=dict)
-    last_frames: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
-    clip_gaps: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    fingerprint: int | None = None
-    num_clips: float = 0.0
+    parts: Mapping[str, Mapping[str, Parts]] = field(default_factory=dict)
+    clip_counts: Mapping[str, int] = field(default_factory=dict)
+    sums: Mapping[str, Collection[str]] = field(default_factory=dict)
+    not_evaluated: Sequence[str] = ()
+    ratings_hash: int | None = None
+
+    @property
+    def is_empty(self) -> bool:
+        """True if VBench evaluated no dimension."""
+        return bool(self.not_evaluated) and not self.means[""]
+
+    @property
+    def paths(self) -> list[str]:
+        """The distinct paths of the videos."""
+        return [*dict.fromkeys(path for paths in (*self.videos.values(), *self.sums.values()) for path in paths)]
+
+    @property
+    def fingerprint(self) -> int | None:
+        """Equal for files with the same results. None if two models could have these results by chance."""
+        if self.ratings_hash is not None:
+            return self.ratings_hash
+        # Two models may well move in the same clips, but their other scores differ.
+        is_distinctive = any(values for dimension, values in self.videos.items() if dimension != "dynamic_degree")
+        return hash(repr(self.videos)) if is_distinctive else None
 
     def fits_protocols(self, dimension: str) -> bool:
         """Return whether a protocol's table may show a dimension."""
         return self.suites.get(dimension) not in OTHER_SUITES
+
+    def get_parts(self, dimension: str, path: str) -> Parts:
+        """Return the details of one video's value."""
+        return self.parts.get(dimension, {}).get(path, {})
+
+    def list_averaged_values(self, dimension: str) -> dict[str, float]:
+        """Return the values from which VBench computed the mean of a dimension, by path. See `LAST_FRAME`."""
+        values = self.videos.get(dimension, {})
+        last_frames = {path: self.get_parts(dimension, path).get(LAST_FRAME) for path in values}
+        return {path: values[path] if last is None else float(last) for path, last in last_frames.items()}
+
+    def select_videos(self, paths: Collection[str]) -> "ResultsFile":
+        """Return the results of some videos. A dimension that has other videos too gets the mean of these ones.
+
+        A dimension without values per video is left out, unless it has no other videos.
+        """
+
+        def select(by_path: Mapping[str, Value]) -> dict[str, Value]:
+            return {path: by_path[path] for path in paths if path in by_path}
+
+        selected = replace(
+            self,
+            videos={dimension: select(values) for dimension, values in self.videos.items()},
+            parts={dimension: select(parts) for dimension, parts in self.parts.items()},
+            clip_counts=select(self.clip_counts),
+            sums={dimension: own for dimension, own in self.sums.items() if set(own).issubset(paths)},
+        )
+        means = {}
+        for dimension, mean in self.means[""].items():
+            values = selected.list_averaged_values(dimension)
+            if dimension in selected.sums or 0 < len(values) == len(self.videos[dimension]):
+                means[dimension] = mean
+            elif values:
+                means[dimension] = fmean(values.values()) / get_video_scale(dimension)
+        return replace(selected, means={"": means}, videos={name: selected.videos[name] for name in means})
+
+
+class _Item(NamedTuple):
+    """An entry in a dimension's list: its path, the path of its video, and its fields. Only a clip's paths differ."""
+
+    path: str
+    video: str
+    fields: Mapping[str, Any]
 
 
 def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
@@ -104,70 +191,141 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
     """
     file = escape_surrogates(file)
     if isinstance(content.get("summary"), dict):
-        return ResultsFile(file, MAX_RATING, {"": _read_ratings(content["summary"])}, fingerprint=hash(repr(content)))
+        return ResultsFile(file, MAX_RATING, {"": _read_ratings(content["summary"])}, ratings_hash=hash(repr(content)))
     if isinstance(content.get("models"), dict):
         ratings = {name: _numeric_fields(model) for name, model in content["models"].items()}
         return ResultsFile(file, MAX_RATING, ratings)
-    means: dict[str, float] = {}
-    videos: dict[str, dict[str, float]] = {}
-    last_frames = {}
-    clip_gaps = {}
-    for name, entry in content.items():
-        if not isinstance(entry, list) or not entry or type(entry[0]) not in (int, float):
-            raise ConfigError(
-                f"{file}: no results that can be imported (at {to_one_line(name)!r}). Pass VBench's "
-                "NAME_eval_results.json, or Helios' merged_results.json"
-            )
-        dimension = normalize_dimension(name)
-        means[dimension] = float(entry[0])
-        videos[dimension] = _average_by_video(entry)
-        if dimension in CONSISTENCIES:
-            clip_gaps[dimension] = _find_clip_gaps(entry)
-        if dimension == "appearance_style" and (values := _read_last_frames(entry, videos[dimension], entry[0])):
-            last_frames[dimension] = values
-        if name in VBENCH_2_DIMENSIONS:
-            videos[dimension] = {path: value for path, value in videos[dimension].items() if value != NOT_EVALUATED}
-    if not means:
+    if not content:
         raise ConfigError(f"{file}: contains no results")
-    is_long = any(map(_has_long_format, content.values()))
-    is_image_to_video = _has_i2v_format(content)
-    suites = {
-        normalize_dimension(name): identify_suite(name, is_long=is_long, is_image_to_video=is_image_to_video)
-        for name in content
-    }
-    # Two models may well move in the same clips, but their other scores differ.
-    is_distinctive = any(values for dimension, values in videos.items() if dimension != "dynamic_degree")
-    fingerprint = hash(repr(videos)) if is_distinctive else None
-    results = ResultsFile(file, MAX_FRACTION, {"": means}, videos, is_long, suites, last_frames, clip_gaps, fingerprint)
-    num_clips = max(_count_clips(entry, len(videos[normalize_dimension(name)])) for name, entry in content.items())
-    return replace(results, num_clips=num_clips)
+    means, videos, parts, sums, suites = {}, {}, {}, {}, {}
+    clip_counts: dict[str, int] = {}
+    not_evaluated = []
+    lists = {name: _read_lists(entry) for name, entry in content.items()}
+    evaluated = {name: entry for name, entry in content.items() if not _is_not_evaluated(entry, lists[name])}
+    stated = {name: _read_mean(file, name, entry) for name, entry in evaluated.items()}
+    is_long = any(_has_long_format(entry, lists[name][-1]) for name, entry in evaluated.items())
+    is_image_to_video = _has_i2v_format(evaluated)
+    for name in content:
+        dimension = normalize_dimension(name)
+        if name not in evaluated:
+            not_evaluated.append(dimension)
+            continue
+        first, last = lists[name]
+        # The clips are preferred, because VBench-Long's last list cuts the name of a video at its first underscore.
+        items = first if any(item.path != item.video for item in first) else last
+        values = _average_by_video(items)
+        if name in VBENCH_2_DIMENSIONS:
+            values = {path: value for path, value in values.items() if value != NOT_EVALUATED}
+        if dimension == "subject_consistency" and not is_long and _are_sums(values.values()):
+            sums[dimension], values = list(values), {}
+        means[dimension], videos[dimension] = stated[name], values
+        parts[dimension] = _read_parts(dimension, stated[name], values, items, last)
+        suites[dimension] = identify_suite(name, is_long=is_long, is_image_to_video=is_image_to_video)
+        if dimension in QUALITY:  # Some other dimensions have clips of 10 s.
+            clip_counts |= {video: len(clips) for video, clips in _list_clips(items).items()}
+    return ResultsFile(
+        file, MAX_FRACTION, {"": means}, videos, is_long, suites, parts, clip_counts, sums, not_evaluated
+    )
 
 
-def _count_clips(entry: Sequence[object], num_videos: int) -> float:
-    """Return the average number of clips per video in a dimension, or 0 unless it lists the unfiltered clips."""
-    items = _list_items(entry[1]) if num_videos and len(entry) > 1 else []
-    lists_clips = bool(items) and CLIP_PATHS[-1].match(items[0]["video_path"].replace("\\", "/"))
-    return len(items) / num_videos if lists_clips else 0.0
+def _read_mean(file: str, name: str, entry: object) -> float:
+    """Return the mean at the start of a dimension. VBench's fairness dimensions pair it with the means of groups."""
+    mean = entry[0] if isinstance(entry, list) and entry else None
+    if isinstance(mean, list) and len(mean) == 2 and isinstance(mean[1], dict):
+        mean = mean[0]
+    if isinstance(mean, bool) or not isinstance(mean, int | float):
+        raise ConfigError(f"{file}: no results that can be imported (at {to_one_line(name)!r}). {FORMATS}")
+    return float(mean)
 
 
-def _read_last_frames(entry: Sequence[object], videos: Mapping[str, float], mean: float) -> dict[str, float]:
+def _read_lists(entry: object) -> tuple[list[_Item], list[_Item]]:
+    """Return the first and the last list of a dimension, which is [mean, videos] or [mean, clips, videos]."""
+    if not isinstance(entry, list) or len(entry) < 2:
+        return [], []
+    first = _read_items(entry[1])
+    return first, _read_items(entry[-1]) if len(entry) > 2 else first
+
+
+def _read_items(results: object) -> list[_Item]:
+    """Return the entries of a list that have a path and a value."""
+    if not isinstance(results, list):
+        return []
+    with_path = [item for item in results if isinstance(item, dict) and isinstance(item.get("video_path"), str)]
+    paths = normalize_paths({item["video_path"] for item in with_path})
+    items = []
+    for item in with_path:
+        if isinstance(item.get("video_results"), int | float):
+            path = paths[item["video_path"]]
+            items.append(_Item(path, find_source_video(path) or path, item))
+    return items
+
+
+def _is_not_evaluated(entry: object, lists: Sequence[Sequence[_Item]]) -> bool:
+    """Return whether VBench found no video, for which it writes 0 or NaN. A saved import has None instead of NaN."""
+    if not isinstance(entry, list) or len(entry) < 2 or not isinstance(entry[1], list) or entry[1] or any(lists):
+        return False
+    mean = entry[0]
+    return mean in (0, None) or (isinstance(mean, float) and math.isnan(mean))
+
+
+def _are_sums(values: Collection[float]) -> bool:
+    """Return whether similarities were summed over each video's frames, as VBench did up to 0.1.2."""
+    return bool(values) and min(values) > MAX_FRACTION + ROUNDING_TOLERANCE
+
+
+def _average_by_video(items: Sequence[_Item], key: str = "video_results") -> dict[str, float]:
+    """Return the mean of one field over each video's entries."""
+    with_key = (item for item in items if isinstance(item.fields.get(key), int | float))
+    by_video = group_by(with_key, lambda item: item.video)
+    return {video: sum(float(item.fields[key]) for item in own) / len(own) for video, own in by_video.items()}
+
+
+def _list_clips(items: Sequence[_Item]) -> dict[str, list[float]]:
+    """Return the values of each video's clips, unless the static filter selected them."""
+    clips = {item.path: item for item in items if item.path != item.video and not is_filtered(item.path)}
+    by_video = group_by(clips.values(), lambda item: item.video)
+    return {video: [float(item.fields["video_results"]) for item in own] for video, own in by_video.items()}
+
+
+def _read_parts(
+    dimension: str, mean: float, values: Mapping[str, float], items: Sequence[_Item], last: Sequence[_Item]
+) -> dict[str, Parts]:
+    """Return the details of each video's value. `items` gave the `values`, and `last` is the dimension's last list."""
+    by_part: dict[str, Mapping[str, Number]] = {}
+    if dimension in CONSISTENCIES:
+        by_part = {IN_CLIP: _average_by_video(last, "inclip_score"), CLIP_GAP: _find_clip_gaps(last)}
+    elif dimension == "appearance_style":
+        by_part = {LAST_FRAME: _read_last_frames(items, values, mean)}
+    elif dimension == "temporal_flickering":
+        by_part = {STATIC_FILTER: {item.video: True for item in items if is_filtered(item.path)}}
+    elif dimension == "imaging_quality":
+        clips = {video: own for video, own in _list_clips(items).items() if len(own) > 1 and math.isfinite(sum(own))}
+        by_part = {CLIP_DRIFT: {video: stdev(own) for video, own in clips.items()}}
+    parts: dict[str, dict[str, Number]] = {}
+    for name, by_video in by_part.items():
+        for video, value in by_video.items():
+            parts.setdefault(video, {})[name] = value
+    return dict(parts)
+
+
+def _read_last_frames(items: Sequence[_Item], videos: Mapping[str, float], mean: float) -> dict[str, float]:
     """Return each video's `LAST_FRAME` if the file's mean follows from these values, and not from `videos`."""
-    last_frames = _average_by_video(entry, LAST_FRAME)
+    last_frames = _average_by_video(items, LAST_FRAME)
     if not videos or last_frames.keys() != videos.keys() or abs(fmean(videos.values()) - mean) < MEAN_TOLERANCE:
         return {}
     return last_frames if abs(fmean(last_frames.values()) - mean) < MEAN_TOLERANCE else {}
 
 
-def _find_clip_gaps(entry: Sequence[object]) -> dict[str, str]:
+def _find_clip_gaps(items: Sequence[_Item]) -> dict[str, str]:
     """Return the videos whose value is only the consistency within their clips, each with the reason."""
     gaps = {}
-    for item in _list_items(entry[-1], "inclip_score"):
-        value, mapped = item.get("video_results"), item.get("mapped_clip2clip_score")
-        if not isinstance(value, int | float) or not isinstance(mapped, int | float):
+    for _, video, fields in items:
+        value = fields["video_results"]
+        in_clip, mapped = fields.get("inclip_score"), fields.get("mapped_clip2clip_score")
+        if not isinstance(in_clip, int | float) or not isinstance(mapped, int | float):
             continue
-        if not math.isclose(value, item["inclip_score"]) or math.isclose(value, mapped):
+        if not math.isclose(value, in_clip) or math.isclose(value, mapped):
             continue
-        video = _find_source_video(item["video_path"]) or item["video_path"]
         if mapped:
             gaps[video] = NO_DEV_FLAG
         else:
@@ -181,47 +339,10 @@ def _has_i2v_format(content: Mapping[str, Sequence[object]]) -> bool:
     return has_means_by_type or not content.keys().isdisjoint(I2V_CONSISTENCIES)
 
 
-def _has_long_format(entry: Sequence[object]) -> bool:
+def _has_long_format(entry: Sequence[object], last: Sequence[_Item]) -> bool:
     """Return whether a dimension has two lists after its mean, or a consistency within clips, or paths of clips."""
-    items = _list_items(entry[-1])
     has_two_lists = len(entry) > 2 and isinstance(entry[1], list)
-    return has_two_lists or any("inclip_score" in item or _find_source_video(item["video_path"]) for item in items)
-
-
-def _average_by_video(entry: Sequence[object], key: str = "video_results") -> dict[str, float]:
-    """Return the value of each video in a dimension, which is [mean, videos] or [mean, clips, videos].
-
-    The clips are preferred, because VBench-Long's last list cuts the name of a video at its first underscore.
-    """
-    items = _list_items(entry[1], key) if len(entry) > 1 else []
-    if not any(_find_source_video(item["video_path"]) for item in items):
-        items = _list_items(entry[-1], key)
-    values_by_video: dict[str, list[float]] = {}
-    for item in items:
-        video = _find_source_video(item["video_path"]) or item["video_path"]
-        values_by_video.setdefault(video, []).append(float(item[key]))
-    return {video: sum(values) / len(values) for video, values in values_by_video.items()}
-
-
-def _list_items(results: object, key: str = "video_results") -> list[dict[str, Any]]:
-    """Return the items of a list of results that have a path, and a number under `key`."""
-    if not isinstance(results, list):
-        return []
-    with_path = [item for item in results if isinstance(item, dict) and isinstance(item.get("video_path"), str)]
-    return [item for item in with_path if isinstance(item.get(key), int | float)]
-
-
-def _find_source_video(path: str) -> str:
-    """Return the video from which VBench-Long cut a clip, or "" if the path does not name a clip.
-
-    Example:
-        >>> _find_source_video("ours/split_clip/0-0_ema/0-0_ema_006.mp4/0-0.mp4")
-        'ours/0-0_ema.mp4'
-    """
-    for pattern in CLIP_PATHS:
-        if match := pattern.match(path.replace("\\", "/")):
-            return f"{match['folder']}{match['name']}.mp4"
-    return ""
+    return has_two_lists or any("inclip_score" in item.fields or item.path != item.video for item in last)
 
 
 def _read_ratings(summary: Mapping[str, Any]) -> dict[str, float]:
@@ -246,18 +367,28 @@ def _numeric_fields(model: object) -> dict[str, float]:
 def load_content(path: Path) -> dict[str, Any]:
     """Return the JSON object in a file, which may be UTF-8, UTF-16 or UTF-32. Raise ConfigError if there is none."""
     try:
+        if is_file(path) and path.stat().st_size > MAX_FILE_BYTES:
+            limit = f"{MAX_FILE_BYTES / 1e9:g} GB"
+            raise ConfigError(f"--import {path}: exceeds the limit of {limit} per file. {SMALLER_FILES}")
         content = json.loads(read_bytes(path))
-    except (StoreError, ValueError, RecursionError) as error:
-        advice = "Check the path" if isinstance(error, StoreError) else "If it is incomplete, copy or write it again"
-        raise ConfigError(f"--import {path}: cannot be read ({error.__cause__ or error}). {advice}") from error
+    except (StoreError, OSError) as error:
+        raise ConfigError(f"--import {path}: cannot be read ({error.__cause__ or error}). Check the path") from error
+    except (ValueError, RecursionError) as error:
+        if path.suffix.lower() != ".json":
+            raise ConfigError(f"--import {path}: is not a JSON file. {FORMATS}") from error
+        advice = "If it is incomplete, copy or write it again"
+        raise ConfigError(f"--import {path}: cannot be read as JSON ({error}). {advice}") from error
     if not isinstance(content, dict):
-        raise ConfigError(f"--import {path}: cannot be read (it is not a JSON object)")
+        raise ConfigError(f"--import {path}: cannot be read (it is not a JSON object). {FORMATS}")
     return content
 
 
 def load_results(path: Path) -> ResultsFile:
     """Load a result file. Raise ConfigError if it is unreadable or contains no results."""
-    return read_results(load_content(path), path.name)
+    try:
+        return read_results(load_content(path), path.name)
+    except MemoryError:
+        raise ConfigError(f"--import {path}: does not fit in the available memory. {SMALLER_FILES}") from None
 
 
 def get_video_scale(dimension: str) -> float:
@@ -274,7 +405,7 @@ def check_scale(results: ResultsFile, model_name: str) -> None:
     """
 
     def check(owner: str, dimension: str, value: float, low: float, high: float) -> None:
-        if not low <= value <= high:
+        if not low <= value <= high + ROUNDING_TOLERANCE:
             raise ConfigError(
                 f"--import {results.file}: {dimension} of {to_one_line(owner) or 'the model'} is {value:g}, "
                 f"but must be between {low:g} and {high:g}. Pass the unmodified file of the other benchmark"

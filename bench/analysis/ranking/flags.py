@@ -160,6 +160,7 @@ FLAGS: Mapping[FlagKind, Flag] = {
 MISMATCH_FLAGS: Mapping[str, FlagKind] = {
     "start": FlagKind.OTHER_START,
     "length": FlagKind.OTHER_LENGTH,
+    "clips": FlagKind.OTHER_LENGTH,
     "size": FlagKind.OTHER_RESOLUTION,
     "rate": FlagKind.OTHER_FRAME_RATE,
     "coding": FlagKind.OTHER_COMPRESSION,
@@ -207,7 +208,7 @@ def collect_flags(
     methods: Sequence[str], records: Sequence[Record], infos: Mapping[str, MethodInfo], *, has_pending: bool = False
 ) -> dict[str, tuple[Flag, ...]]:
     """Return the flags of every model, by method name. `infos` describes the methods that are known."""
-    mismatched = {kind: find_mismatched_models(records, name) for name, kind in MISMATCH_FLAGS.items()}
+    mismatched = [(kind, find_mismatched_models(records, name)) for name, kind in MISMATCH_FLAGS.items()]
     records_by_method: dict[str, list[Record]] = {method: [] for method in methods}
     for record in records:
         records_by_method.setdefault(record.method, []).append(record)
@@ -222,7 +223,7 @@ def collect_flags(
             *coverage_flags[method],
             *_method_flags(infos.get(method), has_prompt_changes),
         ]
-        found += [_fill_format_flag(kind, finished) for kind, others in mismatched.items() if method in others]
+        found += [_fill_format_flag(kind, finished) for kind, others in mismatched if method in others]
         flags[method] = tuple(sorted(found, key=lambda flag: list(FLAGS).index(flag.kind)))
     return flags
 

@@ -4,50 +4,71 @@ A saved file is assigned to a model before folders are merged, because two folde
 models. Its scores are added after the merge, because the shards of a run share their models.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from bench._system.console import join_words, log_message
 from bench._system.containers import group_by
 from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.protocols.import_arguments import expand_imports, parse_import_argument
-from bench.analysis.protocols.import_warnings import ModelFolders, describe_wrong_files, summarize_problems
-from bench.analysis.protocols.imports import (
-    ImportedResults,
-    ModelResults,
-    SavedResults,
-    assign_results,
-    load_saved_results,
-    merge_results,
-    save_results,
+from bench.analysis.protocols.import_arguments import expand_imports
+from bench.analysis.protocols.import_warnings import (
+    ModelFolders,
+    describe_empty_dimensions,
+    describe_wrong_files,
+    summarize_problems,
 )
+from bench.analysis.protocols.imports import ImportedResults, match_files, merge_files
 from bench.analysis.protocols.result_files import ResultsFile, check_scale, load_results
+from bench.analysis.protocols.saved_imports import SavedResults, load_saved_results, save_results
+from bench.analysis.protocols.video_matching import ModelResults, assign_results, select_finished
 from bench.analysis.records.imported_lengths import omit_imports_of_longer_files
 from bench.analysis.records.results_folder import RunRecords, read_results_folder
 from bench.analysis.temporal.derived_scores import with_long_dynamics
+from bench.config.shared_titles import NameLookup
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
+from bench.store.records import Record
 from bench.store.run_info import list_aliases
 from bench.store.store import Store
-from metrics.names import find_name
+
+
+class _Model(NamedTuple):
+    """The current name of a model in `--import`, and its records. Without a name, it has those of the whole run."""
+
+    name: str
+    records: Sequence[Record]
+
+    def assign(self, results: ResultsFile) -> list[ModelResults]:
+        """Return the results of each model that a file describes. A file without any video describes none."""
+        return [] if results.is_empty else assign_results(self.records, self.name, results)
+
+
+def _find_models(names: Iterable[str], run: RunRecords) -> dict[str, _Model]:
+    """Look up each distinct name once, because that scans all records."""
+    current = {name: _find_current_name(name, run) for name in dict.fromkeys(names)}
+    return {name: _Model(own, select_finished(run.records, own) or run.records) for name, own in current.items()}
 
 
 def attach_saved_imports(run: RunRecords, store: Store) -> RunRecords:
     """Return the run of one folder with those of its saved result files that still describe one of its models."""
     imports = []
-    warnings = []
+    saved_files = load_saved_results(store.path)
+    models = _find_models((saved.model for saved in saved_files), run)
+    by_method = group_by(run.records, lambda record: record.method)
+    warnings = list(describe_empty_dimensions([(models[saved.model].name, saved.results) for saved in saved_files]))
     expired: dict[str, list[tuple[SavedResults, str]]] = {}
-    for saved in load_saved_results(store.path):
+    for saved in saved_files:
         try:
-            owners = assign_results(run.records, _find_current_name(saved.model, run), saved.results)
+            owners = models[saved.model].assign(saved.results)
         except ConfigError as error:
             warnings.append(f"Imported results are not shown: {error}.")
             continue
         if not saved.model and len(saved.results.means) > 1:
             imports.append(ModelResults("", saved.results))  # A table may also rate the models of other folders.
-        videos = [record for record in run.records if any(record.method == owner.method for owner in owners)]
-        if replaced := _follow_moves(saved, store).find_replaced_video(videos):
+        videos = [record for owner in owners for record in by_method[owner.method]]
+        if videos and (replaced := _follow_moves(saved, store).find_replaced_video(videos)):
             expired.setdefault(videos[0].title, []).append((saved, replaced))
         else:
             imports += [owner._replace(time=saved.time) for owner in owners]
@@ -75,15 +96,15 @@ def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedRe
     files = []
     for file in sorted(run.imports, key=lambda file: (file.time, file.results.file)):
         files += [file] if file.method else _assign_table(run, file.results)
-    for model, path in map(parse_import_argument, expand_imports(arguments)):
-        files += assign_results(run.records, _find_current_name(model, run), load_results(path))
-    warnings = list(run.import_warnings)
+    given = [(model, load_results(path)) for model, path in expand_imports(arguments)]
+    models = _find_models((model for model, _ in given), run)
+    for model, results in given:
+        files += models[model].assign(results)
+    warnings = [*run.import_warnings, *describe_empty_dimensions(given)]
     merged = None
     if files:
         info, records = with_long_dynamics(run.info, run.records)  # An import must not replace these scores.
-        merged = ImportedResults(info, records, {})
-        for file in files:
-            merged = merge_results(merged, file.method, file.results)
+        merged = merge_files(ImportedResults(info, records, {}), match_files(records, files))
         merged = omit_imports_of_longer_files(merged)
         warnings += describe_wrong_files([(file.method, file.results) for file in files], _list_model_folders(run))
         warnings += [*summarize_problems(merged.problems), *merged.warnings]
@@ -122,12 +143,14 @@ def _find_current_name(model: str, run: RunRecords) -> str:
     """Return the method that a name or a title refers to, also after it was renamed. Unknown text stays as it is."""
     aliases = list_aliases(run.info)
     titles = {(record.method, record.title) for record in run.records}
-    return aliases.get(make_method_name(model)) or (model and find_name(model, sorted(titles), error=ConfigError))
+    finished = {record.method for record in run.records if record.status == "ok" and record.title == model}
+    defaults = {model: finished.pop()} if len(finished) == 1 else {}
+    return aliases.get(make_method_name(model)) or (model and NameLookup(titles, defaults=defaults).find(model))
 
 
 def check_imports(arguments: Sequence[str], store: Store) -> None:
     """Raise ConfigError if a file contains no valid results, or if the store cannot save imports."""
-    for row, path in map(parse_import_argument, expand_imports(arguments)):
+    for row, path in expand_imports(arguments):
         check_scale(load_results(path), row)
     if arguments and store.is_remote:
         raise ConfigError(f"{store} is in object storage, where imports cannot be saved. Pass --import to `report`")
@@ -145,6 +168,7 @@ def save_imports(arguments: Sequence[str], store: Store) -> None:
     _, warnings = merge_imports(run, arguments)
     for warning in warnings:
         log_message(f"warning: {warning}")
-    for argument in expand_imports(arguments):
-        model, _ = parse_import_argument(argument)
-        save_results(argument, store.path, run.records, _find_current_name(model, run))
+    files = expand_imports(arguments)
+    models = _find_models((model for model, _ in files), run)
+    for model, path in files:
+        save_results(model, path, store.path, models[model].records, models[model].name)

@@ -4,65 +4,123 @@ Each video in the files gets a record without a length, size or frame rate. The 
 videos, so both routes give the same numbers.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TypeVar
 
-from bench._system.console import escape_surrogates, escape_text, join_words, normalize_nfc, to_one_line
+from bench._system.console import abbreviate, escape_text, join_words, pluralize, to_one_line
 from bench._system.containers import group_by
+from bench._system.portability import join_arguments
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.protocols.import_arguments import expand_imports, parse_import_argument
+from bench.analysis.protocols.import_history import MatchedFile, VideoName
 from bench.analysis.protocols.import_warnings import ModelFolders, describe_wrong_files, summarize_problems
-from bench.analysis.protocols.imports import ImportedResults, merge_results, reverse_path
-from bench.analysis.protocols.result_files import ResultsFile, check_scale, load_results
-from bench.analysis.records.common_duration import MIN_DURATION_RATIO
+from bench.analysis.protocols.imports import ImportedResults, merge_files
+from bench.analysis.protocols.result_files import ResultsFile
+from bench.analysis.protocols.video_matching import reverse_path
+from bench.analysis.ranking.mismatches import NUM_CLIPS_PREFIX, have_similar_lengths
+from bench.analysis.records.result_file_models import MODEL, ModelFiles, suggest_model_pattern
 from bench.analysis.records.sources import Sources
 from bench.config.profile import Profile
 from bench.config.prompt import Prompt
-from bench.errors import ConfigError
-from bench.inputs.method_names import assign_method_names
-from bench.inputs.samples_in_names import LABELED_SAMPLE, Sample, align_prompts, describe_shifted_numbers, read_samples
+from bench.inputs.file_names import tokenize_name
+from bench.inputs.pairing.by_pattern import fits_pattern, identifies_prompts, split_off_model
+from bench.inputs.samples_in_names import (
+    LABELED_SAMPLE,
+    NameReading,
+    Sample,
+    align_prompts,
+    describe_shifted_numbers,
+    number_samples,
+    read_names,
+)
 from bench.store.records import Record
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.store.store import Store
+from metrics.aggregation.drift import WINDOW_SECONDS
 from metrics.decoding.natural_order import natural_order
 
-Value = TypeVar("Value")
+
+class _Videos:
+    """The videos in one model's files.
+
+    Attributes:
+        names: The name of the video behind each path. Paths with the same name have scores of the same video.
+        readings: The reading of each distinct name, in natural order.
+        num_clips: The average number of clips per video if the files show it, or 0.
+        has_seed_in_folder: Whether `--names` reads the seed from a folder.
+    """
+
+    def __init__(self, title: str, files: Sequence[ResultsFile], pattern: str) -> None:
+        detects_prompts = MODEL in pattern and not identifies_prompts(pattern)
+        self.has_seed_in_folder = "{seed}" in pattern.rpartition("/")[0] and not detects_prompts
+        self.names = _name_videos(files, 1 if detects_prompts else 1 + pattern.count("/"))
+        if detects_prompts:
+            self.names = {path: _remove_model(name, pattern) for path, name in self.names.items()}
+        distinct = natural_order([*set(self.names.values())]).names
+        readings = read_names(title, distinct, "" if detects_prompts else pattern)
+        self.readings: dict[str, NameReading] = dict(zip(distinct, readings, strict=True))
+        counts = {self.names[path]: count for results in files for path, count in results.clip_counts.items()}
+        self.num_clips = round(sum(counts.values()) / len(counts)) if counts else 0
+
+    def interpret(self, path: str) -> VideoName:
+        """Return what a path says about its video. Without a stated seed, the numbers in its name tell its sample."""
+        prompt, seed, _ = self.readings[self.names[path]]
+        numbers = tuple(token for token in tokenize_name(reverse_path(path)[0]) if not token.isalpha())
+        folder_seed = int(seed) if seed and self.has_seed_in_folder else None
+        return VideoName(tokenize_name(prompt) or prompt, int(seed) if seed else numbers, folder_seed)
 
 
-def gather_result_files(profile: Profile, arguments: Sequence[str], pattern: str, folder: Path) -> Sources:
-    """Read the result files that `--import` names.
+def gather_result_files(
+    profile: Profile,
+    profile_name: str,
+    found: ModelFiles,
+    methods: Mapping[str, str],
+    pattern: str,
+    folder: Path,
+    seconds: float | None = None,
+) -> Sources:
+    """Build the records of the videos in some result files, and import the files.
 
     Args:
         profile: The profile with the protocol.
-        arguments: The values of `--import`.
+        profile_name: The value of `--profile`, for suggested commands.
+        found: The files of each model.
+        methods: The method of each of these models, by title.
         pattern: The value of `--names`, or "".
         folder: The report's folder, which gives the run its name. Nothing is read from it.
+        seconds: The length that the user stated for these videos, or None.
 
     Raises:
-        ConfigError: A file is invalid or has no model, or the names of its videos are ambiguous.
+        ConfigError: The names of the videos are ambiguous, or the pattern does not fit them.
     """
-    files = _load_files(arguments)
-    methods = assign_method_names(list(files), {})
-    names = {title: _name_videos(own_files, 1 + pattern.count("/")) for title, own_files in files.items()}
-    samples = {}
-    for title, by_path in names.items():
-        distinct = natural_order([*set(by_path.values())]).names
-        samples[title] = dict(zip(distinct, read_samples(title, distinct, pattern) if distinct else [], strict=True))
-    aligned = align_prompts({title: list(own.values()) for title, own in samples.items()})
-    records = []
-    for title, method in methods.items():
-        records += _build_records(method, title, dict(zip(samples[title], aligned[title], strict=True)))
+    videos = {title: _Videos(title, files, pattern) for title, files in found.files.items()}
+    samples = align_prompts({title: number_samples([*own.readings.values()]) for title, own in videos.items()})
+    records: list[Record] = []
+    matched_files = []
+    for title, own in videos.items():
+        own_samples = dict(zip(own.readings, samples[title], strict=True))
+        by_name = _build_records(methods[title], title, own_samples, own.num_clips)
+        records += by_name.values()
+        matched = {path: by_name[name] for path, name in own.names.items()}
+        names = {path: own.interpret(path) for path in own.names}
+        matched_files += [MatchedFile(methods[title], title, file, matched, names) for file in found.files[title]]
+    titles = {methods[title]: title for title in videos}
 
-    imported = ImportedResults(_describe_run(profile, records, folder), tuple(records), {})
-    for title, method in methods.items():
-        for results in files[title]:
-            imported = merge_results(imported, method, _rename_videos(results, names[title]))
-    owned = [(method, results) for title, method in methods.items() for results in files[title]]
-    folders = {method: ModelFolders(title, [title]) for title, method in methods.items()}
-    problems = [*describe_wrong_files(owned, folders), *summarize_problems(imported.problems)]
-    problems += [*describe_shifted_numbers(aligned), *_describe_other_lengths(files)]
+    def advise(method: str, groups: Collection[Collection[str]]) -> str:
+        if not (names := suggest_model_pattern(groups, pattern)):
+            return "If they are different models or checkpoints, import each one's files with --import MODEL=FILE."
+        arguments = [word for words in found.arguments[titles[method]] for word in words]
+        command = ["report", "--profile", profile_name, *arguments, "--names", names, "--out", str(folder)]
+        return (
+            f"If they are different models or checkpoints, give each a row: python -m bench {join_arguments(command)}"
+        )
+
+    run = ImportedResults(_describe_run(profile, records, folder), tuple(records), {})
+    imported = merge_files(run, matched_files, advise)
+    folders = {method: ModelFolders(title, [title]) for method, title in titles.items()}
+    problems = [*found.warnings, *imported.warnings]
+    problems += describe_wrong_files([(file.method, file.results) for file in matched_files], folders)
+    problems += [*summarize_problems(imported.problems), *_describe_strays(found.files, videos)]
+    problems += [*describe_shifted_numbers(samples), *_describe_other_lengths(videos, seconds)]
     warnings = tuple(map(without_backticks, problems))
     store = Store(folder)
     places = {record.key: (store, record) for record in records}
@@ -71,29 +129,37 @@ def gather_result_files(profile: Profile, arguments: Sequence[str], pattern: str
     )
 
 
-def _load_files(arguments: Sequence[str]) -> dict[str, list[ResultsFile]]:
-    """Return the result files by the title of their model. Only a table of Helios' ratings names its models itself."""
-    files: dict[str, list[ResultsFile]] = {}
-    for model, path in map(parse_import_argument, expand_imports(arguments)):
-        # Subfolders may have files of one name.
-        results = replace(load_results(path), file=escape_surrogates(Path(*path.parts[-2:]).as_posix()))
-        check_scale(results, model)
-        for title in [model] if model else results.means:
-            if not title.strip():
-                raise ConfigError(f"--import {path}: --profile needs the name of the model. Use --import MODEL=PATH")
-            own = results if model else replace(results, means={"": results.means[title]})
-            files.setdefault(normalize_nfc(to_one_line(title)), []).append(own)
-    return files
+def _describe_strays(files: Mapping[str, Sequence[ResultsFile]], videos: Mapping[str, _Videos]) -> Iterator[str]:
+    """Yield a warning for each model that has a few names of another form than its other names."""
+    for title, own in videos.items():
+        strays = dict.fromkeys(name for name, reading in own.readings.items() if reading.is_stray)
+        if not strays:
+            continue
+        file = next(results for results in files[title] if any(own.names[path] in strays for path in results.paths))
+        usual = next(name for name in own.readings if name not in strays)
+        subject = pluralize(len(strays), "a video that is", "videos that are")
+        yield to_one_line(
+            f"{file.file} ({title}): lists {subject} not named like {usual}, and counted in the means: "
+            f"{abbreviate([*strays], 3)}. To leave out a video, remove it and run VBench again into an empty folder."
+        )
 
 
-def _describe_other_lengths(files: Mapping[str, Sequence[ResultsFile]]) -> Iterator[str]:
-    """Yield a warning if the models' videos have clearly different numbers of clips."""
-    counts = {title: round(max(results.num_clips for results in own)) for title, own in files.items()}
-    titles_by_count = group_by((title for title in counts if counts[title]), counts.__getitem__)
-    if titles_by_count and min(titles_by_count) + 1 < MIN_DURATION_RATIO * max(titles_by_count):
-        lengths = [f"{count} for {join_words(titles)}" for count, titles in titles_by_count.items()]
+def _describe_other_lengths(videos: Mapping[str, _Videos], seconds: float | None) -> Iterator[str]:
+    """Yield a warning if the numbers of clips contradict the stated length, or else if they clearly differ."""
+    titles_by_count = group_by((title for title in videos if videos[title].num_clips), lambda t: videos[t].num_clips)
+
+    def list_counts(counts: Collection[int]) -> str:
+        return ", and ".join(f"{count} for {join_words(titles_by_count[count], most=4)}" for count in counts)
+
+    expected = (seconds or 0) / WINDOW_SECONDS
+    if expected and (others := [count for count in titles_by_count if not have_similar_lengths(count, expected)]):
         yield (
-            f"The videos differ in length, because the number of clips per video is {', and '.join(lengths)}. "
+            f"Videos of {seconds:g} s have about {expected:.0f} clips of {WINDOW_SECONDS:g} s, but the number of clips "
+            f"per video is {list_counts(others)}. Check that these result files describe videos of that length."
+        )
+    elif titles_by_count and not have_similar_lengths(min(titles_by_count), max(titles_by_count)):
+        yield (
+            f"The videos differ in length, because the number of clips per video is {list_counts(titles_by_count)}. "
             "Most scores fall with the length, so evaluate videos of one length for all models."
         )
 
@@ -101,48 +167,47 @@ def _describe_other_lengths(files: Mapping[str, Sequence[ResultsFile]]) -> Itera
 def _name_videos(files: Sequence[ResultsFile], depth: int) -> dict[str, str]:
     """Return the name of the video behind each path in a model's files.
 
-    The dimensions may have been evaluated in different places. A name therefore includes only the folders that are
-    labeled as a sample, or that tell the videos of one dimension in one file apart. It has at least `depth` components.
+    The dimensions may have been evaluated in different places, so a name omits most folders. It has the last `depth`
+    components of the path, and more if one list would otherwise have a name twice. If the folders above these state
+    different seeds, the name starts with its seed.
+
+    Example:
+        >>> paths = ["step9_seed0/gpu1/fox.mp4", "step9_seed1/gpu0/fox.mp4"]
+        >>> files = [ResultsFile("", 1, {}, {"color": {path: 1}}) for path in paths]
+        >>> [*_name_videos(files, 1).values()], [*_name_videos(files[:1], 1).values()]
+        (['seed0/fox', 'seed1/fox'], ['fox'])
     """
-    path_lists = [list(values) for results in files for values in results.videos.values()]
-    parts = {path: reverse_path(path) for path in {path for paths in path_lists for path in paths}}
+    parts = {path: reverse_path(path) for results in files for path in results.paths}
     max_depth = max(map(len, parts.values()), default=1)
-    for paths in path_lists:
+    for paths in (values for results in files for values in results.videos.values()):
         while depth < max_depth and len({tuple(parts[path][:depth]) for path in paths}) < len(paths):
             depth += 1
-    labels = {path: [name for name in own[depth:] if LABELED_SAMPLE.search(name)][:1] for path, own in parts.items()}
-    if not all(labels.values()) or len({name for own in labels.values() for name in own}) < 2:
-        labels = {}
-    return {path: "/".join(reversed([*own[:depth], *labels.get(path, ())])) for path, own in parts.items()}
+    labels = {path: LABELED_SAMPLE.search("/".join(own[depth:])) for path, own in parts.items()}
+    seeds = {path: [f"seed{int(label['number'])}"] for path, label in labels.items() if label}
+    if len({seed for (seed,) in seeds.values()}) < 2:
+        seeds = {}
+    return {path: "/".join(reversed([*own[:depth], *seeds.get(path, ())])) for path, own in parts.items()}
 
 
-def _make_file_name(name: str) -> str:
-    """Return a name in the form that `merge_results` matches at once, without comparing folders."""
-    return f"{name.replace('/', ' > ')}.mp4"
+def _remove_model(name: str, pattern: str) -> str:
+    """Return a name without the text that `{model}` stands for in the last component of a pattern."""
+    folder, slash, stem = name.rpartition("/")
+    last = pattern.rpartition("/")[2]
+    if MODEL not in last or not fits_pattern(stem, last):
+        return name
+    return folder + slash + (split_off_model(stem, last)[1].strip("-_ ") or stem)
 
 
-def _rename_videos(results: ResultsFile, names: Mapping[str, str]) -> ResultsFile:
-    """Return a file whose paths are the sources of the records."""
-
-    def rename(by_dimension: Mapping[str, Mapping[str, Value]]) -> dict[str, dict[str, Value]]:
-        return {
-            dimension: {_make_file_name(names[path]): value for path, value in values.items() if path in names}
-            for dimension, values in by_dimension.items()
-        }
-
-    videos, last_frames = rename(results.videos), rename(results.last_frames)
-    return replace(results, videos=videos, last_frames=last_frames, clip_gaps=rename(results.clip_gaps))
-
-
-def _build_records(method: str, title: str, samples: Mapping[str, Sample]) -> list[Record]:
+def _build_records(method: str, title: str, samples: Mapping[str, Sample], num_clips: int) -> dict[str, Record]:
     """Return a record for each named video. A model that has only means gets one without a prompt, for its row."""
     if not samples:
-        return [Record(method, method, title, Prompt("", ""), 0, "ok", source=method)]
-    records = []
+        return {"": Record(method, method, title, Prompt("", ""), 0, "ok", source=method)}
+    flags = (f"{NUM_CLIPS_PREFIX}{num_clips}",) if num_clips else ()
+    records = {}
     for number, (name, sample) in enumerate(samples.items()):
         prompt = Prompt(sample.prompt, sample.prompt)
         key = f"{method}-{number}"
-        records.append(Record(key, method, title, prompt, sample.seed, "ok", source=_make_file_name(name)))
+        records[name] = Record(key, method, title, prompt, sample.seed, "ok", source=f"{name}.mp4", flags=flags)
     return records
 
 

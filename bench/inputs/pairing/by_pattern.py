@@ -81,18 +81,27 @@ def split_off_model(name: str, pattern: str) -> tuple[str, str]:
     return "_".join(models), "".join(rest) + match.string[position:]
 
 
+def fits_pattern(name: str, pattern: str) -> bool:
+    """Return whether a pattern fits a name, or its last part. Raise ConfigError if the pattern is invalid."""
+    return _search_name(name, pattern) is not None
+
+
 def _match_name(name: str, pattern: str) -> re.Match[str]:
-    parts = _PLACEHOLDER.split(pattern)  # Literal text and placeholders alternate.
-    named = [placeholder for placeholder in parts[1::2] if placeholder not in ("_", "model")]
-    if len(_PLACEHOLDER_REGEXES.keys() & named) < len(named):
-        raise _make_pattern_error(pattern)
-    regex = "".join(_PLACEHOLDER_REGEXES[part] if index % 2 else re.escape(part) for index, part in enumerate(parts))
-    match = re.fullmatch(regex, name) or re.fullmatch(regex, PurePath(name).name)
+    match = _search_name(name, pattern)
     if match is None:
         raise ConfigError(
             f"--names {pattern} does not match {escape_text(name)!r}. Omit the extension; {{_}} matches any text"
         )
     return match
+
+
+def _search_name(name: str, pattern: str) -> re.Match[str] | None:
+    parts = _PLACEHOLDER.split(pattern)  # Literal text and placeholders alternate.
+    named = [placeholder for placeholder in parts[1::2] if placeholder not in ("_", "model")]
+    if len(_PLACEHOLDER_REGEXES.keys() & named) < len(named):
+        raise _make_pattern_error(pattern)
+    regex = "".join(_PLACEHOLDER_REGEXES[part] if index % 2 else re.escape(part) for index, part in enumerate(parts))
+    return re.fullmatch(regex, name) or re.fullmatch(regex, PurePath(name).name)
 
 
 def _make_pattern_error(pattern: str) -> ConfigError:

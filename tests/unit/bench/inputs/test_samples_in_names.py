@@ -3,7 +3,7 @@
 import pytest
 
 from bench.errors import ConfigError
-from bench.inputs.samples_in_names import Sample, align_prompts, describe_shifted_numbers, read_samples
+from bench.inputs.samples_in_names import Sample, align_prompts, describe_shifted_numbers, read_names, read_samples
 
 TEXTS = ("A fox runs", "Line 5 stops, at last", "An owl")
 
@@ -79,3 +79,50 @@ def test_numbers_from_one_beside_numbers_from_zero_get_a_warning(numbers, num_wa
     samples = {"a": [Sample(str(n), 0) for n in range(3)], "b": [Sample(str(n), 0) for n in numbers]}
     assert align_prompts(samples) == samples
     assert len(list(describe_shifted_numbers(samples))) == num_warnings
+
+
+@pytest.mark.parametrize("stray", ["demo", "demo_1", "A fox-0", "1", "20260301"])
+@pytest.mark.parametrize("pattern", ["", "{n0}-{seed}"])
+def test_a_stray_name_does_not_change_the_numbered_ones(stray, pattern):
+    names = [f"{prompt}-{seed}" for prompt in range(3) for seed in (42, 43)]
+    assert read_samples("ours", [stray, *names], pattern)[1:] == read_samples("ours", names)
+    assert [reading.is_stray for reading in read_names("ours", [stray, *names], pattern)] == [True] + [False] * 6
+    assert len(set(read_samples("ours", [stray, *names], pattern))) == 7
+
+
+@pytest.mark.parametrize("form", ["video_{n}", "{text}-42", "{n}-0_ema", "{n}_{text}"])
+@pytest.mark.parametrize("stray", ["demo", "7"])
+def test_a_stray_name_does_not_change_other_forms(form, stray):
+    names = [form.format(n=n, text=text) for n, text in enumerate(TEXTS)]
+    assert read_samples("ours", [stray, *names])[1:] == read_samples("ours", names)
+
+
+def test_many_stray_names_leave_plain_numbers_as_they_are():
+    names = ["0-0", "1-0", "2-0", "3-0", "demo", "teaser", "trial"]
+    assert [reading.prompt for reading in read_names("ours", names) if not reading.is_stray] == list("0123")
+
+
+def test_a_pattern_that_fits_few_names_is_refused():
+    with pytest.raises(ConfigError, match="does not match 'a'"):
+        read_samples("ours", ["0-0", "a", "b"], "{n0}-{seed}")
+
+
+@pytest.mark.parametrize("suffix", ["-0", "_0", "-0_ema", "-0-71500000"])
+@pytest.mark.parametrize(
+    "prompts",
+    [
+        ["a_photo_of_2_cats", "a_photo_of_3_dogs", "a_photo_of_4_owls", "a_photo_of_2_red_cats"],
+        ["a_photo_of_2_cats", "a_photo_of_3_cats", "a_photo_of_2_dogs", "a_photo_of_3_dogs"],
+        ["a-photo-of-2-cats", "a-photo-of-3-cats", "a-photo-of-2-dogs", "a-photo-of-3-dogs"],
+        ["room_101", "room_102", "a_fox", "an_owl"],
+        ["2_cats", "3_cats", "a_fox", "an_owl"],
+        ["they_take_2_steps", "they_take_3_steps", "a_fox", "an_owl"],
+    ],
+)
+def test_a_prompt_keeps_its_numbers(prompts, suffix):
+    assert read_samples("ours", [prompt + suffix for prompt in prompts]) == [(prompt, 0) for prompt in prompts]
+
+
+def test_variants_behind_the_sample_stay_samples_of_their_prompt():
+    names = [f"{text}-0{variant}" for text in TEXTS for variant in ("_ema", "_raw")]
+    assert read_samples("ours", names) == [(text, seed) for text in TEXTS for seed in range(2)]

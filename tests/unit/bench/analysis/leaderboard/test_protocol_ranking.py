@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 
 from bench.analysis.leaderboard.protocol_answer import build_protocol_lead, write_protocol_answer
-from bench.analysis.protocols.imports import save_results
+from bench.analysis.protocols.saved_imports import save_results
 from bench.analysis.records.sources import gather
 from bench.analysis.stats.significance import paired_tests
 from bench.config.profile import load_profile
@@ -333,7 +333,7 @@ def test_a_total_is_tested_with_the_values_that_give_the_appearance_style(tmp_pa
         videos = [{"video_path": f"{n}-0.mp4", "video_results": look, "cur_sim": move} for n, (look, move) in pairs]
         means[model] = np.mean([video[averaged] for video in videos])
         (tmp_path / "a.json").write_text(json.dumps({"appearance_style": [means[model], videos]}))
-        save_results(f"{model}={tmp_path / 'a.json'}", store.path)
+        save_results(model, tmp_path / "a.json", store.path)
     report = build_report(store)
     assert read_test(report, "total").difference == pytest.approx(100 * (means["base"] - means["ours"]))
     assert report.rows[0].scores["appearance_style"].mean == pytest.approx(PAIR["base"]["look"].mean())

@@ -155,7 +155,7 @@ def test_folders_and_patterns_give_their_result_files_by_name(tmp_path):
     for name in (*names, "2_full_info.json", "._2_eval_results.json"):
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).touch()
-    expected = [f"ours={folder / name}" for name in names]
+    expected = [("ours", folder / name) for name in names]
     for path in (folder, tmp_path / "eval*", tmp_path / "*" / "**" / "*.json"):
         assert expand_imports([f"ours={path}"]) == expected
 

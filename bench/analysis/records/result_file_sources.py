@@ -1,0 +1,135 @@
+"""Find the result files that the folders and the values of `--import` name for `report --profile`, at each length."""
+
+import re
+from collections.abc import Mapping, Sequence
+from fnmatch import fnmatch
+from pathlib import Path
+from typing import NamedTuple
+
+from bench._compat.earlier_scores import holds_earlier_scores
+from bench._system.console import abbreviate, escape_text, log_message, to_one_line
+from bench._system.containers import group_by
+from bench.analysis.protocols.import_arguments import (
+    RESULT_FILES,
+    expand_home,
+    expand_imports,
+    list_result_files,
+    match_paths,
+    parse_import_argument,
+)
+from bench.errors import ConfigError
+from bench.inputs.method_names import disambiguate_folders
+from generators.paths import exists, is_dir
+
+SECONDS = "{seconds}"
+"""The placeholder in a path that stands for each length of `--seconds`."""
+
+_LENGTH_IN_NAME = re.compile(r"[-_ ]?\{seconds\}(?:s(?:ec)?(?![a-z]))?")
+
+
+class FileSource(NamedTuple):
+    """The result files of a folder or an import, the name of their model or "", and the arguments that name them."""
+
+    title: str
+    files: Sequence[Path]
+    arguments: Sequence[str]
+
+
+SourcesByLength = Mapping[float | None, Sequence[FileSource]]
+"""The sources by their length in seconds, the shortest first. Without `--seconds`, the only key is None."""
+
+
+def find_file_sources(folders: Sequence[str], imports: Sequence[str], lengths: Sequence[float]) -> SourcesByLength:
+    """Return the sources of each length. Entries among `folders` that have no result files get one note.
+
+    Raises:
+        ConfigError: An argument or a length has no result files, or one of `folders` is a results folder.
+    """
+    keys: list[float | None] = [*sorted(lengths)] or [None]
+    sources = _find_folders(folders, keys)
+    for argument in imports:
+        found = {length: _fill_in(argument, length) for length in keys}
+        present = {length: text for length, text in found.items() if list_result_files(parse_import_argument(text)[1])}
+        for length, text in (present or found).items():  # Without any file, this raises the error of the first length.
+            models, files = zip(*expand_imports([text]), strict=True)
+            sources[length].append(FileSource(to_one_line(models[0]), files, ["--import", text]))
+            if models[0] and not models[0].strip():
+                raise ConfigError(f"--import {text}: the model's name is blank. Use --import MODEL=PATH")
+    for length, own in sources.items():
+        if not own:
+            scope = "" if length is None else f" for {length:g} s"
+            raise ConfigError(
+                f"--profile found no folder with {RESULT_FILES} files{scope}. Pass the folder that VBench wrote to for "
+                "each model, or name single files with --import MODEL=FILE"
+            )
+    return sources
+
+
+def _fill_in(argument: str, length: float | None) -> str:
+    return argument if length is None else argument.replace(SECONDS, f"{length:g}")
+
+
+def _find_folders(arguments: Sequence[str], lengths: Sequence[float | None]) -> dict[float | None, list[FileSource]]:
+    found: dict[tuple[float | None, Path], tuple[Path, list[Path]]] = {}
+    skipped = []
+    for argument in arguments:
+        matches = [
+            (length, path) for length in lengths for path in match_paths(expand_home(_fill_in(argument, length)))
+        ]
+        if "://" in argument or any(_is_results_folder(path) for _, path in matches):
+            raise ConfigError(
+                "--profile builds a table from result files alone, and reads no results folder. Remove the folders, or "
+                "remove --profile to use the protocol that they were scored with"
+            )
+        if not matches and not expand_home(argument).is_symlink():
+            raise ConfigError(
+                f"{escape_text(argument)}: no such folder. --profile takes a folder of result files for each model, "
+                "and reads no results folder"
+            )
+        for length, path in matches:
+            if files := list_result_files(path) if is_dir(path) else []:
+                found[length, _remove_length(path, Path(argument), length)] = path, files
+            else:
+                skipped.append(to_one_line(str(path)))
+    if skipped:
+        log_message(f"note: skipped, because they are not folders with {RESULT_FILES} files: {abbreviate(skipped)}")
+
+    titles = _name_folders([*dict.fromkeys(model for _, model in found)])
+    sources: dict[float | None, list[FileSource]] = {length: [] for length in lengths}
+    for (length, model), (path, files) in found.items():
+        sources[length].append(FileSource(titles[model], files, [str(path)]))
+    return sources
+
+
+def _is_results_folder(path: Path) -> bool:
+    return is_dir(path) and (exists(path / "run.json") or holds_earlier_scores(path))
+
+
+def _remove_length(folder: Path, pattern: Path, length: float | None) -> Path:
+    """Return a path that is equal for all lengths of a model.
+
+    Example:
+        >>> _remove_length(Path("eval/wan30_30s"), Path("eval/*_{seconds}s"), 30).name
+        'wan30'
+        >>> _remove_length(Path("eval/ours/30s"), Path("eval/*/{seconds}s"), 30).name
+        'ours'
+    """
+    parts = list(folder.parts)
+    for position in range(-min(len(parts), len(pattern.parts)), 0):
+        name = parts[position]
+        if length is None or SECONDS not in pattern.parts[position]:
+            continue
+        for match in re.finditer(re.escape(f"{length:g}"), name):
+            template = name[: match.start()] + SECONDS + name[match.end() :]
+            if fnmatch(template, pattern.parts[position]):
+                parts[position] = _LENGTH_IN_NAME.sub("", template).strip("-_ ")
+    return Path(*parts).absolute()
+
+
+def _name_folders(folders: Sequence[Path]) -> dict[Path, str]:
+    """Return each folder's own name, even if it is a link. Namesakes get the parts of their paths that differ."""
+    titles: dict[Path, str] = {}
+    for name, namesakes in group_by(folders, lambda folder: to_one_line(folder.name)).items():
+        is_usable = len(namesakes) == 1 and name.strip(".")
+        titles |= {namesakes[0]: name} if is_usable else disambiguate_folders(namesakes)
+    return titles

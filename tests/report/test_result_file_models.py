@@ -1,0 +1,140 @@
+"""`report --profile` gives one row to each model that the user names, and says when a row draws on several."""
+
+import json
+import re
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+import bench
+from bench.errors import ConfigError
+from tests.support.protocol_runs import NAMES, write_long_files, write_unscored_run
+
+pytestmark = pytest.mark.usefixtures("workdir", "blank_figures")
+
+COMMAND = "report --profile vbench-long-quality --out tables"
+GAINS = {"base": 0.0, "rival": 0.01, "ours": 0.02}
+IMAGING = {model: pytest.approx(66 * (1 + gain), abs=0.1) for model, gain in GAINS.items()}
+
+
+def read_imaging():
+    return pd.read_csv("tables/protocol.csv").set_index("system")["imaging_quality"].to_dict()
+
+
+def write_one_file(path_form):
+    """Write one file per dimension that lists all three models."""
+    merged = {}
+    for model, gain in GAINS.items():
+        names = [path_form.format(model=model, n=number) for number in range(8)]
+        for file in write_long_files(f"scratch/{model}", names, gain=gain, videos="v").glob("*eval_results.json"):
+            ((dimension, (_, *lists)),) = json.loads(file.read_text()).items()
+            entry = merged.setdefault(dimension, [0.5, *([] for _ in lists)])
+            for items, added in zip(entry[1:], lists, strict=True):
+                items += added
+    Path("eval").mkdir()
+    Path("eval/all_eval_results.json").write_text(json.dumps(merged))
+
+
+def test_each_folder_is_a_model_and_other_entries_get_one_note(run_command):
+    write_long_files("eval/base")
+    write_long_files("storage/run_17", gain=0.01)
+    write_long_files("elsewhere", gain=0.02)
+    Path("eval/rival").symlink_to("../storage/run_17")
+    Path("eval/logs").mkdir()
+    Path("eval/notes.zip").touch()
+    output = run_command(f"{COMMAND} eval/base eval/logs eval/notes.zip eval/rival --import ours=elsewhere")
+    assert read_imaging() == IMAGING
+    assert re.findall("skipped.*: (.*)", output.err) == [f"{Path('eval/logs')}, {Path('eval/notes.zip')}"]
+    assert "warning" not in output.err
+
+
+def test_folders_of_one_name_are_named_after_their_parents():
+    for model, gain in GAINS.items():
+        write_long_files(f"{model}/evaluation_results", gain=gain)
+    bench.report("*/evaluation_results", profile="vbench-long-quality", out="tables")
+    assert read_imaging() == IMAGING
+
+
+@pytest.mark.parametrize(("folder", "words"), [("run", "reads no results folder"), ("empty", "found no folder")])
+def test_a_results_folder_and_a_folder_without_results_are_refused(folder, words):
+    write_unscored_run(Path("run"))
+    write_long_files("run/report/vbench")
+    Path("empty").mkdir()
+    with pytest.raises(ConfigError, match=words):
+        bench.report(folder, profile="vbench-long-quality", out="tables")
+
+
+@pytest.mark.parametrize(
+    ("form", "pattern"),
+    [
+        ("{model}-video-{n}", "{model}-video-{n0}"),
+        ("{model}-A tram at stop {n}-0", "{model}-{_}"),
+        ("{model}/{n}-0", "{model}/{n0}-{seed}"),
+        ("{model}/run-2/{n}-0", "{model}/{_}/{_}"),
+    ],
+)
+def test_a_pattern_splits_one_file_into_models(form, pattern):
+    write_one_file(form)
+    bench.report(profile="vbench-long-quality", imports="eval", names=pattern, out="tables")
+    assert read_imaging() == IMAGING
+    assert set(pd.read_csv("tables/comparisons.csv")["prompts"]) == {8}
+
+
+def test_a_video_without_a_model_is_named_and_left_out(run_command):
+    write_one_file("{model}-video-{n}")
+    write_long_files("eval/trial", ["demo"], gain=-0.5)
+    assert "demo.mp4" in run_command(f"{COMMAND} eval --names {{model}}-video-{{n0}}").err
+    assert read_imaging() == IMAGING
+
+
+def test_a_name_stays_for_one_model_and_precedes_a_model_of_several_folders():
+    write_one_file("{model}-video-{n}")
+    write_long_files("single", [f"ours-video-{number}" for number in range(8)])
+    imports = ["old=eval", "new=eval", "Mine=single"]
+    bench.report(profile="vbench-long-quality", imports=imports, names="{model}-video-{n0}", out="tables")
+    assert [*read_imaging()] == [*(f"{source}/{model}" for source in ("old", "new") for model in GAINS), "Mine"]
+
+
+def test_scored_videos_split_a_file_of_several_models():
+    write_one_file("{model}/{n}-0")
+    write_unscored_run(Path("run"), list(GAINS))
+    bench.report("run", imports="eval", out="tables")
+    assert {title.lower(): value for title, value in read_imaging().items()} == IMAGING
+
+
+@pytest.mark.parametrize(
+    ("has_random_seeds", "words"), [(False, "Only rival/videos counts"), (True, "They all count, as samples")]
+)
+def test_the_command_in_the_warning_separates_competing_folders(run_command, has_random_seeds, words):
+    for number, (model, gain) in enumerate(GAINS.items()):
+        names = [f"A tram at stop {name}" + f"-{71500 + number}" * has_random_seeds for name in NAMES]
+        write_long_files(f"all runs/{model}", names, gain=gain, videos=f"{model}/videos")
+    (warning,) = re.findall("warning: .*", run_command(f"{COMMAND} 'all runs'").err)
+    assert words in warning
+    assert "warning" not in run_command(warning.partition("python -m bench ")[2]).err
+    assert read_imaging() == IMAGING
+
+
+@pytest.mark.parametrize("renamed", ["{}-0", "{}-0-ema"])
+def test_videos_that_were_renamed_in_their_folder_get_a_warning(run_command, renamed):
+    write_long_files("eval/1", [f"{number}-0_ema" for number in range(8)], videos="ours")
+    write_long_files("eval/2", [renamed.format(number) for number in range(8)], videos="ours")
+    output = run_command(f"{COMMAND} eval")
+    assert "mix two runs in subject_consistency, background" in output.err
+    assert "8 prompts with 2 samples" in output.err
+
+
+def test_a_stray_video_is_named_and_the_others_stay_paired(run_command):
+    write_long_files("eval/base")
+    write_long_files("eval/ours", [*NAMES, "demo"], gain=0.01)
+    (warning,) = re.findall("warning: .*", run_command(f"{COMMAND} eval/base eval/ours").err)
+    assert ": demo." in warning
+    assert pd.read_csv("tables/comparisons.csv").set_index("metric").loc["quality", "p"] == 2 / 2**8
+
+
+def test_a_later_mean_by_hand_replaces_a_score_with_a_warning(run_command):
+    write_long_files("eval")
+    Path("eval/z_eval_results.json").write_text(json.dumps({"imaging_quality": [0.7]}))
+    assert "replaces the mean imaging_quality" in run_command(f"{COMMAND} eval").err
+    assert read_imaging() == {"eval": pytest.approx(70)}
