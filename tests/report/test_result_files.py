@@ -110,7 +110,7 @@ def test_a_pattern_tells_equal_names_in_other_folders_apart(run_command):
     for model in ("base", "ours"):
         for shard in range(2):
             write_long_files(f"eval/{model}/{shard}", videos=f"{model}/part{shard}")
-    assert "1/results_0_eval_results.json (base): replaces" in run_command(COMMAND).err
+    assert "Only part1 counts" in run_command(COMMAND).err
     output = run_command(f"{COMMAND} --names part{{seed}}/{{n0}}-0")
     assert "8 prompts with 2 samples each" in output.err
     assert "warning" not in output.err

@@ -136,8 +136,9 @@ def test_a_model_with_fewer_videos_has_a_sign_in_every_table(num_models, counts,
     means = {model: {"flickering": 0.95} for model in MODELS[:num_models]}
     settings = get_protocol_settings("vbench")
     _, outputs = write_outputs(write_scored_run(tmp_path, means, counts=counts, settings=settings, source="video.mp4"))
-    sign = "8/12" if num_models == 2 else "(8/8|8 videos)"
     for name in (*SCORE_TABLES, "protocol.tex", "protocol.md", "costs.tex"):
+        shows_protocol = name in ("screen", "pipe", "scorecard", "table1.txt", "protocol.tex", "protocol.md")
+        sign = "8/12" if num_models == 2 or shows_protocol else "(8/8|8 videos)"
         assert re.search(rf"(?m)^[|* ]*Alpha .*{sign}", outputs[name]), name
     assert "Means over fewer videos: Alpha (8" in outputs["pipe"]
 

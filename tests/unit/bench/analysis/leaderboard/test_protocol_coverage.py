@@ -58,12 +58,12 @@ def test_a_row_and_the_caption_have_one_count(build):
 
 
 def test_measured_rows_and_the_answer_have_one_count():
-    levels = {"tiny": np.full(4, 0.9), "small": np.full(7, 0.5), "big": np.full(12, 0.4)}
+    levels = {"tiny": np.full(8, 0.9), "small": np.full(9, 0.5), "big": np.full(12, 0.4)}
     report = build_report(write_protocol_run(Path("run"), {name: {"look": x, "move": x} for name, x in levels.items()}))
     tex = format_protocol_latex(lay_out_protocol(report), report)
-    expected = [("tiny", "4", "12"), ("small", "7", "12")]
+    expected = [("tiny", "8", "12"), ("small", "9", "12")]
     assert read_counts(tex) == (expected, expected)
-    assert "/7 videos" not in tex
+    assert "But Tiny has only 8/12 videos." in tex
 
 
 @pytest.mark.parametrize("build", [report_files, report_videos])
