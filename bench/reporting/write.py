@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 import pandas as pd
 
-from bench._system.console import abbreviate, log_message, muted_messages
+from bench._system.console import abbreviate, escape_text, log_message, muted_messages
 from bench._system.portability import make_relative
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.fidelity import fidelity_table
@@ -23,6 +23,7 @@ from bench.analysis.records.selection import list_original_titles
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.scores import build_tidy_scores
+from bench.analysis.sentences.unfinished import advise_on_finishing
 from bench.config.shared_titles import NameLookup
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
@@ -92,6 +93,8 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
         progress.show_summary(report)
         if table_1_note and not report.has_table_1:
             log_message(f"note: {table_1_note}")
+        for advice in advise_on_finishing(report.rows, report.results):
+            log_message(f"note: {escape_text(advice)}")
 
         # 3. Write the tables, the figures and the previews.
         progress.show_step("tables")

@@ -68,7 +68,6 @@ from bench.analysis.sentences.footnotes import (
 from bench.analysis.sentences.identical_videos import describe_identical_models
 from bench.analysis.sentences.inherited_settings import describe_inherited_settings
 from bench.analysis.sentences.joined_clips import describe_joined_clips
-from bench.analysis.sentences.unfinished import advise_on_finishing
 from bench.analysis.temporal.windows import VIDEO, column_metric
 from bench.config.catalog import Catalog
 from bench.config.training_steps import parse_step_name
@@ -194,10 +193,7 @@ def build_run_report(sources: Sources) -> Report:
 
 
 def build_full_report(sources: Sources, options: ReportOptions) -> Report:
-    """Build the report for some options, including fidelity and the published results of the protocol.
-
-    Only this report says how to finish a run, because `run` and `score` give their own advice.
-    """
+    """Build the report for some options, including fidelity and the published results of the protocol."""
     catalog, missing = load_report_catalog(sources.info, options.plugins)
     for note in (
         *missing,
@@ -205,8 +201,7 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
         *list_selection_notes(sources, options.methods),
     ):
         log_message(f"note: {note}")
-    report = _assemble_report(sources, options, catalog, missing)
-    return replace(report, warnings=(*advise_on_finishing(report.rows, report.results), *report.warnings))
+    return _assemble_report(sources, options, catalog, missing)
 
 
 def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog, missing: Sequence[str]) -> Report:

@@ -2,28 +2,23 @@
 
 from collections.abc import Sequence
 
-from bench._system.console import count_noun, join_words, pluralize
+from bench._system.console import count_noun, pluralize
 from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
-from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_model_list
+from bench.analysis.sentences.names import format_model_list
 
 
 def describe_unfinished(rows: Sequence[TableRow], results: Results) -> str:
-    """Return a sentence on the pending videos and on the models without any video, or "" if there are none."""
+    """Return a sentence on the models without any video, or else on the pending videos. Empty if there are none."""
     num_pending = sum(_count_pending(row, results) for row in rows)
-    clauses = []
-    if num_pending:
-        planned = count_noun(sum(row.planned for row in rows), "video")
-        clauses.append(f"{num_pending} of {planned} {pluralize(num_pending, 'is', 'are')} pending")
-    if titles := [row.title for row in _select_models_without_videos(rows)]:
-        models = join_words(titles)
-        if len(titles) > MAX_NAMED_MODELS:
-            models = f"{len(titles)} of {sum(row.is_model for row in rows)} models"
-        clauses.append(f"{models} {pluralize(len(titles), 'has', 'have')} no video")
-    if not clauses:
+    if models := _select_models_without_videos(rows):
+        state = "Unfinished" if num_pending else "Incomplete"
+        return f"{state}: {count_noun(len(models), 'model has', 'models have')} no video."
+    if not num_pending:
         return ""
-    return f"{'Unfinished' if num_pending else 'Incomplete'}: {', and '.join(clauses)}."
+    planned = count_noun(sum(row.planned for row in rows), "video")
+    return f"Unfinished: {num_pending} of {planned} {pluralize(num_pending, 'is', 'are')} pending."
 
 
 def qualify_if_unfinished(answer: str, rows: Sequence[TableRow], results: Results) -> str:
@@ -32,16 +27,16 @@ def qualify_if_unfinished(answer: str, rows: Sequence[TableRow], results: Result
 
 
 def advise_on_finishing(rows: Sequence[TableRow], results: Results) -> list[str]:
-    """Return the advice on each gap that `describe_unfinished` names. A results folder does not store its commands."""
+    """Return the advice on pending videos and on failed models. A results folder does not store its commands."""
     advice = []
     if pending := [row.title for row in rows if _count_pending(row, results)]:
         advice.append(
-            f"To finish the run, repeat the `run` or `score` command for {format_model_list(pending)}, with all of its "
+            f"to finish the run, repeat the `run` or `score` command for {format_model_list(pending)}, with all of its "
             "shards. It keeps the finished videos."
         )
     if failed := [row.title for row in _select_models_without_videos(rows) if row.failed or row.skipped]:
         advice.append(
-            f'To complete {format_model_list(failed)}, fix the cause that the page lists under "Missing results". Then '
+            f'to complete {format_model_list(failed)}, fix the cause that the page lists under "Missing results". Then '
             "repeat the `run` or `score` command with `--redo failed`."
         )
     return advice

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
 import pytest
 
 from bench.reporting.figures.style import COLORS, choose_line_style, choose_panel_style
+from tests.conftest import REPOSITORY
 from tests.support.reports import report_from_scores
 
 NINE_MODELS = (
     *("sparsectrl", "i2vgen_xl", "dynamicrafter_xl", "seine", "svd"),
     *("freenoise", "opensora", "opensora_plan", "streaming_t2v"),
 )
-README_FIGURE = Path(__file__).parents[3] / "docs/assets/curves.svg"
+README_FIGURE = REPOSITORY / "docs/assets/curves.svg"
 
 
 def build_report(methods):

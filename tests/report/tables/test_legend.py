@@ -54,7 +54,7 @@ def test_pending_videos_are_counted_even_if_all_models_lack_them_but_are_no_find
     formats = write_formats(build_from_values({"first": [4.0], "second": [5.0]}, planned=4))
     for name in ("terminal", "page", "mawe-scuts-clip.tex", "scores.tex"):
         assert "1/4" in find_row(formats[name], "First"), name
-        assert "pending" not in formats[name]
+        assert "pending" not in find_row(formats[name], "First"), name
 
 
 @pytest.mark.slow

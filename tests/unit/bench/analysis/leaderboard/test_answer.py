@@ -112,7 +112,8 @@ def test_a_column_whose_best_mean_comes_from_easier_prompts_has_no_mark_and_does
 def test_a_best_model_with_errors_is_named_with_its_number_of_videos():
     report = build_from_values({"a": [None, *STEADY[1:]], "b": WORSE, "lost": [None] * 12})
     assert (
-        report.table_1.answer == f"Incomplete: Lost has no video. {A_LEADS}, {SURVIVES}. But A has only 11/12 videos."
+        report.table_1.answer
+        == f"Incomplete: 1 model has no video. {A_LEADS}, {SURVIVES}. But A has only 11/12 videos."
     )
 
 

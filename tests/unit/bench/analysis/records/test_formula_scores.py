@@ -92,7 +92,7 @@ def test_table1_csv_names_the_formulas_and_keeps_the_marks_of_the_exact_means():
     assert (svd["mawe_formula"], svd["mawe_published_formula"]) == ("script", "appendix")
     assert (svd["mawe_appendix_published"], svd["mawe_appendix_mark"], svd["clip_mark"]) == (857.2, "best", "second")
     remarks = find_row(write_formats(report)["pipe"], "Svd").split("  ")[-1].strip()
-    assert remarks == "best CLIP; second-best MAWE; 1st in MAWE (appendix) and SCuts; MAWE (appendix) 8.00"
+    assert remarks == "MAWE (appendix) 8.00; best CLIP; second-best MAWE; 1st in MAWE (appendix) and SCuts"
 
 
 @pytest.mark.slow

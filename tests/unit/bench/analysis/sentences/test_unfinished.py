@@ -21,13 +21,13 @@ FINISHED, FAILED = [5.0, 6.0], [None, None]
     [
         ({"b": FINISHED}, "", []),
         ({"b": [5.0, None]}, "", []),
-        ({"b": [5.0]}, "Unfinished: 1 of 4 videos is pending.", ["To finish"]),
-        ({"b": []}, "Unfinished: 2 of 4 videos are pending, and b has no video.", ["To finish"]),
-        ({"b": FAILED}, "Incomplete: B has no video.", ["To complete"]),
+        ({"b": [5.0]}, "Unfinished: 1 of 4 videos is pending.", ["to finish"]),
+        ({"b": []}, "Unfinished: 1 model has no video.", ["to finish"]),
+        ({"b": FAILED}, "Incomplete: 1 model has no video.", ["to complete"]),
         (
             {"b": FAILED, "c": [], "d": [], "e": []},
-            "Unfinished: 6 of 10 videos are pending, and 4 of 5 models have no video.",
-            ["To finish", "To complete"],
+            "Unfinished: 4 models have no video.",
+            ["to finish", "to complete"],
         ),
     ],
 )
