@@ -12,6 +12,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
+from bench._system.containers import group_by
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.dataframes.breaks import build_breaks_table
 from bench.analysis.dataframes.scores import build_scores_table
@@ -130,9 +131,15 @@ class Results:
         """The duration of each record's video in seconds, or NaN if it has no frame rate."""
         return np.array([record.num_frames / record.fps if record.fps else np.nan for record in self.records])
 
+    @cached_property
+    def indices_by_method(self) -> dict[str, list[int]]:
+        """The indices of each model's records."""
+        return group_by(range(len(self.records)), lambda index: self.records[index].method)
+
     def finished(self, method: str) -> list[Record]:
         """Return the records of a model's finished videos."""
-        return [record for record in self.records if record.method == method and record.status == "ok"]
+        records = (self.records[index] for index in self.indices_by_method.get(method, ()))
+        return [record for record in records if record.status == "ok"]
 
     def count_pending(self, method: str) -> int:
         """Return the number of a model's planned videos that have not been attempted yet."""

@@ -278,7 +278,7 @@ def _read_stated_mean(
 
 def select_videos(results: Results, method: str, dimension: str) -> list[int]:
     """Return the record indices of a model's videos, restricted to one VBench dimension if prompts are tagged."""
-    prompts = {index: record.prompt for index, record in enumerate(results.records) if record.method == method}
+    prompts = {index: results.records[index].prompt for index in results.indices_by_method.get(method, ())}
     if not dimension or not any(map(has_dimension_tags, prompts.values())):
         return [*prompts]
     return [index for index, prompt in prompts.items() if f"{DIMENSION_PREFIX}{dimension}" in prompt.tags]

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 from bench._system.console import escape_surrogates
 from bench.analysis.metric_names import DURATION_METRICS
 from bench.analysis.protocols.suites import OTHER_SUITES, VBENCH, get_suite
-from bench.analysis.records.common_duration import MIN_DURATION_RATIO
+from bench.analysis.records.clip_counts import get_num_clips, have_similar_lengths
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
 from bench.config.importing.file_versions import get_best_hash
 from bench.config.profile import Settings
@@ -35,8 +35,6 @@ FLOW = "flow"
 ADJACENT_FRAME_METRICS = frozenset(metrics_with_trait("adjacent_frames"))
 """Metrics that compare adjacent frames without optical flow. They improve with the frame rate."""
 
-NUM_CLIPS_PREFIX = "clips per video: "
-"""The start of the flag that stands for the length of a video that is known only from result files."""
 
 PairingKey = tuple[str, int]
 """The prompt key and seed by which the videos of different models are paired."""
@@ -71,16 +69,6 @@ def _is_same_duration(first: _Length, second: _Length) -> bool:
     return nearly_equal(seconds, other_seconds) or abs(seconds - other_seconds) <= frame_seconds
 
 
-def have_similar_lengths(first_clips: float, second_clips: float) -> bool:
-    """Return whether two videos with these numbers of clips may be about equally long. A last clip may be partial."""
-    return min(first_clips, second_clips) + 1 >= MIN_DURATION_RATIO * max(first_clips, second_clips)
-
-
-def _get_num_clips(record: Record) -> int | None:
-    counts = [flag.removeprefix(NUM_CLIPS_PREFIX) for flag in record.flags if flag.startswith(NUM_CLIPS_PREFIX)]
-    return int(counts[0]) if counts else None
-
-
 def _get_length(record: Record) -> _Length:
     return _Length(record.num_frames, stated_rate(record))
 
@@ -97,7 +85,7 @@ def _is_lossy(record: Record) -> bool | None:
 VIDEO_PROPERTIES: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any], bool]]] = {
     "start": (lambda record: record.start or None, eq),
     "length": (_get_length, _is_same_length),
-    "clips": (_get_num_clips, have_similar_lengths),
+    "clips": (get_num_clips, have_similar_lengths),
     "duration": (_get_duration, _is_same_duration),
     "size": (lambda record: (record.height, record.width), eq),
     "rate": (lambda record: stated_rate(record) or None, nearly_equal),

@@ -16,7 +16,7 @@ from bench.analysis.protocols.import_warnings import ModelFolders, describe_wron
 from bench.analysis.protocols.imports import ImportedResults, merge_files
 from bench.analysis.protocols.result_files import ResultsFile
 from bench.analysis.protocols.video_matching import reverse_path
-from bench.analysis.ranking.mismatches import NUM_CLIPS_PREFIX, have_similar_lengths
+from bench.analysis.records.clip_counts import NUM_CLIPS_PREFIX, have_similar_lengths
 from bench.analysis.records.result_file_models import MODEL, ModelFiles, suggest_model_pattern
 from bench.analysis.records.sources import Sources
 from bench.config.profile import Profile
