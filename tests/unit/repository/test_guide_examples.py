@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
+from fractions import Fraction
 from pathlib import Path
 from textwrap import indent
 
@@ -18,7 +19,6 @@ import pytest
 from click.testing import CliRunner
 
 from bench import load, score
-from bench.analysis.records.imported_scores import save_imports
 from bench.cli import cli
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
@@ -32,7 +32,7 @@ from generators.mini.renderer import Clip
 from metrics import read_frames
 from metrics.vbench.totals import QUALITY
 from tests.conftest import REPOSITORY, shared_data
-from tests.support.protocol_runs import write_long_files, write_unscored_run
+from tests.support.protocol_runs import write_long_files
 
 BLOCK = re.compile(r"(?:Save this as `([^`]+)`[^\n]*\n\n)?^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 """Matches the name under which a code block is saved, if any, its language, and its code."""
@@ -41,6 +41,9 @@ SLOW = re.compile(r"bench (fetch|run|doctor)\b|results/(toy|table1|published)|ra
 """Matches the commands that download, generate or load models, and those that read generated videos."""
 
 PROMPTS = [prompt.text for prompt in load_prompts("mini").prompts[:12]]
+
+TABLE_GUIDE = "docs/guides/paper-table.md"
+GAINS = {"base": 0.0, "ours": 0.01}
 
 pytestmark = [
     pytest.mark.slow,
@@ -57,12 +60,12 @@ def _empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         Path(name).write_text("\n".join(PROMPTS[:2]))
 
 
-def write_videos(*paths: str) -> None:
-    """Write two seconds of a rendered scene to each path. The path seeds the scene, so that the videos differ."""
+def write_videos(*paths: str, rate: int | Fraction = 8) -> None:
+    """Write 16 frames of a rendered scene to each path. The path seeds the scene, so that the videos differ."""
     for path in paths:
         Path(path).parent.mkdir(parents=True, exist_ok=True)
         with av.open(path, "w") as target:
-            stream = target.add_stream("libx264", rate=8)
+            stream = target.add_stream("libx264", rate=rate)
             stream.codec_context.height, stream.codec_context.width = 64, 64
             stream.codec_context.pix_fmt = "yuv420p"
             for frame in Clip(parse(PROMPTS[0]), sum(path.encode())).render(0, 16):
@@ -70,15 +73,15 @@ def write_videos(*paths: str) -> None:
             target.mux(stream.encode())
 
 
-def write_models(*folders: str) -> None:
+def write_models(*folders: str, rate: int | Fraction = 8) -> None:
     """Write one video per line of `prompts.txt` into each folder."""
-    write_videos(*(f"{folder}/{number}.mp4" for folder in folders for number in range(2)))
+    write_videos(*(f"{folder}/{number}.mp4" for folder in folders for number in range(2)), rate=rate)
 
 
 def split_command(line: str) -> list[str]:
-    """Return the arguments after `python -m bench`, with unquoted wildcards expanded as a shell does."""
+    """Return the arguments after `python -m bench`, for the CPU, with unquoted wildcards expanded as a shell does."""
     arguments = []
-    for word in shlex.split(line, comments=True)[3:]:
+    for word in shlex.split(line.replace("--device cuda", ""), comments=True)[3:]:
         is_pattern = "*" in word and f"'{word}'" not in line
         arguments += sorted(map(str, Path().glob(word))) if is_pattern else [word]
     return arguments
@@ -121,7 +124,7 @@ def test_readme_and_troubleshooting() -> None:
     for model in ("base", "ours"):
         write_long_files(f"eval/{model}")
     assert "5 of 5 checks passed" in follow("README.md")
-    assert Path("paper/protocol.tex").is_file()
+    assert Path("tables/protocol.tex").is_file()
     assert Path("results/scores/report/scores.tex").is_file()
     assert "all intact" in follow("docs/troubleshooting.md")
 
@@ -186,18 +189,48 @@ def test_human_evaluation() -> None:
     assert "\nours: +" in follow("docs/guides/human-evaluation.md", skip="bench (score|report|judge review)")
 
 
+def follow_table_guide(selection: str) -> str:
+    """Run only the commands that match a pattern, because each recipe starts from other files."""
+    return follow(TABLE_GUIDE, skip=f"^(?!.*({selection}))")
+
+
+def read_imaging_scores() -> list[tuple[str, float]]:
+    rows = re.findall(r"(?m)^(base|ours) & (.*) \\\\$", Path("tables/protocol.tex").read_text(encoding="utf-8"))
+    return [(model, float(re.findall(r"\d+\.\d+", cells)[6])) for model, cells in rows]
+
+
+def read_stated_imaging(folder: Path) -> float:
+    (file,) = (path for path in folder.glob("*eval_results.json") if "imaging" in path.read_text())
+    return round(100 * json.loads(file.read_text())["imaging_quality"][0], 2)
+
+
 def test_paper_table() -> None:
     """The route from the videos alone needs weights, so tests/mock_hub follows it."""
     write_models("videos/base", "videos/ours")
     for model in ("base", "ours"):
         write_long_files(f"eval/{model}", ["0", "1"])
-    for seconds in (30, 60):
-        store = write_unscored_run(Path(f"results/{seconds}s"), ["ours"], version=seconds, num_frames=8 * seconds)
-        save_imports([f"ours={write_long_files(f'eval/{seconds}s')}"], store)
-    output = follow("docs/guides/paper-table.md", skip="results/paper")
+    output = follow_table_guide(r" eval/\*|results/checked")
     assert output.count("(2 prompts, too few for a test)") == 3
     assert 'id="scorecard"' in Path("results/checked/report/index.html").read_text(encoding="utf-8")
-    assert Path("paper-lengths/protocol.tex").read_text(encoding="utf-8").count("\nOurs & 9") == 2
+
+
+def test_paper_table_from_one_folder_for_all_models() -> None:
+    folders = {model: write_long_files(f"evaluation_results/{model}", gain=gain) for model, gain in GAINS.items()}
+    follow_table_guide("evaluation_results")
+    assert read_imaging_scores() == [(model, read_stated_imaging(folder)) for model, folder in folders.items()]
+
+
+@pytest.mark.parametrize("selection", [r"\{seconds\}", "results/[36]0s"])
+def test_each_length_in_the_papers_table_has_its_own_scores(selection) -> None:
+    expected = []
+    for seconds in (30, 60):
+        write_models(f"videos-{seconds}s/base", f"videos-{seconds}s/ours", rate=Fraction(16, seconds))
+        for model, gain in GAINS.items():
+            options = {"gain": gain - seconds / 1000, "num_clips": seconds // 2}
+            expected.append((model, read_stated_imaging(write_long_files(f"eval/{seconds}s/{model}", "01", **options))))
+    follow_table_guide(selection)
+    assert read_imaging_scores() == expected
+    assert len({score for _, score in expected}) == 4
 
 
 def test_the_table_in_the_guide_is_that_of_its_source() -> None:
@@ -208,10 +241,10 @@ def test_the_table_in_the_guide_is_that_of_its_source() -> None:
         Path("eval", model).mkdir(parents=True, exist_ok=True)
         content = {dimension: [rows["value"].mean(), videos, videos]}
         Path("eval", model, f"{dimension}_eval_results.json").write_text(json.dumps(content))
-    follow("docs/guides/paper-table.md", skip="results/")
-    page = (REPOSITORY / "docs/guides/paper-table.md").read_text(encoding="utf-8")
-    shown = re.findall(r"(?m)^\| (?:base|ours) (.*)$", page)
-    assert [cells in Path("paper/protocol.md").read_text(encoding="utf-8") for cells in shown] == [True, True]
+    follow_table_guide(r" eval/\*")
+    for page in (TABLE_GUIDE, "README.md"):
+        shown = re.findall(r"(?m)^\| (?:base|ours) (.*)$", (REPOSITORY / page).read_text(encoding="utf-8"))
+        assert [cells in Path("tables/protocol.md").read_text(encoding="utf-8") for cells in shown] == [True, True]
 
 
 def test_published_tables() -> None:
@@ -221,7 +254,7 @@ def test_published_tables() -> None:
         score(model, "prompts.txt", profile="reward-forcing-60s", out=f"results/{model}")
     output = follow(page, skip="--import [A-Za-z_]+.json|audit", fails="--profile reward-forcing")
     assert [line for line in shown_output(page) if line not in output.replace("of 2 s", "of 6 s")] == []
-    assert "Ours" in Path("results/paper/protocol.tex").read_text(encoding="utf-8")
+    assert "Ours" in Path("tables/protocol.tex").read_text(encoding="utf-8")
 
 
 def test_measure_vbench_long(run_command) -> None:
