@@ -138,3 +138,21 @@ def test_a_later_mean_by_hand_replaces_a_score_with_a_warning(run_command):
     Path("eval/z_eval_results.json").write_text(json.dumps({"imaging_quality": [0.7]}))
     assert "replaces the mean imaging_quality" in run_command(f"{COMMAND} eval").err
     assert read_imaging() == {"eval": pytest.approx(70)}
+
+
+def test_a_model_with_too_few_prompts_for_a_mark_is_named_in_the_caption(run_command):
+    write_long_files("eval/base")
+    write_long_files("eval/rival", gain=0.01)
+    run_command(f"{COMMAND} eval/base eval/rival")
+    assert "Too few" not in Path("tables/protocol.tex").read_text(encoding="utf-8")
+    write_long_files("eval/ours", NAMES[:2], gain=0.02)
+    run_command(f"{COMMAND} eval/base eval/rival eval/ours")
+    caption = re.search(r"\\caption.*", Path("tables/protocol.tex").read_text(encoding="utf-8"))[0]
+    assert "Too few shared prompts for a mark: ours." in caption
+
+
+def test_the_caption_counts_only_the_prompts_of_the_tables_columns(run_command):
+    write_long_files("eval", [f"A tram at stop {name}" for name in NAMES])
+    videos = [{"video_path": f"/data/eval/A {color} bus-0.mp4", "video_results": 1} for color in ("red", "blue")]
+    Path("eval/color_eval_results.json").write_text(json.dumps({"color": [1, videos]}))
+    assert "VBench-Long (8 prompts)" in run_command(f"{COMMAND} eval").out

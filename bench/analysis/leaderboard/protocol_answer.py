@@ -110,10 +110,30 @@ def _describe_block(block: Report, *, with_length: bool) -> str:
         return ""
     prompts = describe_prompt_count(results)
     scope = describe_scope(results) if with_length else prompts
+    if shown := _select_imported_prompts(block):
+        records = [record for record in records if record.prompt_key in shown]
+        own_prompts = count_noun(len(shown), "prompt")
+        scope, prompts = scope.replace(prompts, own_prompts), own_prompts
     num_samples = set(Counter((record.method, record.prompt_key) for record in records).values())
     if len(num_samples) == 1 and max(num_samples) > 1:
         scope = scope.replace(prompts, f"{prompts} with {max(num_samples)} samples each")
     return scope
+
+
+def _select_imported_prompts(report: Report) -> set[str]:
+    """Return the prompts behind a wholly imported table if the run has further ones, as for other dimensions."""
+    if report.protocol is None:
+        return set()
+    records = report.with_whole_videos.results.records
+    shown = report.protocol.columns.keys()
+    totals = {formula.name for formula in report.protocol.protocol.totals}
+    if any(name in row.values for row in report.protocol.rows for name in shown & totals):
+        shown = report.protocol.protocol.columns.keys()  # A total also covers the columns that are hidden.
+    columns = [values for row in report.protocol.rows for name, values in row.columns.items() if name in shown]
+    if not all(values.is_imported and values.by_video for values in columns):
+        return set()
+    prompts = {records[index].prompt_key for values in columns for index in values.by_video}
+    return prompts if prompts < {record.prompt_key for record in records if record.status == "ok"} else set()
 
 
 def _shares_no_prompt(report: Report) -> bool:

@@ -45,6 +45,7 @@ class ProtocolRanking:
         notes: Why a total has no test, or no rows in the data files.
         data_columns: The totals that the data files list. A metric of the same name takes precedence.
         tested_rows: `rows` with the totals on the common duration of the videos, which the tests cover.
+        untested: The titles of the models that get no mark in some column, because they have too few videos to lose.
     """
 
     rows: Mapping[str, TableRow]
@@ -53,6 +54,7 @@ class ProtocolRanking:
     notes: tuple[str, ...]
     data_columns: tuple[MetricInfo, ...]
     tested_rows: Mapping[str, TableRow]
+    untested: tuple[str, ...] = ()
 
 
 class RankedValues(NamedTuple):
@@ -130,7 +132,15 @@ def rank_protocol(
         notes=tuple(notes),
         data_columns=tuple(total for total in totals if total.name not in metric_names),
         tested_rows={row.method: _with_means(row, tested.means[row.method]) for row in rows},
+        untested=tuple(row.title for row in rows if any(_lacks_place(row, column) for column in places)),
     )
+
+
+def _lacks_place(row: TableRow, places: Places) -> bool:
+    """Return whether a model competes in a column that has marks, but was left out of its order."""
+    name = places.column.name
+    has_value = row.scores[name].mean is not None
+    return bool(places.losses) and has_value and _competes(row, name) and row.method not in places.losses
 
 
 def _align_models(

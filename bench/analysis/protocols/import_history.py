@@ -174,7 +174,8 @@ def _describe_folders(
         later = join([folder for folder in counted if folder not in earlier]) or "Another folder"
         return (
             f"{opening} The scores of {later} replace those of {join(earlier)} only in part, so this model is not "
-            f"compared. The earlier scores remain in {_join_dimensions(remaining)}."
+            f"compared. The earlier scores remain in {_join_dimensions(remaining)}. To compare the model, import one "
+            "complete evaluation."
         )
     if len(counted) == len(listed):
         return f"{opening} They all count, as samples of one model."

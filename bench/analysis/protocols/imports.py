@@ -101,7 +101,7 @@ def match_files(records: Sequence[Record], files: Sequence[ModelResults]) -> lis
 
 def _advise_removal(method: str, folders: Collection[Collection[str]]) -> str:
     return (
-        "If some are another model's or checkpoint's, import their files for that model with --import MODEL=FILE, and "
+        "If a folder holds another model's videos, import its files for that model with --import MODEL=FILE, and "
         f"delete any earlier copies from {FOLDER}/ in the results folder."
     )
 
@@ -270,8 +270,8 @@ def _explain_other_mean(
     if any(LAST_FRAME in results.get_parts(dimension, path) for path in values):
         cause = f"On several GPUs, VBench averages only the last frames ({LAST_FRAME})"
         return "last frames", f"{averaged}. {cause}, so the protocol's table and the tests of its totals do too"
-    contrast = ", whereas VBench gives longer videos more weight" if fits_protocols else ""
-    return "weights", f"{averaged}. The main table counts every video once{contrast}"
+    causes = "which may give longer videos more weight, or include videos that it lists without a value"
+    return "weights", f"{averaged}. {tables.capitalize()} shows the file's mean, {causes}"
 
 
 def is_imported_column(metric: MetricInfo) -> bool:

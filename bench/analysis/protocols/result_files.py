@@ -234,7 +234,8 @@ def _read_mean(file: str, name: str, entry: object) -> float:
     if isinstance(mean, list) and len(mean) == 2 and isinstance(mean[1], dict):
         mean = mean[0]
     if isinstance(mean, bool) or not isinstance(mean, int | float):
-        raise ConfigError(f"{file}: no results that can be imported (at {to_one_line(name)!r}). {FORMATS}")
+        problem = f"{to_one_line(name)!r} is not a list that starts with a number, its mean"
+        raise ConfigError(f"{file}: no results that can be imported ({problem}). {FORMATS}")
     return float(mean)
 
 

@@ -107,12 +107,10 @@ def gather_result_files(
 
     def advise(method: str, groups: Collection[Collection[str]]) -> str:
         if not (names := suggest_model_pattern(groups, pattern)):
-            return "If they are different models or checkpoints, import each one's files with --import MODEL=FILE."
+            return "If the folders hold different models, import each one's files with --import MODEL=FILE."
         arguments = [word for words in found.arguments[titles[method]] for word in words]
         command = ["report", "--profile", profile_name, *arguments, "--names", names, "--out", str(folder)]
-        return (
-            f"If they are different models or checkpoints, give each a row: python -m bench {join_arguments(command)}"
-        )
+        return f"If the folders hold different models, give each a row: python -m bench {join_arguments(command)}"
 
     run = ImportedResults(_describe_run(profile, records, folder), tuple(records), {})
     imported = merge_files(run, matched_files, advise)
@@ -160,7 +158,7 @@ def _describe_other_lengths(videos: Mapping[str, _Videos], seconds: float | None
     elif titles_by_count and not have_similar_lengths(min(titles_by_count), max(titles_by_count)):
         yield (
             f"The videos differ in length, because the number of clips per video is {list_counts(titles_by_count)}. "
-            "Most scores fall with the length, so evaluate videos of one length for all models."
+            "Most scores fall with the length, so evaluate videos of one length for all models, into an empty folder."
         )
 
 

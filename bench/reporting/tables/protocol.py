@@ -283,7 +283,10 @@ def _list_exclusions(table: ProtocolTable) -> list[str]:
         return []
     signs = [cell.sign for row in table.rows for cell in _format_line(table, row).cells.values()]
     unranked = explain_unranked(list(table.ranking.rows.values()), with_sign=False)
-    return [unranked, LEGEND[NOT_COMPARED] if NOT_COMPARED in "".join(signs) else ""]
+    sentences = [unranked, LEGEND[NOT_COMPARED] if NOT_COMPARED in "".join(signs) else ""]
+    if table.ranking.untested:
+        sentences.append(f"Too few shared prompts for a mark: {format_model_list(table.ranking.untested)}.")
+    return sentences
 
 
 def _list_protocol_notes(table: ProtocolTable) -> Iterator[str]:
