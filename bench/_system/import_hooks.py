@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import sys
 import threading
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -59,20 +60,26 @@ def around_imports(
     packages: Collection[str], create_context: Callable[[], contextlib.AbstractContextManager[None]]
 ) -> contextlib.AbstractContextManager[None]:
     """Enter a context whenever this thread imports a new module of these packages. It includes any nested imports."""
-    thread = threading.current_thread()
+    thread, process = threading.current_thread(), os.getpid()
     is_importing = False
 
+    def is_watched() -> bool:
+        # A forked child keeps the thread object, and may have inherited a lock that the context would wait for.
+        return not is_importing and threading.current_thread() is thread and os.getpid() == process
+
     def matches(module: str) -> bool:
-        return not is_importing and module.partition(".")[0] in packages and threading.current_thread() is thread
+        return module.partition(".")[0] in packages and is_watched()
 
     def wrap_execution(spec: ModuleSpec) -> None:
         if not isinstance(spec.loader, SourceFileLoader):
             return
-        execute = spec.loader.exec_module
+        loader = spec.loader
+        execute = loader.exec_module
 
         def exec_module(module: ModuleType) -> None:
             nonlocal is_importing
-            if is_importing:  # The module was found earlier, and is loaded lazily.
+            vars(loader).pop("exec_module", None)  # The module's `__spec__` must remain picklable.
+            if not is_watched():  # The module was found earlier, and is loaded lazily.
                 execute(module)
                 return
             is_importing = True
