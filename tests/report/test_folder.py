@@ -238,6 +238,17 @@ def test_edited_previews_and_archives_are_neither_reused_nor_bundled(store, out)
 
 
 @pytest.mark.slow
+def test_previews_outlast_their_videos_in_a_folder_that_lost_its_list(store):
+    run = Store(shutil.copytree(store.path, "run", ignore=shutil.ignore_patterns("report")))
+    report = write_report(run).parent
+    previews = [name for name in list_report_files(report) if name.endswith(".mp4")]
+    for path in (report / FILE_LIST, *Path("run/cells").rglob("*.mkv")):
+        path.unlink()
+    write_report(run)
+    assert [name for name in list_report_files(report) if name.endswith(".mp4")] == previews != []
+
+
+@pytest.mark.slow
 def test_the_report_of_an_unpacked_bundle_reuses_and_replaces_the_bundles_files(store):
     write_report(store, folder=Path("first"), options=ReportOptions(bundle=Path("run.zip")))
     shutil.unpack_archive("run.zip", PAPER)

@@ -28,7 +28,7 @@ from bench._system.portability import parse_stored_path
 from bench._system.resources import count_usable_cores
 from bench.analysis.records.sources import Sources, preview_file
 from bench.errors import BenchError, StoreError
-from bench.reporting.folder import ReportFolder
+from bench.reporting.folder import ReportFolder, list_report_files
 from bench.reporting.html.transcode import decode_plain_video, encode_preview, is_plain_video, wrap_rgb_frames
 from bench.reporting.progress import SILENT, ReportProgress
 from bench.store.external_videos import is_resampled
@@ -190,11 +190,16 @@ def _is_from_bundle(record: Record) -> bool:
 
 
 def find_earlier_preview(sources: Sources, record: Record, folder: ReportFolder) -> Path | None:
-    """Return the preview in the video's own results folder or bundle, unless someone has changed it."""
+    """Return the preview in the video's own results folder or bundle, unless someone has changed it.
+
+    A folder that was copied without its hidden list cannot show that. Its preview counts only if the video is gone.
+    """
     path = sources.preview(record)
-    if path is None or not folder.can_reuse(path.parents[1], f"videos/{path.name}"):
-        return None
-    return path
+    if path is None or folder.can_reuse(path.parents[1], f"videos/{path.name}"):
+        return path
+    store, stored = sources.places[record.key]
+    is_only_copy = not store.is_remote and not store.has_video_file(stored)
+    return path if is_only_copy and not list_report_files(path.parents[1]) else None
 
 
 def _write_preview(sources: Sources, record: Record, preview: Preview, folder: ReportFolder) -> None:
