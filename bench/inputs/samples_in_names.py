@@ -15,6 +15,8 @@ Example:
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from itertools import takewhile
 from typing import NamedTuple
 
 from bench._system.console import escape_text
@@ -26,6 +28,7 @@ from bench.inputs.pairing.numbers import (
     GENERIC_WORDS,
     JOB_LABELS,
     MAX_SAMPLE_NUMBER,
+    NON_PROMPT_LABELS,
     SAMPLE_LABELS,
     NumberField,
     find_number_fields,
@@ -128,9 +131,12 @@ def _is_most(count: int, total: int) -> bool:
 def _detect_form(model: str, names: Sequence[str]) -> dict[str, NameReading]:
     """Read the names that have the prevailing form, and leave out the others."""
     commonest = max(group_by(names, _mask_numbers).values(), key=len)
-    for group in (commonest, names):
-        if _is_most(len(group), len(names)) and _are_numbered(model, group):
-            return _read_numbers(model, group)
+    has_strays = _is_most(len(commonest), len(names)) and len(commonest) < len(names)
+    if has_strays and _are_numbered(model, commonest) and not _may_be_one_prompt(model, commonest[0], names):
+        with suppress(ConfigError):  # Ambiguous numbers are read as text below, and a note shows the counts.
+            return _read_numbers(model, commonest)
+    if _are_numbered(model, names):
+        return _read_numbers(model, names)
     by_kind = group_by(names, lambda name: bool(_list_words(name)))
     if len(by_kind) > 1:  # Numbers alone are never the text of a prompt.
         fewer, more = sorted(by_kind.values(), key=len)
@@ -139,6 +145,13 @@ def _detect_form(model: str, names: Sequence[str]) -> dict[str, NameReading]:
     readings = _read_texts(names)
     with_seed = {name: reading for name, reading in readings.items() if reading.seed}
     return with_seed if _is_most(len(with_seed), len(names)) else readings
+
+
+def _may_be_one_prompt(model: str, name: str, names: Sequence[str]) -> bool:
+    """Return whether a name is a prompt's text with as many numbers as all others, like `fox_4` beside `owl_0`."""
+    words = list(takewhile(str.isalpha, tokenize_name(name)))
+    labels = {*GENERIC_WORDS, *PROMPT_LABELS, *NON_PROMPT_LABELS, *_list_words(model)}
+    return bool(words) and words[-1] not in labels and len({_mask_numbers(other).count("") for other in names}) == 1
 
 
 def _mask_numbers(name: str) -> tuple[str, ...]:
@@ -205,9 +218,7 @@ def _read_texts(names: Sequence[str]) -> dict[str, NameReading]:
     parts = [(LABELED_SAMPLE.sub("", name) if name in labels else name).strip("/").split("/") for name in names]
     levels = range(1, min(map(len, parts)) + 1)
     level = max(levels, key=lambda level: len({_list_words(own[-level]) for own in parts}))
-    texts = [own[-level] for own in parts]
-    if _is_most(sum(bool(_LEADING_NUMBERS.match(text) and _list_words(text)) for text in texts), len(texts)):
-        texts = [_LEADING_NUMBERS.sub("", text) for text in texts]
+    texts = _remove_leading_numbers([own[-level] for own in parts])
     readings = {}
     for name, text, trailing in zip(names, texts, _find_trailing_numbers(texts), strict=True):
         prompt = (text[: trailing.start()] if trailing else text) or name
@@ -216,11 +227,25 @@ def _read_texts(names: Sequence[str]) -> dict[str, NameReading]:
     return readings
 
 
-def _find_trailing_numbers(texts: Sequence[str]) -> list[re.Match[str] | None]:
-    """Return the sample number at the end of each text, or None. Further words must be common, as `_ema` is.
+def _remove_leading_numbers(texts: Sequence[str]) -> list[str]:
+    """Remove the indices before prompts. If few names have one, a number stays where it alone tells two names apart.
 
-    A hyphen is VBench's separator, so it takes precedence. Behind it, a suffix need only occur in a third of the names,
-    which may then have several variants.
+    Example:
+        >>> _remove_leading_numbers(["2_cats", "3_cats", "007_owl", "fox", "bee"])
+        ['2_cats', '3_cats', 'owl', 'fox', 'bee']
+    """
+    stripped = {text: _LEADING_NUMBERS.sub("", text) if _list_words(text) else text for text in texts}
+    if _is_most(sum(text != own for text, own in stripped.items()), len(stripped)):
+        return [stripped[text] for text in texts]
+    counts = Counter(stripped.values())
+    return [stripped[text] if counts[stripped[text]] == 1 else text for text in texts]
+
+
+def _find_trailing_numbers(texts: Sequence[str]) -> list[re.Match[str] | None]:
+    """Return the sample number at the end of each text, or None. VBench's separator, the hyphen, takes precedence.
+
+    Words may follow the number if most names have them, as with `-0_ema`. Otherwise the last number is the sample. If
+    a name ends in words, they are a variant if they follow a 0, or also end the names of other prompts.
 
     Example:
         >>> [match["number"] for match in _find_trailing_numbers(["a_photo_of_2_cats-0", "a_photo_of_3_cats-1"])]
@@ -230,14 +255,19 @@ def _find_trailing_numbers(texts: Sequence[str]) -> list[re.Match[str] | None]:
     def describe(match: re.Match[str]) -> tuple[bool, tuple[str, ...]]:
         return "-" in match["separator"], _mask_numbers(match["suffix"])
 
-    def is_plausible(match: re.Match[str]) -> bool:
-        count = counts[describe(match)]
-        is_variant = "-" in match["separator"] and "-" not in match["suffix"] and 3 * count >= len(texts)
-        return not match["suffix"] or is_variant or _is_most(count, len(texts))
-
     candidates = [list(_TRAILING_NUMBER.finditer(text)) for text in texts]
-    counts = Counter(describe(match) for own in candidates for match in own)
-    return [max(filter(is_plausible, own), key=lambda match: describe(match)[0], default=None) for own in candidates]
+    by_form = group_by((match for own in candidates for match in own), describe)
+    common = {form for form, matches in by_form.items() if _is_most(len(matches), len(texts))}
+    shared = {form for form, matches in by_form.items() if len({own.string[: own.start()] for own in matches}) > 1}
+
+    def is_plausible(match: re.Match[str]) -> bool:
+        return not match["suffix"] or not int(match["number"]) or describe(match) in common or describe(match) in shared
+
+    def rank(match: re.Match[str]) -> tuple[bool, bool, bool]:
+        has_suffix = bool(match["suffix"])
+        return "-" in match["separator"], has_suffix and describe(match) in common, not has_suffix
+
+    return [max(filter(is_plausible, own), key=rank, default=None) for own in candidates]
 
 
 def align_prompts(samples: Mapping[str, Sequence[Sample]]) -> dict[str, list[Sample]]:

@@ -68,7 +68,7 @@ def write_result_file_report(
     methods = assign_method_names([title for found in files.values() for title in found.files], {})
     by_length = {}
     for length, found in files.items():
-        if not found.files:
+        if all(results.is_empty for own in found.files.values() for results in own):
             raise ConfigError(f"--profile found no score in the result files. {' '.join(found.warnings)}")
         by_length[length] = gather_result_files(profile, profile_name, found, methods, names, Path(out), length)
         _check_columns(protocol, by_length[length])

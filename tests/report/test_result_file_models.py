@@ -156,3 +156,27 @@ def test_the_caption_counts_only_the_prompts_of_the_tables_columns(run_command):
     videos = [{"video_path": f"/data/eval/A {color} bus-0.mp4", "video_results": 1} for color in ("red", "blue")]
     Path("eval/color_eval_results.json").write_text(json.dumps({"color": [1, videos]}))
     assert "VBench-Long (8 prompts)" in run_command(f"{COMMAND} eval").out
+
+
+@pytest.mark.parametrize("form", ["seed42_sample{}", "sample_30_seed{}"])
+def test_folders_that_differ_in_any_labeled_number_are_samples(run_command, form):
+    for seed in range(3):
+        write_long_files(f"eval/{seed}", videos=form.format(seed))
+    output = run_command(f"{COMMAND} eval")
+    assert "8 prompts with 3 samples each" in output.err
+    assert "warning" not in output.err
+
+
+@pytest.mark.parametrize("ratings", [{"theirs": 8}, {"base": 6, "ours": 8}])
+def test_a_named_model_takes_its_row_from_a_table_of_ratings(ratings):
+    content = {"models": {model: {"semantic": rating} for model, rating in ratings.items()}}
+    Path("all.json").write_text(json.dumps(content))
+    bench.report(profile="helios", imports="ours=all.json", out="tables")
+    assert pd.read_csv("tables/protocol.csv").iloc[-1][["system", "semantic"]].tolist() == ["ours", 8]
+
+
+def test_a_model_whose_evaluation_found_no_video_keeps_an_empty_row(run_command):
+    write_long_files("base")
+    Path("a.json").write_text(json.dumps({"imaging_quality": [0, [], []]}))
+    run_command(f"{COMMAND} base --import ours=a.json --methods base,ours")
+    assert pd.isna(read_imaging()["ours"])

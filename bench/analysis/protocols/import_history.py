@@ -15,7 +15,7 @@ from typing import NamedTuple
 from bench._system.console import count_noun, escape_text, join_words, pluralize
 from bench._system.containers import group_by
 from bench.analysis.protocols.result_files import ResultsFile
-from bench.analysis.protocols.video_matching import reverse_path
+from bench.analysis.protocols.result_paths import split_path
 from bench.store.records import Record
 
 SEED_IN_FOLDER = re.compile(r"(?<![a-z])(?:seed|sample)s?[-_= ]?(\d+)", re.IGNORECASE)
@@ -130,7 +130,7 @@ def _replay(files: Sequence[MatchedFile]) -> _Scores:
 
 def _name_videos(file: MatchedFile) -> dict[str, VideoName]:
     """Name each video after its record, or else after its file. Namesakes within one file are different videos."""
-    stems = {path: reverse_path(path)[0] for path in file.results.paths}
+    stems = {path: split_path(path)[0] for path in file.results.paths}
     counts = Counter(stems.values())
     names = {}
     for path, stem in stems.items():

@@ -7,6 +7,8 @@ import posixpath
 import re
 from collections.abc import Collection
 
+from bench._system.console import normalize_nfc
+
 _FILTER_OUTPUT = r"(?:temporal_filtered_cilps/filtered_videos/)?filtered_clips/"
 """The subfolder of the videos to which VBench-Long copies the static clips. The misspelling is VBench's."""
 
@@ -18,16 +20,20 @@ _CLIP_PATHS = (
 )
 """The start of the path of a clip of VBench-Long, with and without its filter for static videos."""
 
-_FILTERED = re.compile(r"(?:^|/)filtered_(?:clips|videos)/")
+_FILTERED = re.compile(r"(?:^|/)(?:filtered_clips|filter_results/filtered_videos)/")
+"""The output folder of VBench-Long's static filter, and the default one of VBench's."""
 
-_DRIVE = re.compile(r"[A-Za-z]:[/\\]")
+_DRIVE = re.compile(r"^[a-z](?=:/)")
 
-_NOT_WINDOWS = re.compile(r'^/[^/]|"|split_clip/|filtered_clips/')
-"""An absolute POSIX path, a character that Windows forbids, or a folder that VBench joined with a slash."""
+_BACKSLASH_IN_NAME = re.compile(r'"|split_clip/([^/]+)/\1_|filtered_clips/[^/]+_\d+\.mp4$')
+"""A character that Windows forbids, or a clip whose whole name follows a slash."""
 
 
 def normalize_paths(paths: Collection[str]) -> dict[str, str]:
-    r"""Return one spelling for each path in a list, with slashes. Outside Windows, a backslash is part of a name.
+    r"""Return one spelling for each path in a list, with slashes.
+
+    A backslash separates folders, unless the list shows that it is part of a video's name: by the form of the path, or
+    by other videos in the folder before it.
 
     Example:
         >>> [*normalize_paths(["./out\\a fox.mp4", "c:\\out\\an owl.mp4"]).values()]
@@ -35,15 +41,19 @@ def normalize_paths(paths: Collection[str]) -> dict[str, str]:
         >>> [*normalize_paths(["out/AC\\DC.mp4", "out/an owl.mp4"]).values()]
         ['out/AC\\DC.mp4', 'out/an owl.mp4']
     """
-    is_windows = all("\\" in path and not _NOT_WINDOWS.search(path) for path in paths)
+    folders = {posixpath.dirname(path) for path in paths if "/" in path and "\\" not in path}
     normalized = {}
     for path in paths:
-        if _DRIVE.match(path):
-            with_slashes = path[0].upper() + path[1:].replace("\\", "/")
-        else:
-            with_slashes = path.replace("\\", "/") if is_windows else path
-        normalized[path] = posixpath.normpath(with_slashes)
+        is_in_name = posixpath.dirname(path) in folders or _BACKSLASH_IN_NAME.search(path)
+        with_slashes = path if is_in_name else path.replace("\\", "/")
+        normalized[path] = posixpath.normpath(_DRIVE.sub(lambda drive: drive[0].upper(), with_slashes))
     return normalized
+
+
+def split_path(path: str) -> list[str]:
+    """Return the components of a normalized path from last to first, without the file extension."""
+    name, *folders = re.split("/+", normalize_nfc(path).rstrip("/"))[::-1]
+    return [re.sub(r"\.[A-Za-z0-9]{1,5}$", "", name), *folders]
 
 
 def find_source_video(path: str) -> str:

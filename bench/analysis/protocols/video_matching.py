@@ -1,15 +1,14 @@
 """Find the models and the videos of a run that a result file describes. Videos are matched by file name."""
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from bench._system.console import abbreviate, normalize_nfc, to_one_line
+from bench._system.console import abbreviate, to_one_line
 from bench._system.containers import group_by
-from bench._system.portability import parse_stored_path
 from bench._system.shortening import count_shared_items
 from bench.analysis.protocols.result_files import ResultsFile, check_scale
+from bench.analysis.protocols.result_paths import split_path
 from bench.errors import ConfigError
 from bench.store.records import Record
 
@@ -93,7 +92,7 @@ def select_finished(records: Sequence[Record], model_name: str) -> list[Record]:
 
 def index_by_name(records: Sequence[Record]) -> dict[str, list[Record]]:
     """Return the records by the file name of their video, without its extension."""
-    return group_by(records, lambda record: reverse_path(_normalize_path(record))[0])
+    return group_by(records, lambda record: reverse_path(get_video_path(record))[0])
 
 
 def match_videos(results: ResultsFile, by_name: Mapping[str, Sequence[Record]]) -> dict[str, Record]:
@@ -109,7 +108,7 @@ def match_videos(results: ResultsFile, by_name: Mapping[str, Sequence[Record]]) 
 
 def _match_namesakes(paths: Sequence[str], records: Sequence[Record], file: str) -> dict[str, Record]:
     """Match paths and records that all have one file name. Each must be the other's only closest match."""
-    record_paths = list(map(_normalize_path, records))
+    record_paths = list(map(get_video_path, records))
     matched = {}
     for path in paths:
         best, *tied = (records[index] for index in _find_closest(path, record_paths))
@@ -118,7 +117,7 @@ def _match_namesakes(paths: Sequence[str], records: Sequence[Record], file: str)
                 f"--import {file}: {reverse_path(path)[0]} matches videos of both {best.method} and "
                 f"{rivals[0]}. Use --import MODEL=FILE"
             )
-        if not tied and _find_closest(_normalize_path(best), paths) == [paths.index(path)]:
+        if not tied and _find_closest(get_video_path(best), paths) == [paths.index(path)]:
             matched[path] = best
     return matched
 
@@ -126,10 +125,6 @@ def _match_namesakes(paths: Sequence[str], records: Sequence[Record], file: str)
 def get_video_path(record: Record) -> str:
     """Return the path of an external video as it is stored, or that of a generated video within its folder."""
     return record.source or f"{record.cell_name}.mkv"
-
-
-def _normalize_path(record: Record) -> str:
-    return parse_stored_path(get_video_path(record)).as_posix()
 
 
 def _find_closest(path: str, candidates: Sequence[str]) -> list[int]:
@@ -141,6 +136,5 @@ def _find_closest(path: str, candidates: Sequence[str]) -> list[int]:
 
 
 def reverse_path(path: str) -> list[str]:
-    """Return the components of a path with slashes from last to first, without the file extension."""
-    steps = re.split("/+", normalize_nfc(path).rstrip("/"))[::-1]
-    return [re.sub(r"\.[A-Za-z0-9]{1,5}$", "", steps[0]), *steps[1:]]
+    """Apply `split_path` to a path from any system. A name with a backslash is split alike in a file and a record."""
+    return split_path(path.replace("\\", "/"))

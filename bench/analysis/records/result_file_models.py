@@ -10,7 +10,7 @@ from bench._system.console import abbreviate, escape_surrogates, join_words, to_
 from bench._system.containers import group_by
 from bench.analysis.protocols.import_warnings import describe_empty_dimensions
 from bench.analysis.protocols.result_files import ResultsFile, check_scale, load_results
-from bench.analysis.protocols.video_matching import reverse_path
+from bench.analysis.protocols.result_paths import split_path
 from bench.analysis.records.result_file_sources import FileSource, SourcesByLength
 from bench.errors import ConfigError
 from bench.inputs.file_names import tokenize_name
@@ -60,7 +60,7 @@ def load_model_files(sources: SourcesByLength, pattern: str) -> dict[float | Non
         found.warnings += describe_empty_dimensions([(source.title, results) for source, results in files])
         left_out: dict[str, None] = {}
         for source, results in files:
-            if results.is_empty:
+            if results.is_empty and not source.title:
                 continue
             shares = _split_file(results, source.title, models[source.title], titles[source.title])
             for title, share in shares.items():
@@ -86,7 +86,7 @@ def _read_models(files: Sequence[ResultsFile], pattern: str) -> dict[str, str]:
     if MODEL not in pattern:
         return {}
     depth = 1 + pattern.count("/")
-    names = {path: "/".join(reversed(reverse_path(path)[:depth])) for results in files for path in results.paths}
+    names = {path: "/".join(reversed(split_path(path)[:depth])) for results in files for path in results.paths}
     fitting = select_fitting([*dict.fromkeys(names.values())], pattern)
     models = {name: to_one_line(split_off_model(name, pattern)[0]) for name in fitting}
     return {path: models[name] for path, name in names.items() if models.get(name)}
@@ -114,10 +114,10 @@ def _split_file(
         paths_by_title = group_by((path for path in results.paths if path in models), lambda path: titles[models[path]])
         shares = {title: results.select_videos(paths) for title, paths in paths_by_title.items()}
         return {title: share for title, share in shares.items() if share.means[""]}
-    if "" in results.means and (title := source or next(iter(titles.values()), "")):
-        return {title: results}
     if source:
         return {source: results}
+    if titles and "" in results.means:
+        return dict.fromkeys(titles.values(), results)
     if not all(name.strip() for name in results.means):  # Only a table of Helios' ratings names its models itself.
         raise ConfigError(
             f"--import {results.file}: --profile needs the name of the model. Use --import MODEL=PATH, pass each "

@@ -15,7 +15,8 @@ from bench.analysis.protocols.import_history import MatchedFile, VideoName
 from bench.analysis.protocols.import_warnings import ModelFolders, describe_wrong_files, summarize_problems
 from bench.analysis.protocols.imports import ImportedResults, merge_files
 from bench.analysis.protocols.result_files import ResultsFile
-from bench.analysis.protocols.video_matching import reverse_path
+from bench.analysis.protocols.result_paths import split_path
+from bench.analysis.protocols.video_matching import assign_results
 from bench.analysis.records.clip_counts import NUM_CLIPS_PREFIX, have_similar_lengths
 from bench.analysis.records.result_file_models import MODEL, ModelFiles, suggest_model_pattern
 from bench.analysis.records.sources import Sources
@@ -64,7 +65,7 @@ class _Videos:
     def interpret(self, path: str) -> VideoName:
         """Return what a path says about its video. Without a stated seed, the numbers in its name tell its sample."""
         prompt, seed, _ = self.readings[self.names[path]]
-        numbers = tuple(token for token in tokenize_name(reverse_path(path)[0]) if not token.isalpha())
+        numbers = tuple(token for token in tokenize_name(split_path(path)[0]) if not token.isalpha())
         folder_seed = int(seed) if seed and self.has_seed_in_folder else None
         return VideoName(tokenize_name(prompt) or prompt, int(seed) if seed else numbers, folder_seed)
 
@@ -102,7 +103,10 @@ def gather_result_files(
         records += by_name.values()
         matched = {path: by_name[name] for path, name in own.names.items()}
         names = {path: own.interpret(path) for path in own.names}
-        matched_files += [MatchedFile(methods[title], title, file, matched, names) for file in found.files[title]]
+        for file in found.files[title]:
+            if "" not in file.means:  # A table of Helios' ratings has a row for this model.
+                file = assign_results([*by_name.values()], methods[title], file)[0].results
+            matched_files.append(MatchedFile(methods[title], title, file, matched, names))
     titles = {methods[title]: title for title in videos}
 
     def advise(method: str, groups: Collection[Collection[str]]) -> str:
@@ -170,21 +174,28 @@ def _name_videos(files: Sequence[ResultsFile], depth: int) -> dict[str, str]:
     different seeds, the name starts with its seed.
 
     Example:
-        >>> paths = ["step9_seed0/gpu1/fox.mp4", "step9_seed1/gpu0/fox.mp4"]
+        >>> paths = ["step9_seed0/gpu1/fox.mp4", "step9_seed1/gpu0/owl.mp4"]
         >>> files = [ResultsFile("", 1, {}, {"color": {path: 1}}) for path in paths]
         >>> [*_name_videos(files, 1).values()], [*_name_videos(files[:1], 1).values()]
-        (['seed0/fox', 'seed1/fox'], ['fox'])
+        (['seed0/fox', 'seed1/owl'], ['fox'])
     """
-    parts = {path: reverse_path(path) for results in files for path in results.paths}
+    parts = {path: split_path(path) for results in files for path in results.paths}
     max_depth = max(map(len, parts.values()), default=1)
     for paths in (values for results in files for values in results.videos.values()):
         while depth < max_depth and len({tuple(parts[path][:depth]) for path in paths}) < len(paths):
             depth += 1
-    labels = {path: LABELED_SAMPLE.search("/".join(own[depth:])) for path, own in parts.items()}
-    seeds = {path: [f"seed{int(label['number'])}"] for path, label in labels.items() if label}
-    if len({seed for (seed,) in seeds.values()}) < 2:
-        seeds = {}
-    return {path: "/".join(reversed([*own[:depth], *seeds.get(path, ())])) for path, own in parts.items()}
+    tails = {path: own[:depth] for path, own in parts.items()}
+    folders = {path: next(filter(LABELED_SAMPLE.search, own[depth:]), "") for path, own in parts.items()}
+    if len(set(map(tuple, tails.values()))) > 1:  # Otherwise, only the folders can name the prompts.
+        folders = {path: _spell_seeds(folder) for path, folder in folders.items()}
+    if len(set(folders.values()) - {""}) < 2:
+        folders = dict.fromkeys(folders, "")
+    return {path: "/".join(filter(None, [folders[path], *reversed(tail)])) for path, tail in tails.items()}
+
+
+def _spell_seeds(folder: str) -> str:
+    """Return only the labeled numbers in a folder's name, so that equal seeds have one spelling."""
+    return "_".join(f"seed{int(label['number'])}" for label in LABELED_SAMPLE.finditer(folder))
 
 
 def _remove_model(name: str, pattern: str) -> str:

@@ -126,3 +126,20 @@ def test_a_prompt_keeps_its_numbers(prompts, suffix):
 def test_variants_behind_the_sample_stay_samples_of_their_prompt():
     names = [f"{text}-0{variant}" for text in TEXTS for variant in ("_ema", "_raw")]
     assert read_samples("ours", names) == [(text, seed) for text in TEXTS for seed in range(2)]
+
+
+@pytest.mark.parametrize(
+    ("names", "num_prompts"),
+    [
+        ([*(f"red_fox_{n}" for n in range(5)), "owl_0", "owl_1"], 2),
+        ([f"{text}_{n}_{variant}" for text in TEXTS for n in range(2) for variant in ("ema", "raw", "old")], 3),
+        (["A fox-0_day", "A fox-0_dusk", "An owl-0_night", "An owl-0_dawn"], 2),
+        (["000_A fox-0", "A fox-1", "001_An owl-0", "An owl-1"], 2),
+    ],
+)
+def test_samples_of_unequal_form_do_not_become_prompts(names, num_prompts):
+    assert len({sample.prompt for sample in read_samples("ours", names)}) == num_prompts
+
+
+def test_a_stray_name_causes_no_error_among_ambiguous_numbers():
+    assert len(read_samples("ours", ["clip_0_0_0", "clip_1_2_1", "clip_2_1_0", "test"])) == 4

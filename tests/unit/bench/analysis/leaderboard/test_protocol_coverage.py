@@ -71,7 +71,7 @@ def test_measured_rows_and_the_answer_have_one_count():
     ("dimension", "folder", "is_missing"),
     [
         ("color", "", False),
-        ("temporal_flickering", "filtered_videos/", False),
+        ("temporal_flickering", "filter_results/filtered_videos/", False),
         ("temporal_flickering", "", True),
         ("scene", "", True),
     ],

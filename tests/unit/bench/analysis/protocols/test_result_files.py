@@ -60,7 +60,9 @@ def test_a_fairness_dimension_gives_its_overall_mean():
         (["./v\\split_clip\\a\\a_000.mp4"], ["v/a.mp4"]),
         (["v/AC\\DC.mp4", "v/b.mp4"], ["v/AC\\DC.mp4", "v/b.mp4"]),
         (['v/\\"Open\\".mp4'], ['v/\\"Open\\".mp4']),
-        (["/v/a\\n.mp4"], ["/v/a\\n.mp4"]),
+        (["/v\\a.mp4"], ["/v/a.mp4"]),
+        (["v\\a.mp4", "v/b.mp4"], ["v/a.mp4", "v/b.mp4"]),
+        (["v/split_clip/a\\a_000.mp4"], ["v/a.mp4"]),
         (["v/split_clip/a\\n/a\\n_000.mp4"], ["v/a\\n.mp4"]),
     ],
 )
