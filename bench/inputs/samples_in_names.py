@@ -60,7 +60,7 @@ class Sample(NamedTuple):
 
 
 class NameReading(NamedTuple):
-    """The prompt in a name, the seed that it states or "", and whether its form differs from that of most names."""
+    """The prompt in a name, the seed that it states or "", and whether most names have another form."""
 
     prompt: str
     seed: str

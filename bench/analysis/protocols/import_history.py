@@ -27,7 +27,7 @@ Remedy = Callable[[str, Collection[Collection[str]]], str]
 
 
 class VideoName(NamedTuple):
-    """What a path says about a video.
+    """The prompt and the sample that a video's path states.
 
     Attributes:
         prompt: Equal for the videos of one prompt.

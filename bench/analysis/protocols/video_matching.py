@@ -123,7 +123,7 @@ def _match_namesakes(paths: Sequence[str], records: Sequence[Record], file: str)
 
 
 def get_video_path(record: Record) -> str:
-    """Return the path of an external video as it is stored, or that of a generated video within its folder."""
+    """Return the stored path of an external video, or the path of a generated video within its results folder."""
     return record.source or f"{record.cell_name}.mkv"
 
 

@@ -63,7 +63,7 @@ class _Videos:
         self.num_clips = round(sum(counts.values()) / len(counts)) if counts else 0
 
     def interpret(self, path: str) -> VideoName:
-        """Return what a path says about its video. Without a stated seed, the numbers in its name tell its sample."""
+        """Return the prompt and the sample of a path. Without a seed, the numbers in its name identify the sample."""
         prompt, seed, _ = self.readings[self.names[path]]
         numbers = tuple(token for token in tokenize_name(split_path(path)[0]) if not token.isalpha())
         folder_seed = int(seed) if seed and self.has_seed_in_folder else None
