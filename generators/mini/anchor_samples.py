@@ -6,21 +6,22 @@ the object. Other samples contradict a complete caption with their anchor or the
 network that the caption takes precedence, so that a change of the prompt still changes the video.
 
 Hidden objects also teach CAM to distrust its frames, which causes cuts. They therefore come only with short captions.
-For complete captions, training preserves the first stage's predictions (`denoising.Rehearsal`). Some of these cuts
-remain; see docs/studies/streaming-t2v.md.
+For complete captions, training preserves the first stage's predictions (`denoising.Rehearsal`).
 
 The second stage starts with APM's warm-up (`apm_warm_up`), and APM then learns 500 times as fast as the other layers.
 It takes 15 minutes on one core. The ablations add `--short-term` or `--no-long-term` to the first stage.
+The third stage (`seam_samples`) gives the bundled weights.
 
 Example:
     $ python -m generators.streaming_t2v.train @generators/mini/streaming_t2v.args --out results/first-stage
     $ python -m generators.streaming_t2v.train @generators/mini/streaming_t2v_anchor.args --init results/first-stage \
-        --out results/second-stage --export generators/mini/weights/streaming_t2v
+        --out results/second-stage
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Literal
@@ -87,12 +88,14 @@ class AnchorSampler:
     Attributes:
         gray_anchor: the image embedding [W] of a mid-gray image, which represents a dropped anchor.
         dropout: fraction of the samples of kind "same" that have no caption and no anchor.
+        past_rates: fraction of the samples of each kind.
     """
 
     windows: dict[Past, list[TrainingWindow]]
     text: FrozenTextEncoder
     gray_anchor: Tensor
     dropout: float = 0.05
+    past_rates: Mapping[Past, float] = field(default_factory=PAST_RATES.copy)
 
     def sample(self, rng: np.random.Generator) -> Sample:
         """Return a random sample that depends only on the state of `rng`."""
@@ -112,7 +115,7 @@ class AnchorSampler:
         return build_sample(full_text, window.anchor)
 
     def _draw_window(self, rng: np.random.Generator) -> TrainingWindow:
-        past = list(PAST_RATES)[rng.choice(len(PAST_RATES), p=list(PAST_RATES.values()))]
+        past = list(self.past_rates)[rng.choice(len(self.past_rates), p=list(self.past_rates.values()))]
         return self.windows[past][rng.integers(len(self.windows[past]))]
 
     def _encode(self, text: str) -> Tensor:
@@ -121,9 +124,16 @@ class AnchorSampler:
 
 def load_anchor_sampler(config: NetworkConfig, cache: Path = CACHE_DIR) -> AnchorSampler:
     """Return the source of training samples. The windows are computed first (in minutes) if `cache` lacks them."""
+    return build_sampler(config, cache, NUM_WINDOWS, PAST_RATES)
+
+
+def build_sampler(
+    config: NetworkConfig, cache: Path, num_windows: Mapping[Past, int], past_rates: Mapping[Past, float]
+) -> AnchorSampler:
+    """Return a source of training samples with the given number of windows and fraction of samples of each kind."""
     networks = (WEIGHTS_DIR / SHARED_VAE, WEIGHTS_DIR / "svd" / "image_encoder")
-    windows: dict[Past, list[TrainingWindow]] = {past: [] for past in NUM_WINDOWS}
-    for past, count in NUM_WINDOWS.items():
+    windows: dict[Past, list[TrainingWindow]] = {past: [] for past in num_windows}
+    for past, count in num_windows.items():
         name = f"windows_{past}_{count}_{config.window}_{config.conditioning_frames}"
         tensors = load_or_compute(cache, name, networks, partial(_encode_windows, past, count, config))
         for number in range(count):
@@ -131,7 +141,8 @@ def load_anchor_sampler(config: NetworkConfig, cache: Path = CACHE_DIR) -> Ancho
             parts = {part: values[number] for part, values in tensors.items()}
             windows[past].append(TrainingWindow(past, scene, **parts))
     encode_image = load_image_encoder([WEIGHTS_DIR / "svd"], frozen_settings())
-    return AnchorSampler(windows, FrozenTextEncoder(), encode_image(torch.zeros(1, 3, SIZE, SIZE))[0])
+    gray_anchor = encode_image(torch.zeros(1, 3, SIZE, SIZE))[0]
+    return AnchorSampler(windows, FrozenTextEncoder(), gray_anchor, past_rates=past_rates)
 
 
 def _draw_scene(past: Past, number: int) -> tuple[Scene, StepRandom]:

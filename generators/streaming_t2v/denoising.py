@@ -19,11 +19,11 @@ from torch import Tensor, nn
 from torch.nn.functional import conv2d, mse_loss
 
 from generators.streaming_t2v.cam import FrameEncoder
-from generators.streaming_t2v.network import StreamingNetwork
+from generators.streaming_t2v.network import DECODER_PREFIXES, StreamingNetwork
 from generators.streaming_t2v.training_samples import Sample, SampleSource
 from generators.training import Recipe, StepRandom, TrainingTask, trainable_parameters
 
-TrainedParts = Literal["released", "memories", "miniature"]
+TrainedParts = Literal["released", "memories", "miniature", "short-term"]
 """The set of parameters to train.
 
 released: everything except the base model's temporal layers, as in the last stage of the official training.
@@ -33,6 +33,9 @@ miniature: the setting of the toy models, which keeps their weights files small.
     decoder half, which process the output of the memories. With concatenation, the conditioning enters the encoder
     half, so its temporal layers are trained as well. The first temporal transformer, the largest layer, is always
     frozen.
+short-term: like "miniature", but with the whole encoder half that reads the conditioning frames, and without APM. That
+    encoder half is the copy in CAM or in the sparse encoder. With concatenation, it is the base model's own. Dropout
+    is off, so that the temporal convolutions learn the order of the frames under the conditions of inference.
 """
 
 NETWORK_PARTS = {
@@ -87,11 +90,28 @@ def _is_trained(name: str, trained: TrainedParts, concat: bool) -> bool:
         return part != "base model: temporal layers"
     if trained == "memories":
         return not part.startswith("base model")
+    if trained == "short-term" and is_apm_parameter(name):
+        return False
+    if trained == "short-term" and _is_in_conditioned_encoder(name, concat):
+        return True
     if part == "base model: temporal layers":
         return name.startswith("unet.up_blocks.") or (concat and not name.startswith("unet.transformer_in."))
     if ".encoder." in name:
         return name.startswith("cam.encoder.conv_in.")
     return not part.startswith("base model")
+
+
+def _is_in_conditioned_encoder(name: str, concat: bool) -> bool:
+    """Return whether a parameter belongs to the encoder half that reads the conditioning frames."""
+    if concat:
+        return name.startswith("unet.") and not name.removeprefix("unet.").startswith(DECODER_PREFIXES)
+    return ".encoder." in name
+
+
+def _disable_dropout(network: nn.Module) -> None:
+    for module in network.modules():
+        if isinstance(module, nn.Dropout):
+            module.p = 0.0
 
 
 def parameter_table(network: StreamingNetwork) -> list[ParameterCount]:
@@ -215,6 +235,8 @@ class StreamingTask(TrainingTask):
 
     def build(self) -> nn.Module:
         set_trainable(self.network, self.trained)
+        if self.trained == "short-term":
+            _disable_dropout(self.network)
         return WindowPredictor(self.network)
 
     def groups(self, network: nn.Module) -> list[dict[str, Any]]:

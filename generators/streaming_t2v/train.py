@@ -93,7 +93,10 @@ def build_parser() -> argparse.ArgumentParser:
     add("--short-term", choices=get_args(ShortTerm), help="override the short-term memory of --config (ablation)")
     add("--no-long-term", action="store_true", help="omit the long-term memory, APM (ablation)")
     add("--cam-positions", action="store_true", help="add positional encodings to CAM's attention (ablation)")
-    trained_help = "released: all but the base's temporal layers (default); memories: CAM and APM; miniature: for toys"
+    trained_help = (
+        "released: all but the base's temporal layers (default); memories: CAM and APM; miniature: for toys; "
+        "short-term: like miniature, but with the short-term memory's encoder half and without APM"
+    )
     add("--trained", choices=get_args(TrainedParts), default="released", help=trained_help)
     add("--steps", type=int, required=True, help="number of optimizer steps")
     add("--batch", type=int, default=1, help="samples per forward pass and process (default: %(default)s)")

@@ -7,7 +7,7 @@ import pytest
 import torch
 from accelerate.state import AcceleratorState
 
-from generators.mini import anchor_samples
+from generators.mini import anchor_samples, seam_samples
 from generators.mini.denoising import WEIGHTS_DIR
 from generators.mini.grammar import caption
 from generators.mini.latent_dataset import load_shared_codec
@@ -58,6 +58,26 @@ def test_short_caption_always_comes_with_the_true_anchor(sampler):
             seen.add((window.past, "own anchor" if has_own_anchor else "other anchor"))
     unchanged = {("same", kind) for kind in ("short", "empty", "own anchor", "other anchor")}
     assert seen == {*unchanged, ("hidden", "short"), ("recolored", "own anchor")}
+
+
+@pytest.mark.slow
+def test_third_stage_trains_the_encoder_half_on_mostly_unchanged_pasts(tmp_path, monkeypatch, second_stage):
+    monkeypatch.setattr(seam_samples, "NUM_WINDOWS", dict.fromkeys(seam_samples.NUM_WINDOWS, 1))
+    arguments = [f"@{MINI / 'streaming_t2v_seams.args'}", *second_stage[1:], "--steps", "1", "--batch", "1"]
+    load_sampler = train.load_function(train.build_parser().parse_args(arguments).samples, "--samples")
+    sampler = load_sampler(loading.read_config(MINI / "streaming_t2v.json"), tmp_path / "cache")
+    rng = np.random.default_rng(0)
+    unchanged = [sampler.sample(rng).latents is sampler.windows["same"][0].latents for _ in range(400)]
+    assert np.mean(unchanged) == pytest.approx(0.8, abs=0.06)
+
+    monkeypatch.setattr(train, "load_samples", lambda *arguments: sampler)
+    train.main(arguments)
+    base = [WEIGHTS_DIR / "text_to_video"]
+    before = loading.load_streaming_network(WEIGHTS_DIR / "streaming_t2v", PipelineSettings(), base).state_dict()
+    after = loading.read_network(tmp_path / "network").state_dict()
+    changed = {name for name in before if not torch.equal(before[name], after[name])}
+    assert "cam.encoder.mid_block.temp_convs.0.conv1.2.weight" in changed
+    assert not any(map(is_apm_parameter, changed))
 
 
 @pytest.fixture

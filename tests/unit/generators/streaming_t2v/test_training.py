@@ -439,6 +439,25 @@ def test_trainable_parameters_of_the_toy_setting() -> None:
     assert [kind for kind, names in trained.items() if "unet.conv_in.weight" in names] == ["concat"]
 
 
+@pytest.mark.parametrize(
+    ("short_term", "encoder"),
+    [("cam", "cam.encoder."), ("sparse", "sparse.encoder."), ("concat", "unet."), ("none", "no encoder")],
+)
+def test_short_term_setting_adds_the_encoder_half_and_freezes_apm(short_term: ShortTerm, encoder: str) -> None:
+    network = new_network(replace(SIZES, short_term=short_term), make_base_model().state_dict())
+    parameters = dict(network.named_parameters())
+    trained = {}
+    for setting in ("miniature", "short-term"):
+        StreamingTask(network, None, DDIMScheduler(), Recipe(1, 1, 1.0), trained=setting).build()
+        trained[setting] = {name for name, parameter in parameters.items() if parameter.requires_grad}
+        has_dropout = any(module.p for module in network.modules() if isinstance(module, torch.nn.Dropout))
+        assert has_dropout == (setting == "miniature")
+    layers = ("conv_in", "time_embedding", "transformer_in", "down_blocks", "mid_block")
+    encoder_half = {name for name in parameters if name.startswith(tuple(encoder + layer for layer in layers))}
+    apm = set(filter(is_apm_parameter, parameters))
+    assert trained["short-term"] == (trained["miniature"] | encoder_half) - apm
+
+
 @pytest.mark.slow
 def test_frozen_modules_stay_in_evaluation_mode() -> None:
     network = new_network(SIZES, make_base_model().state_dict())
