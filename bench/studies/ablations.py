@@ -6,6 +6,7 @@ resumes, and existing videos are reused. Unrecognized options are passed to `pyt
 Example:
     python -m bench.studies.ablations memories results/ablations --variant streaming_t2v_positions=FOLDER
     python -m bench.studies.ablations forgetting results/forgetting
+    python -m bench.studies.ablations long results/long
     python -m bench.studies.ablations transformer results/transformer --set run.workers=1
     python -m bench.studies.ablations transformer results/published/mini-50.zip --stored
 """
@@ -56,12 +57,19 @@ NUM_COLORLESS_PROMPTS = 16
 SHOWCASE_PROMPT = "mini-03"
 """The prompt of that figure: the first one whose first chunk keeps the requested shape."""
 
+LONG_PROMPT = "a yellow triangle sliding left and right in the night sky"
+"""The text of that prompt, for the study `long`."""
+
 STUDIES: Mapping[str, Sequence[str]] = {
     "memories": ("streaming_t2v,ablations,naive,still,truth", "--prompts", "16", "--seeds", "0,1", *METRIC_OPTIONS),
     "forgetting": (",".join(MEMORY_TITLES), "--metrics", "background_consistency,color_drift"),
+    "long": ("streaming_t2v,streaming_t2v_no_cam", "--prompts", LONG_PROMPT, "--frames", "1200", *METRIC_OPTIONS),
     "transformer": ("opensora,streaming_opensora", "--prompts", "8", *METRIC_OPTIONS),
 }
 """Arguments that follow `bench run --methods` for each study. The first model is the reference."""
+
+FIGURE_FILES = {"forgetting": "memories.png", "long": "long.png"}
+"""The studies that draw one prompt's videos as filmstrips with X-T slices, and the names of these figures."""
 
 LONG_FORGETTING = "long forgetting"
 LONG_FORGETTING_ARGUMENTS = (
@@ -180,7 +188,7 @@ def print_anchor_trials(variants: Mapping[str, str], count: int) -> None:
 def draw_figures(scores: Scores, study: str, folder: Path) -> list[Path]:
     """Save each model's contact sheet of the first eight prompts, and return the paths.
 
-    For `forgetting`, one more figure compares the memories.
+    For `forgetting` and `long`, one more figure compares the memories.
     """
     paths = []
     videos = scores.drop_duplicates(["method", "prompt_id"])
@@ -188,11 +196,12 @@ def draw_figures(scores: Scores, study: str, folder: Path) -> list[Path]:
         frames = [_read_video(video) for video in model_videos.video.head(8)]
         paths.append(folder / f"{study}-{method}.png")
         draw_contact_sheet(frames, paths[-1], columns=9, scale=1)
-    if study == "forgetting":
-        files = videos[videos.prompt_id == SHOWCASE_PROMPT].set_index("method").video
+    if study in FIGURE_FILES:
+        shown_prompt = SHOWCASE_PROMPT if study == "forgetting" else videos.prompt_id.iloc[0]
+        files = videos[videos.prompt_id == shown_prompt].set_index("method").video
         rows = {title: _read_video(files[method]) for method, title in MEMORY_TITLES.items() if method in files}
         if rows:
-            paths.append(folder / "memories.png")
+            paths.append(folder / FIGURE_FILES[study])
             draw_frames_and_slices(rows, paths[-1])
     return paths
 

@@ -131,6 +131,17 @@ def test_forgetting_study_stops_naming_the_color_and_writes_only_into_the_given_
     assert {path.name for path in tmp_path.iterdir()} == {"run"}
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("in_this_process")
+def test_long_study_draws_its_videos_side_by_side(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    quick = ["--frames", "24", "--executor", "serial", "--set", "first_chunk.num_inference_steps=1"]
+    main(["long", str(tmp_path / "run"), *quick])
+    assert "| `streaming_t2v_no_cam` | 1 | " in capsys.readouterr().out
+    assert (tmp_path / "run" / "figures" / "long.png").is_file()
+    prompts = {prompt.id: prompt.text for prompt in load_prompts("mini").prompts}
+    assert prompts[ablations.SHOWCASE_PROMPT] == ablations.LONG_PROMPT
+
+
 @pytest.mark.parametrize(("num_frames", "expected"), [(32, "–"), (99, "–"), (100, "5")])
 def test_drift_needs_two_separate_windows(num_frames: int, expected: str, capsys: pytest.CaptureFixture[str]) -> None:
     place = {"method": "a", "prompt_id": "p", "seed": 0}

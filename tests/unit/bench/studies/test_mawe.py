@@ -7,7 +7,7 @@ import pytest
 from bench.errors import BenchError
 from bench.store.ffv1 import VideoWriter
 from bench.studies.mawe import __main__ as study
-from bench.studies.mawe import clip_and_scuts
+from bench.studies.mawe import clip_and_scuts, jumps
 from bench.studies.mawe.measuring import SHIPPED_PAIRS, measure_missing_pairs, select_compared_videos, shorten_path
 from bench.studies.mawe.originals import SHIPPED_ORIGINAL_PAIRS, measure_originals, select_originals
 from bench.studies.mawe.scales import score_videos
@@ -18,6 +18,26 @@ from metrics import score_frames
 from metrics.alignment.clip import ClipScore
 from metrics.cards import load_cards
 from tests.conftest import REPOSITORY
+from tests.support.curve_runs import make_video
+
+
+def test_a_seam_belongs_to_the_pair_that_ends_with_its_frame():
+    video = make_video("a", error=[2.0, 2.0, 10.0, 2.0], num_frames=5, seams=(3,))
+    row = jumps.tabulate_models([video, make_video("without_seams", seams=())]).loc["a"]
+    assert row[["warp error, seams", "warp error, others", "MAWE (appendix)", "without seams"]].tolist() == [
+        10,
+        2,
+        4,
+        2,
+    ]
+    with pytest.raises(BenchError, match="no video has both seams and MAWE"):
+        jumps.tabulate_models([make_video("without_seams", seams=())])
+
+
+@pytest.mark.slow
+def test_jumps_improve_the_appendix_mawe_and_slow_motion_worsens_it():
+    appendix = jumps.tabulate_rendered_clips(count=1)["MAWE (appendix)"]
+    assert appendix["with jumps"] < appendix["unchanged"] < appendix["at half speed"]
 
 
 def test_pairs_are_measured_once(tmp_path):
