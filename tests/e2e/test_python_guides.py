@@ -74,5 +74,7 @@ def test_command_for_a_paper(blank_figures):
     (command,) = (code for code in read_blocks("guides/read-the-report.md", "bash") if "--highlight" in code)
     result = CliRunner().invoke(cli, shlex.split(command.replace("\\\n", " "))[3:], catch_exceptions=False)
     named = re.findall(r"[\w-]+\.(?:tex|pdf)", result.stdout.splitlines()[-1])
-    assert [Path("tables", name).is_file() for name in named] == [True] * 4  # The curves of SCuts are all zero.
-    assert "& Cuts" in Path("tables/paper-table.tex").read_text()
+    assert [Path("table-scorecard", name).is_file() for name in named] == [
+        True
+    ] * 4  # The curves of SCuts are all zero.
+    assert "& Cuts" in Path("table-scorecard/paper-table.tex").read_text()

@@ -69,6 +69,18 @@ def test_page_has_valid_links_files_and_commands(page: Path) -> None:
     assert broken_links == []
 
 
+def test_different_reports_of_the_manual_have_different_folders() -> None:
+    """A report deletes the files of the earlier report in its folder."""
+    commands_by_folder: dict[str, set[str]] = {}
+    for page in (*PAGES, REPOSITORY / "results/README.md"):
+        for module, line in COMMAND.findall(page.read_text(encoding="utf-8").replace("\\\n", " ")):
+            words = shlex.split(line)
+            if module == "bench" and words[:1] == ["report"] and "--out" in words[:-1]:
+                commands_by_folder.setdefault(words[words.index("--out") + 1], set()).add(" ".join(words))
+    assert "tables" in commands_by_folder
+    assert {folder: commands for folder, commands in commands_by_folder.items() if len(commands) > 1} == {}
+
+
 def test_readme_has_one_line_that_runs_the_tests() -> None:
     text = (REPOSITORY / "README.md").read_text(encoding="utf-8")
     assert len(re.findall(r"^python3 -m venv .*bin/tox$", text, re.MULTILINE)) == 1  # .ci/run runs it

@@ -194,8 +194,8 @@ def follow_table_guide(selection: str) -> str:
     return follow(TABLE_GUIDE, skip=f"^(?!.*({selection}))")
 
 
-def read_imaging_scores() -> list[tuple[str, float]]:
-    rows = re.findall(r"(?m)^(base|ours) & (.*) \\\\$", Path("tables/protocol.tex").read_text(encoding="utf-8"))
+def read_imaging_scores(folder: str) -> list[tuple[str, float]]:
+    rows = re.findall(r"(?m)^(base|ours) & (.*) \\\\$", Path(folder, "protocol.tex").read_text(encoding="utf-8"))
     return [(model, float(re.findall(r"\d+\.\d+", cells)[6])) for model, cells in rows]
 
 
@@ -210,18 +210,32 @@ def test_paper_table() -> None:
     for model in ("base", "ours"):
         write_long_files(f"eval/{model}", ["0", "1"])
     output = follow_table_guide(r" eval/\*|results/checked")
-    assert output.count("(2 prompts, too few for a test)") == 3
+    assert output.count("(2 prompts, too few for a test)") == 4
     assert 'id="scorecard"' in Path("results/checked/report/index.html").read_text(encoding="utf-8")
+
+
+def test_a_report_of_one_pair_has_a_smaller_p_value() -> None:
+    for model, gain in {**GAINS, "other": -0.01}.items():
+        write_long_files(f"eval/{model}", [str(number) for number in range(8)], gain=gain)
+    follow_table_guide(r" eval/\*")
+    p_values = {}
+    for folder in ("tables", "table-pair"):
+        tests = pd.read_csv(f"{folder}/comparisons.csv").query("metric == 'quality'")
+        (p_values[folder],) = tests[(tests["first"] != "other") & (tests["second"] != "other")].p_adjusted
+    assert p_values == {"tables": 3 * 2 / 2**8, "table-pair": 2 / 2**8}
 
 
 def test_paper_table_from_one_folder_for_all_models() -> None:
     folders = {model: write_long_files(f"evaluation_results/{model}", gain=gain) for model, gain in GAINS.items()}
     follow_table_guide("evaluation_results")
-    assert read_imaging_scores() == [(model, read_stated_imaging(folder)) for model, folder in folders.items()]
+    expected = [(model, read_stated_imaging(folder)) for model, folder in folders.items()]
+    assert read_imaging_scores("table-by-path") == expected
 
 
-@pytest.mark.parametrize("selection", [r"\{seconds\}", "results/[36]0s"])
-def test_each_length_in_the_papers_table_has_its_own_scores(selection) -> None:
+@pytest.mark.parametrize(
+    ("selection", "out"), [(r"\{seconds\}", "table-by-length"), ("results/[36]0s", "table-checked")]
+)
+def test_each_length_in_the_papers_table_has_its_own_scores(selection, out) -> None:
     expected = []
     for seconds in (30, 60):
         write_models(f"videos-{seconds}s/base", f"videos-{seconds}s/ours", rate=Fraction(16, seconds))
@@ -229,7 +243,7 @@ def test_each_length_in_the_papers_table_has_its_own_scores(selection) -> None:
             options = {"gain": gain - seconds / 1000, "num_clips": seconds // 2}
             expected.append((model, read_stated_imaging(write_long_files(f"eval/{seconds}s/{model}", "01", **options))))
     follow_table_guide(selection)
-    assert read_imaging_scores() == expected
+    assert read_imaging_scores(out) == expected
     assert len({score for _, score in expected}) == 4
 
 
@@ -254,7 +268,7 @@ def test_published_tables() -> None:
         score(model, "prompts.txt", profile="reward-forcing-60s", out=f"results/{model}")
     output = follow(page, skip="--import [A-Za-z_]+.json|audit", fails="--profile reward-forcing")
     assert [line for line in shown_output(page) if line not in output.replace("of 2 s", "of 6 s")] == []
-    assert "Ours" in Path("tables/protocol.tex").read_text(encoding="utf-8")
+    assert "Ours" in Path("table-published/protocol.tex").read_text(encoding="utf-8")
 
 
 def test_measure_vbench_long(run_command) -> None:
