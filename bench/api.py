@@ -100,8 +100,8 @@ def run(
             `if __name__ == "__main__"` guard.
         plugins: Python files that define methods or metrics.
         set: Overrides of the profile by dotted key, such as {"methods.svd.num_frames": 9, "run.workers": 2}.
-        redo: Generate the "failed" videos, or "all" videos, again. "mixed" generates only the videos of the results
-            folder that did not continue its stored first chunks.
+        redo: Generate the "failed" videos, including broken ones, or "all" videos, again. "mixed" generates only the
+            videos of the results folder that did not continue its stored first chunks.
         shard: "I/N" processes every N-th video, starting at I.
         switch_every: For prompts that change during a video and have no times: how long each one lasts, in seconds
             ("10s") or frames ("160").
@@ -560,7 +560,7 @@ def _log_and_load(store: Store, summary: RunSummary) -> Scores:
     from bench._system.console import log_message
     from bench.analysis.scores import load_scores
 
-    for line in summary.remarks():
+    for line in filter(None, (*summary.remarks(), summary.advise_on_broken_videos())):
         log_message(line)
     return load_scores([str(store)], failures=summary.unsaved_failures)
 

@@ -96,11 +96,13 @@ class ContentFindings:
         broken: How the video is broken from its start, "" if it is not, or None if it is too small or short to check.
         suspect: A key of `SUSPICIONS` if the evidence is too weak to call the video broken, otherwise "".
         blank_spans: The first frame of each blank stretch, and the frame after its last. Empty for a broken video.
+        broken_continuation: How the frames after the given ones are broken, or "" if they are not or none was given.
     """
 
     broken: BrokenKind | None = None
     suspect: SuspectKind = ""
     blank_spans: tuple[tuple[int, int], ...] = ()
+    broken_continuation: BrokenKind = ""
 
     def list_warnings(self, fps: float) -> list[str]:
         """Return the findings that change no score, each as a predicate for the subject "the video".
@@ -122,7 +124,7 @@ class ContentCheck:
     """The check of one video whose frames arrive in chunks. The result does not depend on the chunk sizes.
 
     `num_given` is the number of first frames that the model did not generate, or None if that is unknown. If all other
-    frames are blank, they are reported however few or small they are.
+    frames are blank, they are reported however few or small they are. They also get the check of a video's start.
     """
 
     def __init__(self, fps: float, num_given: int | None = None) -> None:
@@ -133,9 +135,14 @@ class ContentCheck:
         self._is_intact = False
         self._num_frames = 0
         self._blank_spans: list[tuple[int, int]] = []
+        self._continuation = ContentCheck(fps) if num_given else None
 
     def update(self, frames: Frames) -> None:
         """Process the next frames."""
+        if self._continuation is not None:
+            start = (self._num_given or 0) - self._num_frames
+            stop = start + NUM_SEGMENTS * self._segment_frames
+            self._continuation.update(frames[max(0, start) : max(0, stop)])
         is_small = min(frames.shape[1:3]) < MIN_SIDE
         for frame in frames:
             if not is_small and not self._is_intact and self._num_frames < NUM_SEGMENTS * self._segment_frames:
@@ -160,6 +167,8 @@ class ContentCheck:
         findings = ContentFindings("") if self._is_intact else _judge_opening(self._split_segments(), self._fps)
         if findings.broken:
             return findings
+        if self._continuation is not None:
+            findings = replace(findings, broken_continuation=self._continuation.compute().broken or "")
         return replace(findings, blank_spans=tuple(span for span in self._blank_spans if self._is_long(*span)))
 
     def _add_to_opening(self, frame: NDArray[np.uint8]) -> None:

@@ -161,8 +161,8 @@ SHARED_OPTIONS = (
         "redo",
         type=click.Choice(["failed", "all", "mixed"]),
         callback=none_to_empty,
-        help="Process these videos again instead of reusing their stored results. With `run`, mixed selects the "
-        "videos that did not continue the stored first chunk.",
+        help="Process these videos again instead of reusing their stored results. With `run`, failed includes "
+        "broken videos, and mixed selects the videos that did not continue the stored first chunk.",
     ),
     grouped_option(
         EXECUTION, "--shard", default="", metavar="I/N", help="For job arrays: process every N-th video, starting at I."

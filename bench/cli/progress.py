@@ -206,7 +206,7 @@ def _describe_outcome(outcome: Outcome) -> tuple[str, str]:
     """Return the status to show for a task, and the reason for it. A video with a failed metric is not "ok"."""
     if failures := _find_failed_scores(outcome):
         return f"error in {join_words(list(failures), most=4)}", next(iter(failures.values()))
-    if outcome.record is not None and outcome.record.broken:
+    if outcome.record is not None and outcome.record.broken_output:
         return "broken", outcome.reason
     return describe_status(outcome.status), outcome.reason
 
@@ -233,8 +233,10 @@ def format_last_line(store: Store, summary: RunSummary, screen: Screen) -> str:
     counts = f"{store}: {summary.sentence()}."
     if summary.shard_progress is not None:
         counts += f" {summary.shard_progress.sentence()}"
-        if summary.shard_progress.pending:
-            return screen.wrap(f"{counts} When all shards have ended, repeat the command without --shard or --redo.")
+    if advice := summary.advise_on_broken_videos():
+        counts += f" {advice}"
+    if summary.shard_progress is not None and summary.shard_progress.pending:
+        return screen.wrap(f"{counts} When all shards have ended, repeat the command without --shard or --redo.")
     counts = screen.wrap(counts)
     if not summary.ok:
         return counts

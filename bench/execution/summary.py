@@ -16,7 +16,9 @@ from typing import NamedTuple
 from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, pluralize
 from bench._system.garbage_collection import gc_disabled
+from bench._system.portability import join_arguments
 from bench._system.time_limits import format_longer_limit
+from bench.execution.broken_videos import describe_broken_output
 from bench.execution.redo import list_redo_ids
 from bench.failures.policy import decide, generalize_error
 from bench.planning.grid import FIRST_CHUNK, Grid
@@ -34,18 +36,24 @@ from metrics.runtime.availability import OMITTED
 
 
 class ShardProgress(NamedTuple):
-    """A shard such as "2/8", and the numbers of videos in all shards: those that are ok, pending and planned."""
+    """A shard such as "2/8", and the numbers of videos in all shards: those that are ok, pending and planned.
+
+    `broken` is the number of broken videos in `ok`.
+    """
 
     shard: str
     ok: int
     pending: int
     planned: int
+    broken: int = 0
 
     def sentence(self) -> str:
         """Return the progress of the whole run."""
-        others = {"pending": self.pending, "failed or skipped": self.planned - self.ok - self.pending}
+        num_failed = self.planned - self.ok - self.pending
+        others = {"broken": self.broken, "pending": self.pending, "failed or skipped": num_failed}
         rest = "".join(f", {count} {label}" for label, count in others.items() if count)
-        return f"This was shard {self.shard}. Whole run: {self.ok} of {count_noun(self.planned, 'video')} ok{rest}."
+        videos = f"{self.ok - self.broken} of {count_noun(self.planned, 'video')}"
+        return f"This was shard {self.shard}. Whole run: {videos} ok{rest}."
 
 
 @dataclass(frozen=True)
@@ -84,6 +92,9 @@ class RunSummary:
         unsaved_failures: The videos to score, if none of them is available. The command then stores nothing.
         mixed_videos: The videos of the results folder that did not continue the stored first chunk.
         shard_progress: The progress of the whole run, if the command is one of several shards.
+        broken_videos: The videos in `ok` that are broken. See `bench.execution.broken_videos`.
+        broken_incomplete: The number of these videos that also count in `incomplete`.
+        broken_first_chunks: The files to delete, so that the broken first chunks of these videos are generated again.
     """
 
     planned: int
@@ -118,6 +129,9 @@ class RunSummary:
     unsaved_failures: tuple[Record, ...] = ()
     mixed_videos: tuple[Record, ...] = ()
     shard_progress: ShardProgress | None = None
+    broken_videos: tuple[Record, ...] = ()
+    broken_incomplete: int = 0
+    broken_first_chunks: tuple[str, ...] = ()
 
     @property
     def exit_code(self) -> int:
@@ -135,9 +149,12 @@ class RunSummary:
 
     def sentence(self) -> str:
         """Return a one-line summary of the nonzero counts."""
-        parts = [f"{count_noun(self.ok - self.incomplete, 'video')} ok"]
+        num_broken = len(self.broken_videos)
+        num_incomplete = self.incomplete - self.broken_incomplete
+        parts = [f"{count_noun(self.ok - num_broken - num_incomplete, 'video')} ok"]
         for count, label in (
-            (self.incomplete, "incomplete"),
+            (num_broken, "broken"),
+            (num_incomplete, "incomplete"),
             (self.not_replaced, "not replaced"),
             (self.failed, "failed"),
             (self.skipped, "skipped"),
@@ -152,6 +169,16 @@ class RunSummary:
             parts.append(f"{join_words(list(self.not_computed))} not computed")
         return ", ".join(parts)
 
+    def advise_on_broken_videos(self) -> str:
+        """Return a sentence on how to generate the broken videos again, or "" if no generated video is broken."""
+        count = sum(not video.source for video in self.broken_videos)
+        if not count:
+            return ""
+        steps = "fix the cause"
+        if self.broken_first_chunks:
+            steps += ", delete the files named above,"
+        return f"To generate the broken {pluralize(count, 'video')} again, {steps} and repeat `run` with --redo failed."
+
     @property
     def outdated_methods(self) -> list[str]:
         """The methods in `changed_files`. Generating their videos again brings them up to date."""
@@ -165,6 +192,10 @@ class RunSummary:
         `repair_command` regenerates the `mixed_videos`.
         """
         lines = [f"note: {note}" for note in self.damage] + [f"warning: {warning}" for warning in self.warnings]
+        lines += [f"warning: {warning}" for warning in describe_broken_output(self.broken_videos)]
+        if files := self.broken_first_chunks:
+            chunks = count_noun(len(files), "shared first chunk is", "shared first chunks are")
+            lines.append(f"warning: {chunks} broken, and reused until you delete: {join_arguments(files)}")
         lines += [f"{count} x {reason}" for reason, count in self.reasons]
         if self.tracebacks:
             lines.append(f"Tracebacks: {self.tracebacks}")
@@ -256,6 +287,8 @@ def summarize_run(
     failures = list(filter(None, (attempt.find_failure() for attempt in attempts)))
     blamed = Counter(decide(failure.stage, failure.cause).blame for failure in failures)
     has_timeouts = any(failure.cause == "timeout" for failure in failures)
+    incomplete_keys = {entry.video.key for entry in failed_scores}
+    broken_videos = tuple(video for video in videos if video.status == "ok" and video.broken_output)
     return RunSummary(
         planned=len(grid.cells),
         unfinished=grid.num_unfinished,
@@ -272,7 +305,9 @@ def summarize_run(
         models_note=models_note,
         explained=tuple(name for name in skipped_metrics if name in explained),
         without_torch=without_torch,
-        incomplete=len({entry.video.key for entry in failed_scores}),
+        incomplete=len(incomplete_keys),
+        broken_videos=broken_videos,
+        broken_incomplete=sum(video.key in incomplete_keys for video in broken_videos),
         unsupported=sum(video.refused for video in videos),
         invalid_input=blamed["input"],
         not_replaced=len(not_replaced),
@@ -313,7 +348,7 @@ def add_shard_progress(summary: RunSummary, work: PreparedWork, grid: Grid) -> R
     whole = replace(grid, redo="all" if redo_ids else "", resumed_ids=redo_ids)
     planner = TaskPlanner.for_grid(whole, work.catalog)
     records = {record.key: record for record in work.store.records_without_series()}
-    num_ok = num_pending = 0
+    num_ok = num_pending = num_broken = 0
     for cell in work.grid.cells:
         record = records.get(cell.key)
         if record is None:
@@ -327,8 +362,9 @@ def add_shard_progress(summary: RunSummary, work: PreparedWork, grid: Grid) -> R
             num_pending += 1
         else:
             num_ok += 1
+            num_broken += bool(record.broken_output)
     number, num_shards = work.shard
-    progress = ShardProgress(f"{number}/{num_shards}", num_ok, num_pending, len(work.grid.cells))
+    progress = ShardProgress(f"{number}/{num_shards}", num_ok, num_pending, len(work.grid.cells), num_broken)
     return replace(summary, shard_progress=progress)
 
 

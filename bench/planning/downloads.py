@@ -1,13 +1,17 @@
 """Combine the weights that the methods and metrics of a run lack into one download."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
+from bench._system.console import count_noun
+from bench._system.devices import describe_device_problem, get_device_type
 from bench.config.catalog import Catalog
 from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.programs import program_skip_reasons
-from bench.planning.readiness import list_blocking_weights, missing_weights
-from generators.weights import MissingWeightsError, Weights, find_weights, required_weights
+from bench.planning.readiness import list_blocking_weights, methods_without_torch, missing_weights
+from bench.store.cell import Cell
+from bench.store.store import Store
+from generators.weights import MissingWeightsError, Weights, fetch_command, find_weights, required_weights
 
 
 @dataclass
@@ -79,3 +83,37 @@ def find_downloads(grid: Grid, catalog: Catalog, methods: Collection[str], needs
     for name, settings in grid.metrics.items():
         downloads.add(name, [error for _, error in missing_weights(name, settings, weights_dir)])
     return downloads
+
+
+def describe_needed_download(grid: Grid, catalog: Catalog, store: Store, skipped: Sequence[Cell]) -> str:
+    """Say how much there is to download for the skipped videos of a run, or return "" if no download helps them.
+
+    A missing GPU is named before the command, because it makes the download pointless.
+    """
+    if not skipped:
+        return ""
+    methods = dict.fromkeys(cell.method for cell in skipped)
+    needs_start = {cell.method for cell in skipped if cell.start_key and not store.has_start(cell.start_key)}
+    downloads = find_downloads(grid, catalog, methods, needs_start)
+    without_torch = methods_without_torch(grid, catalog)
+    hopeless = {*downloads.unavailable, *without_torch, *(needs_start if FIRST_CHUNK in without_torch else ())}
+    enabled = [name for name in methods if name not in hopeless]
+    if not enabled or not downloads.names:
+        return ""
+    sentences = [
+        f"the weights of {count_noun(len(enabled), 'model')} are missing. "
+        f"This run needs a download of {downloads.size_gb:.1f} GB"
+    ]
+    if problem := _describe_missing_gpu(grid, enabled):
+        sentences.append(f"It also needs a GPU, and this machine has no usable GPU: {problem}")
+    sentences.append(f"To download everything, run `{fetch_command(downloads.names, downloads.weights_dir)}`")
+    return ". ".join(sentences)
+
+
+def _describe_missing_gpu(grid: Grid, methods: Collection[str]) -> str:
+    """Return why this machine lacks a CUDA GPU that the methods or their first chunks use, or "" if it does not."""
+    if grid.profile.run.has_remote_workers:  # A cluster's hardware is unknown here.
+        return ""
+    devices = [settings.get("device") for settings in grid.select_with_first_chunk(methods).values()]
+    uses_gpu = any(get_device_type(device) == "cuda" for device in devices)
+    return describe_device_problem("cuda") if uses_gpu else ""

@@ -179,8 +179,8 @@ class TaskPlanner:
     It is used at planning time, and again by the worker once it holds the cell's lock.
 
     `bench.failures.policy` says which failures are retried. A finished video is regenerated only if `redo` is "all",
-    unless it has one of the `redone_ids`, or if it continues its entry in `wrong_starts`. A score that lacks an
-    optional part is recomputed once its weights are there.
+    unless it has one of the `redone_ids`, or if it continues its entry in `wrong_starts`. With "failed", a
+    broken video is regenerated too. A score that lacks an optional part is recomputed once its weights are there.
     """
 
     def __init__(
@@ -233,7 +233,8 @@ class TaskPlanner:
     def task(self, cell: Cell, record: Record | None, *, retries_losses: bool = False) -> Task | None:
         """Return the task that a cell needs given its stored record, or None if it is complete.
 
-        With `retries_losses`, a score whose process was lost is computed again, whoever is to blame.
+        `retries_losses` marks a further attempt of the same command. A score whose process was lost is then computed
+        again, whoever is to blame, and a video that is still broken is kept.
         """
         if self._only_adds_scores:
             return None if record is None else self._plan_scores(cell, record, retries_losses=retries_losses)
@@ -246,6 +247,8 @@ class TaskPlanner:
         if record.status != "ok":
             return None
         if self._redo == "all" and record.redo_id not in self._redone_ids:
+            return Task("video", cell)
+        if is_regenerated_as_broken(record, self._redo) and not retries_losses:
             return Task("video", cell)
         if cell.external is not None and (reason := outdated_reason(record, Path(cell.external.path))):
             return Task("video", cell, reread=reason)
@@ -334,6 +337,11 @@ class TaskPlanner:
         return not is_converted or get_color_conversion(score.settings) == self._color_conversion
 
 
+def is_regenerated_as_broken(record: Record, redo: str) -> bool:
+    """Return whether a command with this `--redo` option generates a finished video again, because it is broken."""
+    return redo == "failed" and not record.source and bool(record.broken_output)
+
+
 def _scored_prompt(score: StoredScore, record: Record) -> str:
     """Return the prompt that a score was computed with. Earlier releases did not store it and used the plain prompt."""
     return score.text or serialize_prompt(replace(record.prompt, score_prompt="", style="").scored_text)
@@ -347,6 +355,7 @@ class PendingWork:
         tasks: The tasks for the workers.
         skipped: The cells whose weights are missing, each with a reason that is not yet in its record.
         skip_counts: The number of skipped cells per reason, including those whose record already has the reason.
+        blocked: All cells that `skip_counts` counts.
         renamed: The cells whose records need updated metadata, such as a new path.
         damage: Messages about corrupt files, which the tasks regenerate.
         reused: The number of finished videos that are not generated again.
@@ -360,6 +369,7 @@ class PendingWork:
     damage: list[str] = field(default_factory=list)
     reused: int = 0
     rescoring: list[list[str]] = field(default_factory=list)
+    blocked: list[Cell] = field(default_factory=list)
 
     def explain_rescoring(self) -> str:
         """Return a note on why videos are scored again, or "" if none is."""
@@ -388,6 +398,7 @@ def find_pending_work(grid: Grid, catalog: Catalog, store: Store) -> PendingWork
             needs_start = cell.start_key and FIRST_CHUNK in reasons and not store.has_start(cell.start_key)
             if reason := reasons.get(cell.method) or (reasons[FIRST_CHUNK] if needs_start else ""):
                 pending.skip_counts[reason] += 1
+                pending.blocked.append(cell)
                 if record is None or record.reason != reason:
                     pending.skipped.append((cell, reason))
                 continue

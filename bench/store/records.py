@@ -230,6 +230,8 @@ class Record:
         broken: How the video is broken from its start (see `metrics.content`), "" if it is not, or None if unchecked.
         suspect, blank_spans: The findings of that check that change no score. See `metrics.content.ContentFindings`.
         check_version: The version of that check.
+        broken_continuation: Like `broken`, for the frames after the shared first chunk. It changes no score. Read it
+            through `broken_output`, because earlier releases did not store it.
         fingerprints: The method's local files (see `bench.identity`), or None if they were not recorded.
         unkeyed_settings: The method's settings that are not part of the key, such as `python`, as text.
         failure: How the latest attempt at the video failed. With the status "ok", an earlier video was kept. Read it
@@ -294,6 +296,7 @@ class Record:
     stretched: bool | None = None
     has_unscored_frames: bool | None = None
     has_independent_calls: bool | None = None
+    broken_continuation: BrokenKind = ""
 
     @property
     def cell_name(self) -> str:
@@ -328,6 +331,7 @@ class Record:
             broken=findings.broken,
             suspect=findings.suspect,
             blank_spans=findings.blank_spans,
+            broken_continuation=findings.broken_continuation,
             check_version=CHECK_VERSION,
         )
 
@@ -340,6 +344,17 @@ class Record:
         """Return the warnings of the check for broken videos, as far as they concern the first `num_frames` frames."""
         spans = tuple((start, stop) for start, stop in self.blank_spans if start < self.num_frames)
         return ContentFindings(self.broken, self.suspect, spans).list_warnings(self.fps)
+
+    @property
+    def broken_output(self) -> BrokenKind:
+        """How the video is broken from its start or from the end of the shared first chunk, or "" if it is not."""
+        if self.broken is None:  # The video is too small to check, or has not been scored.
+            return ""
+        if kind := self.broken or self.broken_continuation:
+            return kind
+        first = self.first_generated_frame
+        is_blank = any(start <= first and stop >= self.num_frames for start, stop in self.blank_spans)
+        return "blank" if is_blank else ""
 
     @property
     def first_generated_frame(self) -> int:

@@ -160,7 +160,7 @@ def _merge_records(first: Record, other: Record) -> Record:
     is_other_verdict_better = first.broken is None or first.check_version < other.check_version
     if first.video_sha256 == other.video_sha256 and other.broken is not None and is_other_verdict_better:
         merged = replace(merged, broken=other.broken, suspect=other.suspect, blank_spans=other.blank_spans)
-        merged = replace(merged, check_version=other.check_version)
+        merged = replace(merged, check_version=other.check_version, broken_continuation=other.broken_continuation)
     return merged
 
 

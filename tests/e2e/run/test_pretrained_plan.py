@@ -10,6 +10,7 @@ from safetensors.numpy import save
 from bench.config.prompt import prompts_fingerprint
 from bench.planning.hardware import Machine
 from generators.weights import required_weights
+from tests.support.fake_gpus import report_gpus
 
 
 @pytest.fixture
@@ -134,3 +135,21 @@ def test_a_plan_does_not_warn_of_the_toys_that_it_skips(run_command):
     assert "skipping streaming_t2v_no_apm" in output.out
     assert "1 video to generate" in output.out
     assert not re.search("toy|too few", output.err, re.IGNORECASE)
+
+
+@pytest.mark.usefixtures("bench")
+@pytest.mark.parametrize(
+    ("free_gb", "device", "lacks_gpu"), [([], "cuda", True), ([24], "cuda", False), ([], "cpu", False)]
+)
+def test_a_run_without_weights_states_their_size_and_a_missing_gpu_first(
+    run_command, monkeypatch, free_gb, device, lacks_gpu
+):
+    report_gpus(monkeypatch, free_gb)
+    size_gb = sum(list_sizes(["first_chunk", "svd", "seine"]).values())
+    for _ in range(2):  # The second command finds the skipped videos stored.
+        line = f"run --profile paper --methods svd,seine --prompts 2 --metrics scuts --set run.device={device}"
+        messages = run_command(line, code=1).err
+        before_advice, _, advice = messages.partition("bench fetch ")
+        assert messages.count("a download of") == before_advice.count(f"a download of {size_gb:.1f} GB") == 1
+        assert ("no usable GPU" in before_advice) == lacks_gpu
+        assert advice.startswith("first_chunk svd seine`")

@@ -240,3 +240,14 @@ def test_a_short_blank_continuation_is_no_fade(side):
         check = ContentCheck(10.0, num_given)
         check.update(frames)
         assert check.compute().blank_spans == spans
+
+
+@pytest.mark.parametrize("chunk_size", [1, 7, 1000])
+@pytest.mark.parametrize(("continuation", "kind"), [(noise, "noise"), (lambda: 0 * noise(), "blank"), (None, "")])
+def test_the_frames_after_the_given_ones_get_their_own_verdict(continuation, kind, chunk_size):
+    given = freeze(stills(1))
+    frames = np.concatenate([given, continuation() if continuation else given])
+    check = ContentCheck(FPS, len(given))
+    for start in range(0, len(frames), chunk_size):
+        check.update(frames[start : start + chunk_size])
+    assert (check.compute().broken, check.compute().broken_continuation) == ("", kind)
