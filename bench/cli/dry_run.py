@@ -1,6 +1,6 @@
 """Build the output of `--dry-run`: pending videos, workers, and the estimated time and disk space."""
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from statistics import fmean
@@ -15,8 +15,9 @@ from bench.execution.executors.local_workers import describe_workers, note_idle_
 from bench.execution.executors.scaling import WorkPlan, plan_work
 from bench.execution.redo import resume_redo
 from bench.planning.devices import SCORE_ON_CPU, describe_unusable_device, list_needed_devices
+from bench.planning.estimates.comparable_videos import find_comparable_videos
 from bench.planning.estimates.time_estimate import TimeEstimate
-from bench.planning.grid import FIRST_CHUNK
+from bench.planning.grid import FIRST_CHUNK, Grid
 from bench.planning.hardware import Machine, describe_missing_hardware, list_pipeline_memory
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork
@@ -62,7 +63,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     if needs_pretrained_plan(grid, pending):
         yield from _describe_pretrained_run(work, pending, estimate)
         return
-    megabytes = _average_megabytes(store)
+    megabytes = _average_megabytes(grid, store)
 
     only_scores = not grid.generates_videos
     names = grid.titles if only_scores else {method: method for method in grid.titles}
@@ -161,10 +162,9 @@ def _describe_total(plan: WorkPlan, megabytes: float) -> str:
     return f"{bound}{duration} on {count_noun(plan.count_active_workers(), 'worker')}, {megabytes:.1f} MB"
 
 
-def _average_megabytes(store: Store) -> dict[str, float]:
-    """Return the mean size of a stored video, for each model that has finished videos."""
-    sizes: dict[str, list[float]] = defaultdict(list)
-    for record in store.records_without_series():
-        if record.status == "ok":
-            sizes[record.method].append(0 if record.source else record.video_bytes / 1e6)  # External ones stay put.
-    return {method: fmean(values) for method, values in sizes.items()}
+def _average_megabytes(grid: Grid, store: Store) -> dict[str, float]:
+    """Return the mean size of a stored video, for each model that has comparable videos. External ones stay put."""
+    return {
+        method: fmean(0 if record.source else record.video_bytes / 1e6 for record in records)
+        for method, records in find_comparable_videos(grid, store).items()
+    }

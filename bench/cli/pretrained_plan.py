@@ -81,6 +81,7 @@ class PretrainedPlan:
         self._unfinished = [cell for cell in unfinished if cell.method in self.new]
         self._rescored = Counter(task.cell.method for task in pending.tasks if task.kind == "scores")
         self._measured_hours = {name: seconds / 3600 for name, seconds in estimate.seconds.items() if seconds}
+        self._unmeasured_metrics = sorted(estimate.unmeasured_metrics)
         self._assumed_hours = _assume_hours(self._grid, work.catalog, self.new)
         self._hours = self._assumed_hours | self._measured_hours
 
@@ -204,7 +205,7 @@ class PretrainedPlan:
         return (num_loaded * LOADING_MINUTES + num_missing * FIRST_CHUNK_MINUTES) / 60
 
     def _describe_uncounted(self, names: Iterable[str]) -> str:
-        unknown = [name for name in names if name not in self._hours]
+        unknown = [name for name in names if name not in self._hours] + self._unmeasured_metrics
         return f"; not counting {join_words(unknown)}" if unknown else ""
 
 

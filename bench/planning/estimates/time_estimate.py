@@ -2,7 +2,8 @@
 
 Scoring external videos is predicted from their headers (see `bench.planning.estimates.network_cost`), because it can
 take hours, and users must learn that before the first video has finished. Stored timings are used for generation, for
-plugins and for GPUs. They count only for the same model, metric, version, settings and type of device.
+plugins and for GPUs. They count only for the same model, metric, version, settings, resolution and type of device.
+See also `bench.planning.estimates.comparable_videos`.
 """
 
 from collections import defaultdict
@@ -18,6 +19,7 @@ from bench.config.catalog import Catalog
 from bench.config.profile import Settings
 from bench.config.settings import construct, list_weight_locations, with_local_weights
 from bench.errors import ConfigError
+from bench.planning.estimates.comparable_videos import find_comparable_videos
 from bench.planning.estimates.network_cost import NetworkCost, list_network_costs, measure_cpu_speed
 from bench.planning.estimates.video_shapes import VideoShape, sample_shapes
 from bench.planning.grid import Grid
@@ -73,7 +75,7 @@ class TimeEstimate:
         frame_pixels: The pixels of the largest frame among the sampled videos.
         has_pretrained_network: Whether a network with downloaded weights will run.
         unmodeled_metrics: The metrics that have no cost model, such as plugins, whether or not they have timings.
-        unmeasured_models: The models that have no finished video to predict from.
+        unmeasured_models: The models that have no comparable video to predict from.
         unmeasured_metrics: The metrics that cannot be predicted for one of the other models.
     """
 
@@ -135,17 +137,17 @@ def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Ta
     weights_dir = grid.profile.run.weights_dir
     skipped = {name for name, settings in grid.metrics.items() if lacks_network(name, settings, weights_dir)}
     predictable = _construct_predictable_metrics(grid, catalog, skipped)
-    finished = defaultdict(list)
-    for record in store.records_without_series():
-        if record.status == "ok":
-            finished[record.method].append(record)
+    comparable = find_comparable_videos(grid, store)
 
     estimate = TimeEstimate()
     groups = _group_tasks(grid, tasks)
     for group, group_tasks in groups.items():
         videos = [task.cell.external for task in group_tasks if task.cell.external is not None]
         shapes = sample_shapes(videos, max(MIN_HEADERS_PER_MODEL, SAMPLED_HEADERS // len(groups)))
-        records = finished[group.method]
+        records = comparable.get(group.method, [])
+        if shapes:
+            sizes = {(shape.width, shape.height) for shape in shapes}
+            records = [record for record in records if (record.width, record.height) in sizes]
         if grid.is_stored and records and not videos:  # A model's generated videos share one format.
             first = records[0]
             shapes = [VideoShape(first.num_frames, first.fps, first.width, first.height, (first.height, first.width))]

@@ -127,15 +127,45 @@ def test_a_lone_method_is_told_of_the_folder_with_its_first_chunks(capsys):
     assert advise(seeds=(1,)) == advise(out="other") == advise(methods="svd,seine", frames=20) == ""
 
 
-def store_videos(status="ok", most=None, **options):
+def store_videos(status="ok", most=None, fields=(), **options):
     """Store the records of a command in `out`, or only the first `most`, without generating the videos."""
     work = prepare_run(RunOptions(out="out", **options))
     work.store.update_info(lambda stored: merge_run_info(stored, run_info(work.grid, work.catalog, "out")))
     for cell in work.grid.cells[:most]:
         record = replace(empty_record(work.grid, cell, status, ""), video_bytes=1, **asdict(work.grid.profile.video))
+        record = replace(record, **dict(fields))
         work.store.record_path(cell).parent.mkdir(parents=True, exist_ok=True)
         write_record(work.store.record_path(cell), record)
         work.store.video_path(record).write_bytes(b"0")
+
+
+TIMED = {"cost": {"generation_seconds": 600.0}}
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize(
+    "trial",
+    [
+        {"frames": 24},
+        {"overrides": ["video.height=32"]},
+        {"overrides": ["methods.svd.arguments.num_inference_steps=1"]},
+        {"fields": TIMED | {"unkeyed_settings": {"offload": "sequential"}}},
+        {"fields": TIMED | {"broken": "blank"}},
+    ],
+)
+def test_a_trial_that_is_not_comparable_leaves_the_plan_as_in_an_empty_folder(run_command, trial):
+    line = "run --methods svd --prompts 3 --seeds 1 --out out --dry-run"
+    without_trial = run_command(line).out
+    store_videos(**{"methods": "svd", "prompts": "1", "fields": TIMED} | trial)
+    assert run_command(line).out == without_trial
+
+
+@pytest.mark.usefixtures("workdir")
+def test_a_comparable_video_predicts_other_prompts_even_after_another_trial(run_command):
+    Path("p.txt").write_text("a red circle\na blue square\n")
+    store_videos(methods="svd", prompts="1", fields=TIMED)
+    store_videos(methods="svd", prompts="1", frames=24, fields={"cost": {"generation_seconds": 1.0}})
+    assert "20:00 on 1 worker" in run_command("run --methods svd --prompts p.txt --out out --workers 1 --dry-run").out
 
 
 def advise_matching(**options):

@@ -425,3 +425,10 @@ def test_the_report_names_a_profile_only_if_the_user_chose_it(here: Path, profil
     for name in ("index.html", "table1.md", "scores.tex"):
         text = Path("results/scores/report", name).read_text().lower().replace("`", "")
         assert (f"profile {profile or 'paper'}" in text) is bool(profile), name
+
+
+def test_timings_at_another_resolution_predict_nothing(here: Path, run_command) -> None:
+    line = "score --metrics brightness --plugin plugin.py --executor serial"
+    run_command(line, "a.mkv")
+    assert "no timings yet" not in run_command(line, "a.mkv", "--redo", "all", "--dry-run").out
+    assert "no timings yet for: brightness" in run_command(line, "a.mkv", "--size", "20x20", "--dry-run").out
