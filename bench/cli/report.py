@@ -164,7 +164,7 @@ def report(
     Videos from `score` get a scorecard of their failures instead, or the table of their protocol, such as vbench-long.
 
     RUNS are results folders, s3:// addresses or bundles. Several RUNS are combined in one table. The default is the
-    latest folder under results/. A single folder gets its report in the subdirectory report/.
+    latest folder under results/ that has a finished video. A single folder gets its report in the subdirectory report/.
     """
     from bench.analysis.leaderboard.options import ReportOptions
     from bench.reporting import write_report

@@ -16,7 +16,7 @@ from bench.errors import ConfigError, StoreError
 from bench.store.files import file_digest, is_visible
 from bench.store.folder import create_local_folder
 from bench.store.json_files import check_format, read_json
-from bench.store.store import Store, find_latest_run, open_store
+from bench.store.store import Store, find_run_to_report, open_store
 from generators.paths import is_file, list_files_below
 
 BUNDLE_FORMAT = "longvideo-bench bundle 1"
@@ -42,7 +42,7 @@ RECORD_FILES = re.compile(r"(^|/)(bundle\.json|run\.json|cells/.+|reviews/.+)$")
 
 @contextmanager
 def open_runs(runs: Sequence[str], out: str | None) -> Iterator[list[Store]]:
-    """Open the stores for a report: those of `runs`, otherwise `out`, otherwise the latest run.
+    """Open the stores for a report: those of `runs`, otherwise `out`, otherwise the latest run with a video.
 
     Bundles stay unpacked for the duration of the block. A report on a bundle or on several runs requires `out`.
     """
@@ -56,7 +56,7 @@ def open_runs(runs: Sequence[str], out: str | None) -> Iterator[list[Store]]:
     with TemporaryDirectory() as scratch:
         yield [
             unpack(Path(run), Path(scratch) / str(number)) if run in bundles else open_store(run)
-            for number, run in enumerate(runs or [out or str(find_latest_run(Path("results")))])
+            for number, run in enumerate(runs or [out or str(find_run_to_report(Path("results")))])
         ]
 
 
