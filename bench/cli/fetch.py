@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import warnings
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
-from bench._system.console import join_words, log_message, print_output
+from bench._system.console import escape_text, join_words, log_message, print_output
 from bench.cli.help import Command
 from bench.cli.options import plugin_option
 from bench.errors import BenchError, ConfigError
@@ -72,7 +74,8 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...], 
     for repository, download in downloads.items():
         log_message(f"fetching {repository}")
         try:
-            path = download()
+            with _log_warnings():
+                path = download()
         except Exception as error:  # noqa: BLE001 - reported at the end, after the other downloads
             errors[repository] = error
             continue
@@ -92,6 +95,15 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...], 
         is_usage_error = any(isinstance(error, ConfigError) for error in errors.values())
         error_class = ConfigError if is_usage_error else BenchError
         raise error_class("\n".join([*messages, *hints]))
+
+
+@contextmanager
+def _log_warnings() -> Iterator[None]:
+    """Log each warning inside the block once, as a plain message without a line of source code."""
+    with warnings.catch_warnings():
+        warnings.filterwarnings("default", module="generators.weights")
+        warnings.showwarning = lambda message, *_: log_message(f"warning: {escape_text(str(message))}")
+        yield
 
 
 def _warn_if_incomplete(repository: str, folder: Path) -> None:

@@ -1,7 +1,8 @@
 """Download pretrained weights. No other module of the benchmark downloads anything.
 
 The file list and the file sizes are requested from the Hub first, so that missing files or a full disk are reported
-before the download starts. A folder is complete only when every file has the expected size.
+before the download starts. A folder is complete only when every file has the expected size, or is the user's own;
+see `generators.weights.local_copies`.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ from generators.paths import exists, is_file, is_symlink
 from generators.weights.archives import ArchiveError, download_archive, unpack_members
 from generators.weights.completeness import list_missing_files
 from generators.weights.large_files import count_downloaded_bytes, download_in_ranges
+from generators.weights.local_copies import is_damaged, is_truncated_download, list_differing_files, warn_of_kept_files
 from generators.weights.locations import (
     MissingWeightsError,
     check_repository_name,
@@ -41,6 +43,7 @@ from generators.weights.locations import (
     find_weights,
     hub_snapshot,
     incomplete_marker,
+    list_repository_files,
     torch_checkpoints,
     verify_checksums,
 )
@@ -69,6 +72,8 @@ TIMEOUT_SECONDS = 30.0
 
 def fetch_weights(entry: Weights, weights_dir: str = "") -> Path:
     """Download an entry's weights with a progress bar and return their path. Complete files are not downloaded again.
+
+    An intact file that differs from the published one is kept, with a warning.
 
     Args:
         weights_dir: download to `weights_dir`/owner/name; empty to use the Hub cache. Weights that a third-party
@@ -121,6 +126,7 @@ def _fetch_renamed(entry: Weights, weights_dir: str) -> Path:
     local = _find_local_copy(entry, weights_dir)
     if local is not None and not any(find_damaged_weights(local, entry)):
         verify_checksums(local, entry)
+        _warn_of_local_changes(local, entry)
         return local
     for name in entry.names:
         folder = Path(weights_dir) / name if weights_dir else hub_snapshot(name, entry.revision)
@@ -138,6 +144,7 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
         if constants.HF_HUB_OFFLINE:  # Only pinned hashes and headers can be checked, and nothing can be repaired.
             verify_checksums(local, entry)
             _check_files_complete(local, entry)
+            _warn_of_local_changes(local, entry)
             return local
         if _is_fully_verified(local, entry):
             return local
@@ -152,16 +159,25 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     folder = destination if weights_dir else hub_snapshot(entry.repository, str(info.sha))
     marker = incomplete_marker(folder)
 
-    def missing() -> list[str]:
-        return [name for name in selected if not _is_complete(folder / name, sizes[name])]
-
-    user_files = [name for name in selected if _is_linked_by_user(folder / name, weights_dir)]
-    if conflicts := [folder / name for name in missing() if name in user_files]:
+    linked = [name for name in selected if _is_linked_by_user(folder / name, weights_dir)]
+    if conflicts := [folder / name for name in linked if not _is_complete(folder / name, sizes[name])]:
         raise MissingWeightsError(
             f"{conflicts[0]} links to {conflicts[0].resolve()}, which is not the file in {entry.repository}. Nothing "
             "was changed. Remove the link to download the original file, or choose another folder with --weights-dir",
             entry,
         )
+    with _translate_errors(entry, destination, weights_dir), _hub_timeout(entry):
+        intact = [
+            name for name in selected if name not in linked and _is_intact(folder, name, sizes[name], entry, info)
+        ]
+        same_size = [name for name in intact if _is_complete(folder / name, sizes[name])]
+        differing = [name for name in intact if name not in same_size]
+        differing += list_differing_files(folder, same_size, _list_published_hashes(info))
+    warn_of_kept_files(folder, differing, entry.repository)
+
+    def missing() -> list[str]:
+        return [name for name in selected if name not in intact and not _is_complete(folder / name, sizes[name])]
+
     needed_bytes = sum((sizes[name] or 0) - count_downloaded_bytes(folder / name) for name in missing())
     _check_disk_space(needed_bytes, destination, entry)
     with _translate_errors(entry, destination, weights_dir), _hub_timeout(entry):
@@ -173,7 +189,7 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             (folder / name).resolve().unlink(missing_ok=True)  # files in the Hub cache are symbolic links
             (folder / name).unlink(missing_ok=True)
         large_files = [name for name in selected if (sizes[name] or 0) > constants.MAX_HTTP_DOWNLOAD_SIZE]
-        kept = [*user_files, *(name for name in large_files if name not in to_download)]
+        kept = [*linked, *intact, *(name for name in large_files if name not in to_download)]
         local_dir = folder if weights_dir else None
         try:
             _download_snapshot(entry, local_dir, selected, kept)
@@ -187,9 +203,33 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             # The client silently returns the local files if it cannot list the repository. List it to raise the cause.
             list(HfApi().list_repo_tree(entry.repository, recursive=True, revision=info.sha))
             raise OSError(f"{', '.join(incomplete)} could not be downloaded completely")
-    _verify_download(folder, entry, to_download)
+    pinned_downloads = {name: digest for name, digest in entry.sha256.items() if name in to_download}
+    _verify_download(folder, replace(entry, sha256=pinned_downloads))
     marker.unlink(missing_ok=True)
+    other_pinned = {name: digest for name, digest in entry.sha256.items() if name not in to_download}
+    verify_checksums(folder, replace(entry, sha256=other_pinned))
     return folder
+
+
+def _is_intact(folder: Path, name: str, size: int | None, entry: Weights, info: ModelInfo) -> bool:
+    """Return whether a repository's file is in a folder, and is neither damaged nor truncated."""
+    from huggingface_hub import hf_hub_url
+
+    file = folder / name
+    if not is_file(file) or is_damaged(file):
+        return False
+    return not is_truncated_download(file, hf_hub_url(entry.repository, name, revision=info.sha), size or 0)
+
+
+def _warn_of_local_changes(folder: Path, entry: Weights) -> None:
+    """Warn of the files that have changed since their download, without asking the Hub."""
+    names = entry.select_files(list_repository_files(folder))
+    warn_of_kept_files(folder, list_differing_files(folder, names, published={}), entry.repository)
+
+
+def _list_published_hashes(info: ModelInfo) -> dict[str, str]:
+    """Return the SHA-256 of a repository's large files by name."""
+    return {file.rfilename: file.lfs.sha256 for file in info.siblings or () if file.lfs}
 
 
 def _download_snapshot(entry: Weights, local_dir: Path | None, names: Collection[str], kept: Collection[str]) -> None:
@@ -209,7 +249,7 @@ def _download_large_files(entry: Weights, info: ModelInfo, folder: Path, names: 
     """Download those of the named files that the Hub's client refuses because of their size, and return their names."""
     from huggingface_hub import constants, get_hf_file_metadata, hf_hub_url
 
-    hashes = {file.rfilename: file.lfs.sha256 for file in info.siblings or () if file.lfs}
+    hashes = _list_published_hashes(info)
     downloaded = []
     for name in names:
         url = hf_hub_url(entry.repository, name, revision=info.sha)
@@ -239,14 +279,12 @@ def _is_fully_verified(folder: Path, entry: Weights) -> bool:
     return not any(describe_checksum_mismatch(folder / name, entry.sha256[name]) for name in entry.files)
 
 
-def _verify_download(folder: Path, entry: Weights, downloaded: Collection[str]) -> None:
-    """Verify the checksums of a folder. A wrong file that was just downloaded is removed, so that nothing uses it."""
+def _verify_download(folder: Path, entry: Weights) -> None:
+    """Verify the checksums of files that were just downloaded. A wrong file is removed, so that nothing uses it."""
     for name, digest in entry.sha256.items():
         try:
             verify_checksums(folder, replace(entry, sha256={name: digest}))
         except MissingWeightsError as mismatch:
-            if name not in downloaded:
-                raise
             problem = describe_checksum_mismatch(folder / name, digest)
             (folder / name).resolve().unlink()  # files in the Hub cache are symbolic links
             (folder / name).unlink(missing_ok=True)
@@ -272,7 +310,7 @@ def _fetch_github(entry: Weights, weights_dir: str) -> Path:
         with TemporaryDirectory(dir=folder) as temporary:
             download = Path(temporary, name)
             download.write_bytes(content)
-            _verify_download(download.parent, entry, [name])
+            _verify_download(download.parent, entry)
             return download.replace(folder / name)
 
 
@@ -294,7 +332,7 @@ def _fetch_archive(entry: Weights, weights_dir: str) -> Path:
             download_archive(url, archive, max_bytes, TIMEOUT_SECONDS)
             with TemporaryDirectory(dir=folder, prefix=".unpacking-") as temporary:
                 unpack_members(archive, missing, Path(temporary), max_bytes)
-                _verify_download(Path(temporary), replace(entry, sha256=missing), missing)
+                _verify_download(Path(temporary), replace(entry, sha256=missing))
                 for name in missing:
                     (folder / name).parent.mkdir(exist_ok=True)
                     Path(temporary, name).replace(folder / name)
@@ -459,6 +497,10 @@ def _download_error(
         problem = _describe_http_status(cause.code, cause.reason, entry, destination)
     elif isinstance(cause, OSError) and cause.errno in (errno.ENOSPC, errno.EDQUOT):
         problem = f"{cause.strerror} in {destination}. Free some space, or choose another disk with --weights-dir"
+    elif isinstance(cause, OSError) and cause.filename is not None:  # An error of the network names no file.
+        problem = f"{cause}. Check this path and its permissions, or choose another folder with --weights-dir"
+    elif url and isinstance(error, RuntimeError):  # torch finds a short response only by its hash.
+        problem = f"the download is incomplete or was changed ({error}); {advise_on_connection(url)}, or {RETRY_HINT}"
     elif isinstance(error, RuntimeError):
         problem = f"{error}; set HF_HUB_DISABLE_XET=1 to download without the Hub's Xet storage, or {RETRY_HINT}"
     elif url and isinstance(error, InvalidURL | ValueError):  # Its text may quote the proxy's password.

@@ -115,6 +115,13 @@ def is_intact_legacy_checkpoint(file: Path) -> bool:
     return start == _LEGACY_CHECKPOINT and _is_complete_legacy_checkpoint(file)
 
 
+def reveals_truncation(file: Path) -> bool:
+    """Return whether a file has a format in which `describe_damage` would notice a missing end."""
+    with file.open("rb") as stream:
+        is_checkpoint = stream.read(len(_LEGACY_CHECKPOINT)).startswith((b"PK", _LEGACY_CHECKPOINT))
+    return file.suffix in (".safetensors", ".json") or (file.suffix in PICKLE_EXTENSIONS and is_checkpoint)
+
+
 def _is_complete(file: Path, start: bytes) -> bool:
     """Return whether a file that begins with `start` has its end. A file of an unknown format counts as complete."""
     if file.suffix == ".safetensors":

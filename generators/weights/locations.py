@@ -131,20 +131,21 @@ def missing_patterns(folder: Path, patterns: tuple[str, ...]) -> tuple[str, ...]
 
     A single file satisfies a wildcard pattern. Such patterns therefore count as missing while a download is unfinished.
     """
-    weights = _list_repository_files(folder)
+    weights = list_repository_files(folder)
     finished = not incomplete_marker(folder).exists()
     matched = {pattern for pattern in patterns if any(fnmatch(file, pattern) for file in weights)}
     return tuple(pattern for pattern in patterns if pattern not in matched or ("*" in pattern and not finished))
 
 
-def _list_repository_files(folder: Path) -> list[str]:
+def list_repository_files(folder: Path) -> list[str]:
+    """Return the names of the files in a repository's folder, without the Hub's metadata."""
     files = [file.relative_to(folder).as_posix() for file in folder.rglob("*") if file.is_file()]
     return [file for file in files if not file.startswith(".cache/")]
 
 
 def find_damaged_weights(path: Path, entry: Weights) -> Iterator[tuple[Path, str]]:
     """Yield each damaged file of an entry with its problem. Files that the model does not load are ignored."""
-    names = entry.select_files(_list_repository_files(path))
+    names = entry.select_files(list_repository_files(path))
     return find_damaged_files(path, [glob.escape(name) for name in names])
 
 
@@ -160,7 +161,7 @@ def verify_checksums(path: Path, entry: Weights) -> None:
     for name, expected in entry.sha256.items():
         file = (path if path.is_file() else path / name).resolve()  # files in the Hub cache are symbolic links
         if mismatch := describe_checksum_mismatch(file, expected):
-            advice = "It is corrupt or a different file: delete it and download it again"
+            advice = "It is corrupt or a different file. To get the original, move this file away and fetch again"
             raise MissingWeightsError(f"{file} {mismatch}. {advice}", entry)
 
 

@@ -48,8 +48,10 @@ def advise_on_connection(url: str) -> str:
 
 def _is_http_proxy(address: str) -> bool:
     """Return whether an address is valid, and has the scheme http or none."""
+    scheme, _, authority = (address if "://" in address else f"http://{address}").partition("://")
+    _, _, host = authority.rpartition("@")  # Unlike `urlsplit`, urllib accepts "#", "?" and "/" in a password.
     try:
-        parts = urlsplit(address if "://" in address else f"http://{address}")
+        parts = urlsplit(f"{scheme}://{host}")
         return parts.scheme == "http" and bool(parts.hostname) and parts.port != 0
     except ValueError:
         return False

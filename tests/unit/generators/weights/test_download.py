@@ -2,15 +2,21 @@
 
 import hashlib
 import inspect
+import io
 import json
+import os
 import re
+import shutil
 import tomllib
 from importlib import resources
 
+import numpy as np
 import pytest
+import torch
 from click.testing import CliRunner
 from huggingface_hub import constants
 from msgspec.structs import replace
+from safetensors.numpy import save
 
 from bench.cli.fetch import fetch
 from bench.config.damaged_weights import describe_damaged_weights
@@ -219,3 +225,119 @@ def test_the_components_of_every_preset_are_those_of_its_pipeline_class():
             parameters = inspect.signature(getattr(diffusers, preset["pipeline"])).parameters.values()
             components = {each.name for each in parameters if not re.search("bool|float", str(each.annotation))}
             assert set(entry.components) == components, name
+
+
+def save_safetensors(size, value=0):
+    return save({"weight": np.full(size, value, np.float32)})
+
+
+def save_pickle(size):
+    stream = io.BytesIO()
+    torch.save(torch.zeros(size), stream)
+    return stream.getvalue()
+
+
+PUBLISHED = {
+    "config.json": b'{"steps": 30}',
+    "merges.txt": b"a b\nc d\n",
+    "model.safetensors": save_safetensors(400),
+    "model.ckpt": save_pickle(400),
+}
+SMALL_ENTRY = replace(find_entry(HELIOS), repository="owner/name", files=tuple(PUBLISHED), components=(), parameters={})
+
+
+@pytest.fixture
+def hub(tmp_path):
+    with use_hub(Hub({"owner/name": dict(PUBLISHED)}), tmp_path / "home") as hub:
+        yield hub
+
+
+def overwrite(file, content):
+    """Write to a downloaded file a minute later. In the Hub cache, this changes the target of a link."""
+    later = file.stat().st_mtime + 60
+    file.resolve().chmod(0o644)
+    file.write_bytes(content)
+    os.utime(file, (later, later))
+
+
+@pytest.mark.parametrize("place", ["", "weights"])
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        pytest.param("model.safetensors", save_safetensors(200), id="smaller"),
+        pytest.param("model.safetensors", save_safetensors(800), id="larger"),
+        pytest.param("model.safetensors", save_pickle(200), id="misnamed"),
+        pytest.param("model.ckpt", save_pickle(200), id="pickle"),
+        pytest.param("merges.txt", b"x y\n", id="vocabulary"),
+    ],
+)
+def test_an_intact_file_of_the_user_is_kept_while_the_others_are_repaired(hub, tmp_path, place, name, content):
+    weights_dir = place and str(tmp_path / place)
+    folder = fetch_weights(SMALL_ENTRY, weights_dir)
+    overwrite(folder / name, content)
+    (folder / "config.json").unlink()
+    with pytest.warns(UserWarning, match=rf"{name} differs .* is kept\. To get the original, move this file away"):
+        assert fetch_weights(SMALL_ENTRY, weights_dir) == folder == find_weights(SMALL_ENTRY, weights_dir)
+    assert {name: (folder / name).read_bytes() for name in PUBLISHED} == PUBLISHED | {name: content}
+
+    (folder / name).resolve().rename(tmp_path / "mine")
+    fetch_weights(SMALL_ENTRY, weights_dir)
+    assert (folder / name).read_bytes() == PUBLISHED[name]
+
+
+@pytest.mark.parametrize("is_offline", [False, True])
+def test_a_fine_tuned_file_of_the_same_size_is_kept(hub, tmp_path, monkeypatch, is_offline):
+    file = fetch_weights(SMALL_ENTRY, str(tmp_path)) / "model.safetensors"
+    overwrite(file, save_safetensors(400, value=1))
+    monkeypatch.setattr(constants, "HF_HUB_OFFLINE", is_offline)
+    monkeypatch.setattr("bench.cli.fetch._select_listed_weights", lambda *_: [SMALL_ENTRY])
+    result = CliRunner().invoke(fetch, ["svd", "--weights-dir", str(tmp_path)])
+    assert result.exit_code == 0
+    assert result.output.count(f"warning: {file} differs") == 1
+    assert file.read_bytes() == save_safetensors(400, value=1)
+
+
+def test_a_pinned_file_of_the_user_is_kept_and_its_folder_stays_usable(hub, tmp_path):
+    pinned = {"model.ckpt": hashlib.sha256(PUBLISHED["model.ckpt"]).hexdigest()}
+    entry = replace(SMALL_ENTRY, files=("*.json", "model.ckpt"), sha256=pinned)
+    folder = fetch_weights(entry, str(tmp_path))
+    overwrite(folder / "model.ckpt", save_pickle(200))
+    (folder / "config.json").unlink()
+    with pytest.warns(UserWarning, match="is kept"), pytest.raises(MissingWeightsError, match="move this file away"):
+        fetch_weights(entry, str(tmp_path))
+    assert (folder / "model.ckpt").read_bytes() == save_pickle(200)
+    assert find_weights(entry, str(tmp_path)) == folder
+
+
+@pytest.mark.parametrize("place", ["", "weights"])
+def test_truncated_files_of_every_format_are_repaired(hub, tmp_path, place):
+    weights_dir = place and str(tmp_path / place)
+    folder = fetch_weights(SMALL_ENTRY, weights_dir)
+    for name, content in PUBLISHED.items():
+        overwrite(folder / name, content[: len(content) // 2])
+    fetch_weights(SMALL_ENTRY, weights_dir)
+    assert {name: (folder / name).read_bytes() for name in PUBLISHED} == PUBLISHED
+
+
+def test_a_complete_folder_or_its_copy_is_neither_hashed_nor_downloaded(hub, tmp_path, monkeypatch):
+    fetch_weights(SMALL_ENTRY, str(tmp_path / "weights"))
+    shutil.copytree(tmp_path / "weights", tmp_path / "copy")
+    for name, content in PUBLISHED.items():
+        overwrite(tmp_path / "copy/owner/name" / name, content)
+    hub.sent.clear()
+    monkeypatch.setattr(hashlib, "file_digest", lambda *_: pytest.fail("a file was hashed"))
+    for place in ("weights", "copy"):
+        fetch_weights(SMALL_ENTRY, str(tmp_path / place))
+    assert hub.sent == []
+
+
+@pytest.mark.parametrize("algorithm", ["sha256", "git"])
+def test_a_file_with_only_a_new_time_gets_no_warning(hub, tmp_path, algorithm):
+    folder = fetch_weights(SMALL_ENTRY, str(tmp_path))
+    content = PUBLISHED["merges.txt"]
+    digests = {"sha256": hashlib.sha256(content), "git": hashlib.sha1(b"blob 8\0" + content, usedforsecurity=False)}
+    receipt = folder / ".cache/huggingface/download/merges.txt.metadata"
+    commit, _, timestamp = receipt.read_text().split()
+    receipt.write_text(f"{commit}\n{digests[algorithm].hexdigest()}\n{timestamp}\n")  # The mock's hashes are not real.
+    overwrite(folder / "merges.txt", content)
+    assert fetch_weights(SMALL_ENTRY, str(tmp_path)) == folder

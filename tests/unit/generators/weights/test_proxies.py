@@ -122,3 +122,38 @@ def test_unusable_proxy_is_named_without_its_address(source, variable, address, 
     with pytest.raises(MissingWeightsError, match=f"the proxy in {variable} cannot be used") as error:
         fetch(source, tmp_path)
     assert "secret" not in str(error.value)
+
+
+@pytest.mark.parametrize("password", ["se#cret", "se?cret", "se/cret"])
+def test_a_proxy_with_an_unescaped_password_is_usable(password, proxy, closed_address, tmp_path, monkeypatch):
+    monkeypatch.setenv("ALL_PROXY", f"http://me:{password}@{closed_address}")
+    with pytest.raises(MissingWeightsError, match="check the proxy in ALL_PROXY") as error:
+        fetch("github", tmp_path)
+    assert "cret" not in str(error.value)
+    monkeypatch.setenv("ALL_PROXY", f"http://me:{password}@{proxy.address}")
+    assert fetch("github", tmp_path).exists()
+
+
+@pytest.mark.parametrize("source", ["archive", "github", "torchvision"])
+def test_a_folder_that_cannot_be_created_is_not_blamed_on_the_proxy(source, proxy, tmp_path, monkeypatch):
+    monkeypatch.setenv("ALL_PROXY", proxy.address)
+    (tmp_path / "file").touch()
+    with pytest.raises(MissingWeightsError, match="Check this path and its permissions"):
+        fetch(source, tmp_path / "file")
+
+
+def test_a_wrong_download_of_torchvision_is_not_blamed_on_the_hub(proxy, tmp_path, monkeypatch):
+    monkeypatch.setenv("ALL_PROXY", proxy.address)
+    with pytest.raises(MissingWeightsError, match=r"is incomplete or was changed.*check the proxy in ALL_PROXY"):
+        download.fetch_weights(find_entry("Raft_Large_Weights.C_T_SKHT_V2"), str(tmp_path))
+
+
+@pytest.mark.parametrize("source", ["archive", "github", "torchvision"])
+def test_every_source_keeps_a_file_of_the_user(source, proxy, tmp_path, monkeypatch):
+    monkeypatch.setenv("ALL_PROXY", proxy.address)
+    fetch(source, tmp_path)
+    (file,) = tmp_path.rglob("weights.pth")
+    file.write_bytes(b"fine-tuned")
+    with pytest.raises(MissingWeightsError, match="To get the original, move this file away"):
+        fetch(source, tmp_path)
+    assert file.read_bytes() == b"fine-tuned"

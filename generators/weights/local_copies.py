@@ -1,0 +1,109 @@
+"""Decide which files in a copy of a Hub repository a download may replace.
+
+A damaged or truncated file is replaced. Any other file is kept, because it may be the user's own, such as a fine-tuned
+checkpoint. Only headers are read, and the files that seem to have changed since their download.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import warnings
+import zipfile
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from generators.paths import is_file
+from generators.weights.integrity import describe_damage, reveals_truncation
+from generators.weights.locations import list_repository_files
+
+SHA256_DIGITS = 64
+
+
+class _Receipt(NamedTuple):
+    """What the Hub's client has noted about a file that it downloaded into a folder."""
+
+    digest: str
+    timestamp: float
+
+
+def is_damaged(file: Path) -> bool:
+    """Return whether a file's own content shows that it is unusable. A file that cannot be read may be intact."""
+    is_misnamed_checkpoint = file.suffix == ".safetensors" and zipfile.is_zipfile(file)
+    return os.access(file, os.R_OK) and bool(describe_damage(file)) and not is_misnamed_checkpoint
+
+
+def is_truncated_download(file: Path, url: str, size: int) -> bool:
+    """Return whether a file that seems undamaged is only the beginning of the `size` bytes at a URL.
+
+    The Hub is asked only for formats that cannot tell, such as a vocabulary, and only up to the first difference.
+    """
+    from huggingface_hub import get_session
+    from huggingface_hub.utils import build_hf_headers, hf_raise_for_status
+
+    if file.stat().st_size >= size or reveals_truncation(file):
+        return False
+    with (
+        file.open("rb") as stream,
+        get_session().stream("GET", url, headers=build_hf_headers(), follow_redirects=True) as response,
+    ):
+        hf_raise_for_status(response)
+        for published in response.iter_bytes():
+            local = stream.read(len(published))
+            if local != published:
+                return published.startswith(local)
+    return False
+
+
+def list_differing_files(folder: Path, names: Iterable[str], published: Mapping[str, str]) -> list[str]:
+    """Return the named files that have changed here or on the Hub since the Hub's client downloaded them.
+
+    If all files of the folder are newer than their download, the folder was copied, and their times prove nothing.
+
+    Args:
+        published: The current SHA-256 of the files on the Hub, as far as it is known.
+    """
+    receipts = {name: receipt for name in list_repository_files(folder) if (receipt := _read_receipt(folder, name))}
+    newer = {name for name, receipt in receipts.items() if (folder / name).stat().st_mtime > receipt.timestamp}
+    is_copied = newer == receipts.keys()
+    differing = []
+    for name in sorted(receipts.keys() & names):
+        digest = published.get(name, receipts[name].digest)
+        may_differ = digest != receipts[name].digest or (name in newer and not is_copied)
+        if may_differ and not _has_digest(folder / name, digest):
+            differing.append(name)
+    return differing
+
+
+def warn_of_kept_files(folder: Path, names: Iterable[str], repository: str) -> None:
+    """Warn of each named file that it differs from the published one, and say how to get the original."""
+    for name in names:
+        warnings.warn(
+            f"{folder / name} differs from the file in {repository}, and is kept. To get the original, move this file "
+            "away and fetch again, or choose another folder with --weights-dir",
+            stacklevel=1,
+        )
+
+
+def _read_receipt(folder: Path, name: str) -> _Receipt | None:
+    """Return the client's note on a file, or None if there is no valid one.
+
+    Source: huggingface_hub, `_local_folder.py`. The three lines are the commit, the file's hash and the time.
+    """
+    metadata = folder / ".cache" / "huggingface" / "download" / f"{name}.metadata"
+    if not is_file(metadata):
+        return None
+    try:
+        _, digest, timestamp = metadata.read_text(encoding="utf-8").split()
+        return _Receipt(digest, float(timestamp))
+    except ValueError:  # The client was interrupted while it wrote the note.
+        return None
+
+
+def _has_digest(file: Path, digest: str) -> bool:
+    """Return whether a file has the Hub's hash: the SHA-256 of a large file, or else Git's object name."""
+    git_header = f"blob {file.stat().st_size}\0".encode()
+    checksum = hashlib.sha256() if len(digest) == SHA256_DIGITS else hashlib.sha1(git_header, usedforsecurity=False)
+    with file.open("rb") as stream:
+        return hashlib.file_digest(stream, lambda: checksum).hexdigest() == digest
