@@ -85,11 +85,12 @@ class MemoryTracker:
     def __init__(self, device: str) -> None:
         import psutil
 
+        self._process = psutil.Process()
+        self._initial_bytes = self._resident()  # Looking for the GPU imports torch, and loads the driver.
         self.ram = MemoryGrowth()
         self.gpu = MemoryGrowth() if is_available_gpu(device) else None
         self._device = device
         self._sampling = threading.RLock()
-        self._process = psutil.Process()
 
     @contextmanager
     def step(self) -> Iterator[None]:
@@ -116,8 +117,8 @@ class MemoryTracker:
                 self.gpu.end(torch.cuda.memory_allocated(self._device))
 
     def include_growth_since(self, resident_bytes: int) -> None:
-        """Attribute to the method all GPU memory of this process, and its resident memory above an earlier value."""
-        self.ram.include(self._resident() - resident_bytes)
+        """Attribute to the method all GPU memory, and the growth of resident memory until this tracker was created."""
+        self.ram.include(self._initial_bytes - resident_bytes)
         if self.gpu is not None:
             import torch
 

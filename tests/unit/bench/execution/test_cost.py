@@ -375,6 +375,21 @@ def test_importing_a_shared_library_costs_neither_time_nor_memory(tmp_path, monk
     assert cost["peak_rss_mb"] == 101
 
 
+def test_looking_for_the_gpu_costs_a_method_no_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    machine = SimpleNamespace(megabytes=107)
+
+    def import_torch(device: str) -> bool:
+        machine.megabytes += 500
+        return False
+
+    monkeypatch.setattr("bench.execution.cost.is_available_gpu", import_torch)
+    monkeypatch.setattr(MemoryTracker, "_resident", lambda self: machine.megabytes * 10**6)
+    meter = CostMeter("cuda", empty_bytes=100 * 10**6)
+    with making(meter, 2):
+        machine.megabytes += 1
+    assert meter.finish()["peak_rss_mb"] == 8
+
+
 def test_peak_memory_does_not_grow_if_methods_take_turns(monkeypatch: pytest.MonkeyPatch) -> None:
     heap = SimpleNamespace(free=0)
 
