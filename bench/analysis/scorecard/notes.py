@@ -6,6 +6,7 @@ from itertools import combinations
 import pandas as pd
 
 from bench._system.console import count_noun, join_words, pluralize
+from bench.analysis.dataframes.breaks import merge_cuts
 from bench.analysis.dataframes.comparisons import count_fewest_prompts, has_too_few_prompts
 from bench.analysis.metric_names import GUARD_METRICS, TIME_TO_FAILURE
 from bench.analysis.ranking.flags import FlagKind
@@ -33,16 +34,20 @@ def qualify_failures(
     top = [by_method[method] for method in ranking.top]
     flawless = [row.model.title for row in top if row.stability and not row.stability.onsets]
     tests = comparisons[comparisons["metric"] == TIME_TO_FAILURE.name]
+    flawed = set(failed_in_review)
     if len(top) == 1:
         yield from describe_losses_of_winners(rows, [TIME_TO_FAILURE], comparisons, results)
         yield _describe_ties(ranking, by_method)
     else:
         for row in top[:MAX_CHECKED_TIES]:  # The verdict and a column already show their motion.
             rivals = [other for other in top[:MAX_CHECKED_TIES] if other is not row]
-            yield _describe_loss(row, rivals, results, with_motion=False)
+            if loss := _describe_loss(row, rivals, results, with_motion=False):
+                flawed.add(row.model.method)
+                yield loss
     if len(flawless) > 1:
-        # A finding, such as a pause at each join, or a reviewed failure already tells a model from the others.
-        unremarkable = [row for row in top if not row.findings and row.model.method not in failed_in_review]
+        # A finding, a cut, a loss of quality or a reviewed failure already tells a model from the others.
+        flawed.update(method for method in ranking.top if any(map(merge_cuts, results.finished(method))))
+        unremarkable = [row for row in top if not row.findings and row.model.method not in flawed]
         alike = [row.model.title for row in unremarkable if row.model.title in flawless]
         if len(alike) > 1:
             names = format_model_list(alike)

@@ -130,6 +130,19 @@ def test_the_advice_on_longer_videos_says_what_sets_its_models_apart():
 
 
 @pytest.mark.parametrize(
+    "flawed",
+    [with_motion(HOLDS, 4.0) | {"scuts": StoredScore(1.0, {}, {"cuts": [40]})}, with_motion(HOLDS, 4.0, contrast=0.05)],
+    ids=["cut", "loss of quality"],
+)
+def test_a_model_with_a_cut_or_a_loss_of_quality_is_not_said_to_have_no_finding(flawed):
+    clean = [with_motion(HOLDS, 4.0)] * 3
+    scorecard = stability_report({"a": clean, "b": clean, "c": [flawed] * 3}).scorecard
+    assert [row.failed_text for row in scorecard.rows] == ["0/3"] * 3
+    (note,) = [note for note in scorecard.all_notes if "no other finding" in note]
+    assert note.startswith("A and B have")
+
+
+@pytest.mark.parametrize(
     ("rival", "motion", "finding"),
     [(HOLDS, 10.0, "very little motion"), (LATE, 10.0, "very little motion"), (HOLDS, 3.0, ""), (EARLY, 10.0, "")],
 )
