@@ -39,17 +39,24 @@ _SCHEDULE_MARKUP = re.compile(
 _MARKUP_CHARACTERS = re.compile(r"[\d|>→\[]|;;|BREAK")
 """Any such sign contains one of these, which are much faster to find."""
 
+_LOOP_NUMBER = re.compile(r"(?:\A|\|)\s*\d{1,3}\s*\|")
+"""A number before a bar, as in Open-Sora's `|0|rain|2|sun`. Only the model knows at which frame a loop begins."""
+
 MAX_SEARCHED_LENGTH = 10_000
 
 
 def split_at_bars(schedules: Sequence[Schedule], every: str) -> list[Schedule]:
-    """Read `rain | sun` as two prompts if `--switch-every` is given and would otherwise have no effect."""
+    """Read `rain | sun` as two prompts if `--switch-every` is given and would otherwise have no effect.
+
+    A text with loop numbers stays whole, and `check_schedules` says so.
+    """
     if not every or any(len(schedule) > 1 for schedule in schedules):
         return list(schedules)
     split = []
     for schedule in schedules:
         texts = [text.strip() for segment in schedule for text in segment.text.split("|") if text.strip()]
-        split.append(tuple(TimedText("", text) for text in texts) if len(texts) > 1 else schedule)
+        is_joined = len(texts) > 1 and not any(_LOOP_NUMBER.search(segment.text) for segment in schedule)
+        split.append(tuple(TimedText("", text) for text in texts) if is_joined else schedule)
     return split
 
 
@@ -59,7 +66,16 @@ def check_schedules(schedules: Sequence[Schedule], every: str) -> None:
     for message in dict.fromkeys(message for segment in segments for message in segment.messages):
         log_message(message)
 
-    markup_by_text = {text: find_schedule_markup(text) for text in dict.fromkeys(segment.text for segment in segments)}
+    texts = dict.fromkeys(segment.text for segment in segments)
+    numbered = [text for text in texts if _LOOP_NUMBER.search(text)]
+    if numbered:
+        log_message(
+            f"warning: {count_noun(len(numbered), 'prompt has', 'prompts have')} numbers between bars, such as "
+            f"{escape_text(numbered[0])[:60]!r}. Open-Sora's loop numbers state no times, so each line is read as one "
+            f"prompt, even with --switch-every. {SCHEDULE_ADVICE}"
+        )
+
+    markup_by_text = {text: find_schedule_markup(text) for text in texts if not _LOOP_NUMBER.search(text)}
     suspects = [(text, markup) for text, markup in markup_by_text.items() if markup]
     if suspects:
         text, markup = suspects[0]
@@ -70,9 +86,9 @@ def check_schedules(schedules: Sequence[Schedule], every: str) -> None:
         )
 
     changing = [schedule for schedule in schedules if len(schedule) > 1]
-    if every and not changing:
+    if every and not changing and not numbered:
         log_message(f"warning: --switch-every has no effect, because no video has several prompts. {SCHEDULE_ADVICE}")
-    elif every and all(map(_states_times, changing)):
+    elif every and changing and all(map(_states_times, changing)):
         log_message("warning: --switch-every has no effect, because the prompts have their own times")
 
 

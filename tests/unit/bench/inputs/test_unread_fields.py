@@ -181,6 +181,14 @@ def test_switch_every_splits_prompts_at_bars(capsys, text):
     assert not list_warnings(capsys)
 
 
+@pytest.mark.parametrize("every", ["", "5s"])
+@pytest.mark.parametrize("line", ["|0|rain|1|sun", "| 0 | rain | 12 | sun", "0|rain|2|sun", "rain|1|sun", "|0|rain"])
+def test_loop_numbers_do_not_become_prompts(capsys, line, every):
+    assert load("p.txt", f"{line}\nsnow\n", every) == [[(0, line)], [(0, "snow")]]
+    (warning,) = list_warnings(capsys)
+    assert "loop numbers" in warning
+
+
 def test_bars_without_switch_every_point_to_it(capsys):
     assert load("p.txt", "rain | sun\nsnow\n") == [[(0, "rain | sun")], [(0, "snow")]]
     assert list_warnings(capsys)[0].endswith("pass --switch-every")
