@@ -189,7 +189,8 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             (folder / name).resolve().unlink(missing_ok=True)  # files in the Hub cache are symbolic links
             (folder / name).unlink(missing_ok=True)
         large_files = [name for name in selected if (sizes[name] or 0) > constants.MAX_HTTP_DOWNLOAD_SIZE]
-        kept = [*linked, *intact, *(name for name in large_files if name not in to_download)]
+        at_risk = intact if weights_dir else differing  # In its cache, the client replaces no file of the right size.
+        kept = [*linked, *at_risk, *(name for name in large_files if name not in to_download)]
         local_dir = folder if weights_dir else None
         try:
             _download_snapshot(entry, local_dir, selected, kept)
@@ -236,6 +237,8 @@ def _download_snapshot(entry: Weights, local_dir: Path | None, names: Collection
     """Download the named files, except for those in `kept`, to a folder or else to the Hub cache."""
     from huggingface_hub import snapshot_download
 
+    if local_dir is not None and set(names) <= set(kept):  # In its cache, the client also notes a branch's commit.
+        return
     snapshot_download(
         entry.repository,
         revision=entry.revision,

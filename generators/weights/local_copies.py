@@ -20,12 +20,20 @@ from generators.weights.locations import list_repository_files
 
 SHA256_DIGITS = 64
 
+MAX_WRITING_SECONDS = 1.0
+"""The client's note on a download is written within this time. A later note is a copy."""
+
 
 class _Receipt(NamedTuple):
-    """What the Hub's client has noted about a file that it downloaded into a folder."""
+    """What the Hub's client has noted about a file that it downloaded into a folder.
+
+    Attributes:
+        age: The seconds from the download to the modification time of the note itself.
+    """
 
     digest: str
     timestamp: float
+    age: float
 
 
 def is_damaged(file: Path) -> bool:
@@ -52,7 +60,7 @@ def is_truncated_download(file: Path, url: str, size: int) -> bool:
         for published in response.iter_bytes():
             local = stream.read(len(published))
             if local != published:
-                return published.startswith(local)
+                return bool(published.startswith(local))
     return False
 
 
@@ -67,6 +75,8 @@ def list_differing_files(folder: Path, names: Iterable[str], published: Mapping[
     receipts = {name: receipt for name in list_repository_files(folder) if (receipt := _read_receipt(folder, name))}
     newer = {name for name, receipt in receipts.items() if (folder / name).stat().st_mtime > receipt.timestamp}
     is_copied = newer == receipts.keys()
+    if is_copied and len(receipts) == 1:  # A lone checkpoint has no other file to be compared with.
+        is_copied = all(receipt.age > MAX_WRITING_SECONDS for receipt in receipts.values())
     differing = []
     for name in sorted(receipts.keys() & names):
         digest = published.get(name, receipts[name].digest)
@@ -96,7 +106,7 @@ def _read_receipt(folder: Path, name: str) -> _Receipt | None:
         return None
     try:
         _, digest, timestamp = metadata.read_text(encoding="utf-8").split()
-        return _Receipt(digest, float(timestamp))
+        return _Receipt(digest, float(timestamp), metadata.stat().st_mtime - float(timestamp))
     except ValueError:  # The client was interrupted while it wrote the note.
         return None
 

@@ -285,16 +285,34 @@ def test_an_intact_file_of_the_user_is_kept_while_the_others_are_repaired(hub, t
     assert (folder / name).read_bytes() == PUBLISHED[name]
 
 
+@pytest.mark.parametrize("files", [tuple(PUBLISHED), ("model.safetensors",)])
 @pytest.mark.parametrize("is_offline", [False, True])
-def test_a_fine_tuned_file_of_the_same_size_is_kept(hub, tmp_path, monkeypatch, is_offline):
-    file = fetch_weights(SMALL_ENTRY, str(tmp_path)) / "model.safetensors"
+def test_a_fine_tuned_file_of_the_same_size_is_kept(hub, tmp_path, monkeypatch, is_offline, files):
+    entry = replace(SMALL_ENTRY, files=files)
+    file = fetch_weights(entry, str(tmp_path)) / "model.safetensors"
     overwrite(file, save_safetensors(400, value=1))
     monkeypatch.setattr(constants, "HF_HUB_OFFLINE", is_offline)
-    monkeypatch.setattr("bench.cli.fetch._select_listed_weights", lambda *_: [SMALL_ENTRY])
+    monkeypatch.setattr("bench.cli.fetch._select_listed_weights", lambda *_: [entry])
     result = CliRunner().invoke(fetch, ["svd", "--weights-dir", str(tmp_path)])
     assert result.exit_code == 0
     assert result.output.count(f"warning: {file} differs") == 1
     assert file.read_bytes() == save_safetensors(400, value=1)
+
+
+def test_a_fine_tuned_file_of_the_same_size_is_kept_in_the_cache(hub):
+    file = fetch_weights(SMALL_ENTRY) / "model.safetensors"
+    file.unlink()
+    file.write_bytes(save_safetensors(400, value=1))
+    fetch_weights(SMALL_ENTRY)
+    assert file.read_bytes() == save_safetensors(400, value=1)
+
+
+def test_a_file_that_has_changed_on_the_hub_is_kept(hub, tmp_path, monkeypatch):
+    folder = fetch_weights(SMALL_ENTRY, str(tmp_path))
+    monkeypatch.setattr("generators.weights.download._list_published_hashes", lambda info: {"model.ckpt": "0" * 64})
+    with pytest.warns(UserWarning, match=r"model\.ckpt differs"):
+        fetch_weights(SMALL_ENTRY, str(tmp_path))
+    assert (folder / "model.ckpt").read_bytes() == PUBLISHED["model.ckpt"]
 
 
 def test_a_pinned_file_of_the_user_is_kept_and_its_folder_stays_usable(hub, tmp_path):
@@ -319,15 +337,18 @@ def test_truncated_files_of_every_format_are_repaired(hub, tmp_path, place):
     assert {name: (folder / name).read_bytes() for name in PUBLISHED} == PUBLISHED
 
 
-def test_a_complete_folder_or_its_copy_is_neither_hashed_nor_downloaded(hub, tmp_path, monkeypatch):
-    fetch_weights(SMALL_ENTRY, str(tmp_path / "weights"))
+@pytest.mark.parametrize("files", [tuple(PUBLISHED), ("model.safetensors",)])
+def test_a_complete_folder_or_its_copy_is_neither_hashed_nor_downloaded(hub, tmp_path, monkeypatch, files):
+    entry = replace(SMALL_ENTRY, files=files)
+    fetch_weights(entry, str(tmp_path / "weights"))
     shutil.copytree(tmp_path / "weights", tmp_path / "copy")
-    for name, content in PUBLISHED.items():
-        overwrite(tmp_path / "copy/owner/name" / name, content)
+    for file in filter(os.path.isfile, (tmp_path / "copy").rglob("*")):
+        overwrite(file, file.read_bytes())
     hub.sent.clear()
     monkeypatch.setattr(hashlib, "file_digest", lambda *_: pytest.fail("a file was hashed"))
+    monkeypatch.setattr("huggingface_hub.snapshot_download", lambda *_, **__: pytest.fail("the client may hash files"))
     for place in ("weights", "copy"):
-        fetch_weights(SMALL_ENTRY, str(tmp_path / place))
+        fetch_weights(entry, str(tmp_path / place))
     assert hub.sent == []
 
 
