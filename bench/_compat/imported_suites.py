@@ -5,7 +5,7 @@ A results folder needs no correction, because it keeps the imported files themse
 
 from dataclasses import replace
 
-from bench.analysis.protocols import suites
+from bench.analysis.result_files import suites
 from bench.store.records import Record
 
 

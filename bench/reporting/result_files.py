@@ -9,14 +9,14 @@ from bench._system.console import count_noun, escape_text, join_words, log_messa
 from bench._system.containers import group_by
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.protocol_answer import build_protocol_lead
-from bench.analysis.leaderboard.protocol_values import get_import_scale
+from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
+from bench.analysis.leaderboard.protocol.values import get_import_scale
 from bench.analysis.leaderboard.result_file_lengths import build_length_blocks, merge_by_length, select_in_all_lengths
-from bench.analysis.protocols.import_arguments import match_paths, parse_import_argument
-from bench.analysis.records.result_file_models import load_model_files
 from bench.analysis.records.result_file_runs import gather_result_files
-from bench.analysis.records.result_file_sources import SECONDS, find_file_sources
 from bench.analysis.records.sources import Sources
+from bench.analysis.result_files.arguments import match_paths, parse_import_argument
+from bench.analysis.result_files.file_sources import SECONDS, find_file_sources
+from bench.analysis.result_files.model_files import load_model_files
 from bench.analysis.sentences.names import format_range
 from bench.config.profile import load_profile
 from bench.config.protocol import Protocol, get_protocol, packaged_protocols

@@ -17,7 +17,7 @@ import pytest
 
 from bench import load
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.protocol_table import ProtocolRow, ProtocolTable
+from bench.analysis.leaderboard.protocol.table import ProtocolRow, ProtocolTable
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.sentences.footnotes import Note, NoteKind, write_footnotes
 from bench.analysis.stats.intervals import Summary

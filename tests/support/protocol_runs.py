@@ -11,8 +11,8 @@ import numpy as np
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
-from bench.analysis.protocols.saved_imports import save_results
 from bench.analysis.records.sources import gather
+from bench.analysis.result_files.saved_imports import save_results
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.store.records import StoredScore

@@ -15,7 +15,7 @@ from bench.analysis.leaderboard.main_columns import (
     has_own_main_table,
     omit_diagnostics,
 )
-from bench.analysis.leaderboard.protocol_table import (
+from bench.analysis.leaderboard.protocol.table import (
     ProtocolTable,
 )
 from bench.analysis.leaderboard.stability_curves import select_curve_rows

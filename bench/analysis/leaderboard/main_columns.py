@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from bench.analysis.leaderboard.protocol_table import find_protocol
+from bench.analysis.leaderboard.protocol.table import find_protocol
 from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, STABILITY_METRICS, is_derived_formula
 from bench.analysis.protocols.table_1 import TABLE_1, find_published_row, is_table_1
 from bench.analysis.records.sources import Sources

@@ -28,7 +28,7 @@ from bench.analysis.leaderboard.options import (
     requests_appendix_formula,
 )
 from bench.analysis.leaderboard.printed_marks import match_marks_and_digits
-from bench.analysis.leaderboard.protocol_table import (
+from bench.analysis.leaderboard.protocol.table import (
     ProtocolTable,
     find_protocol,
     find_protocol_column,

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench._system.portability import quote_argument
-from bench.analysis.leaderboard.protocol_table import find_protocol
+from bench.analysis.leaderboard.protocol.table import find_protocol
 from bench.analysis.records.sources import Sources
 from bench.analysis.stats.significance import FLIPS_PER_TEST, MIN_FLIPS
 from bench.store.run_info import list_aliases, settings_of_runs

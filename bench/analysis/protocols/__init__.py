@@ -1,1 +1,1 @@
-"""Evaluation protocols of published papers: their tables, totals, and the results of other benchmarks."""
+"""Evaluation protocols of published papers: their tables and totals, and how a run deviates from them."""

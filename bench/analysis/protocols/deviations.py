@@ -13,9 +13,9 @@ from typing import Any
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.hardware import hardware_name, includes_loading
-from bench.analysis.protocols.imports import is_imported, is_measured
 from bench.analysis.protocols.local_weights import identify_local_weights
-from bench.analysis.protocols.suites import OTHER_SUITES, get_suite
+from bench.analysis.result_files.imports import is_imported, is_measured
+from bench.analysis.result_files.suites import OTHER_SUITES, get_suite
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.pretrained_weights import DREAMSIM

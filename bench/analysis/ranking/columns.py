@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench.analysis.protocols.imports import is_imported_column
 from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.result_files.imports import is_imported_column
 from bench.analysis.results import Results
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.analysis.temporal.windows import VBENCH, VIDEO, column_name

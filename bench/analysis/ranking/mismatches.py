@@ -17,8 +17,8 @@ from typing import Any, NamedTuple
 
 from bench._system.console import escape_surrogates
 from bench.analysis.metric_names import DURATION_METRICS
-from bench.analysis.protocols.suites import OTHER_SUITES, VBENCH, get_suite
 from bench.analysis.records.clip_counts import get_num_clips, have_similar_lengths
+from bench.analysis.result_files.suites import OTHER_SUITES, VBENCH, get_suite
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
 from bench.config.importing.file_versions import get_best_hash
 from bench.config.profile import Settings

@@ -13,9 +13,9 @@ from typing import Any
 from bench._system.console import join_words, log_message
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY
-from bench.analysis.protocols.imports import ImportedResults, is_imported
 from bench.analysis.records.imported_lengths import is_nearly_whole, mention_imports, omit_imports
 from bench.analysis.records.sources import Sources
+from bench.analysis.result_files.imports import ImportedResults, is_imported
 from bench.analysis.temporal import switch_scores
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE_LONG
 from bench.analysis.temporal.windows import can_read_series, restore_metric

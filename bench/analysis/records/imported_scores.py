@@ -12,19 +12,19 @@ from bench._system.console import join_words, log_message
 from bench._system.containers import group_by
 from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.protocols.import_arguments import expand_imports
-from bench.analysis.protocols.import_warnings import (
+from bench.analysis.records.imported_lengths import omit_imports_of_longer_files
+from bench.analysis.records.results_folder import RunRecords, read_results_folder
+from bench.analysis.result_files.arguments import expand_imports
+from bench.analysis.result_files.import_warnings import (
     ModelFolders,
     describe_empty_dimensions,
     describe_wrong_files,
     summarize_problems,
 )
-from bench.analysis.protocols.imports import ImportedResults, match_files, merge_files
-from bench.analysis.protocols.result_files import ResultsFile, check_scale, load_results
-from bench.analysis.protocols.saved_imports import SavedResults, load_saved_results, save_results
-from bench.analysis.protocols.video_matching import ModelResults, assign_results, select_finished
-from bench.analysis.records.imported_lengths import omit_imports_of_longer_files
-from bench.analysis.records.results_folder import RunRecords, read_results_folder
+from bench.analysis.result_files.imports import ImportedResults, match_files, merge_files
+from bench.analysis.result_files.reader import ResultsFile, check_scale, load_results
+from bench.analysis.result_files.saved_imports import SavedResults, load_saved_results, save_results
+from bench.analysis.result_files.video_matching import ModelResults, assign_results, select_finished
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.config.shared_titles import NameLookup
 from bench.errors import ConfigError

@@ -11,20 +11,14 @@ from bench._system.console import abbreviate, escape_text, join_words, pluralize
 from bench._system.containers import group_by
 from bench._system.portability import join_arguments
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.protocols.import_history import MatchedFile, VideoName
-from bench.analysis.protocols.import_warnings import ModelFolders, describe_wrong_files, summarize_problems
-from bench.analysis.protocols.imports import ImportedResults, merge_files
-from bench.analysis.protocols.result_files import ResultsFile
-from bench.analysis.protocols.result_paths import split_path
-from bench.analysis.protocols.video_matching import assign_results
 from bench.analysis.records.clip_counts import NUM_CLIPS_PREFIX, have_similar_lengths
-from bench.analysis.records.result_file_models import MODEL, ModelFiles, suggest_model_pattern
 from bench.analysis.records.sources import Sources
-from bench.config.profile import Profile
-from bench.config.prompt import Prompt
-from bench.inputs.file_names import tokenize_name
-from bench.inputs.pairing.by_pattern import fits_pattern, identifies_prompts, split_off_model
-from bench.inputs.samples_in_names import (
+from bench.analysis.result_files.history import MatchedFile, VideoName
+from bench.analysis.result_files.import_warnings import ModelFolders, describe_wrong_files, summarize_problems
+from bench.analysis.result_files.imports import ImportedResults, merge_files
+from bench.analysis.result_files.model_files import MODEL, ModelFiles, suggest_model_pattern
+from bench.analysis.result_files.reader import ResultsFile
+from bench.analysis.result_files.samples_in_names import (
     LABELED_SAMPLE,
     NameReading,
     Sample,
@@ -33,6 +27,12 @@ from bench.inputs.samples_in_names import (
     number_samples,
     read_names,
 )
+from bench.analysis.result_files.video_matching import assign_results
+from bench.analysis.result_files.video_paths import split_path
+from bench.config.profile import Profile
+from bench.config.prompt import Prompt
+from bench.inputs.file_names import tokenize_name
+from bench.inputs.pairing.by_pattern import fits_pattern, identifies_prompts, split_off_model
 from bench.store.records import Record
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.store.store import Store

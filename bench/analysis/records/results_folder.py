@@ -16,10 +16,10 @@ from bench._compat.moviegen_format import with_moviegen_format
 from bench._compat.native_formats import with_stated_formats
 from bench._system.console import escape_surrogates, pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.protocols.imports import name_suites
 from bench.analysis.protocols.table_1 import upgrade_table_1
-from bench.analysis.protocols.video_matching import ModelResults
 from bench.analysis.records.setting_titles import RowDefinition, define_rows
+from bench.analysis.result_files.imports import name_suites
+from bench.analysis.result_files.video_matching import ModelResults
 from bench.execution.reference_scoring import drop_outdated_scores
 from bench.identity.comparison import without_local_paths
 from bench.inputs.known_lists import identify_known_list

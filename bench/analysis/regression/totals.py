@@ -10,8 +10,8 @@ from typing import NamedTuple
 import numpy as np
 
 from bench.analysis.dataframes.comparisons import prompt_codes
-from bench.analysis.leaderboard.protocol_table import find_protocol
-from bench.analysis.leaderboard.protocol_values import (
+from bench.analysis.leaderboard.protocol.table import find_protocol
+from bench.analysis.leaderboard.protocol.values import (
     align_values,
     describe_column,
     expand_column,

@@ -8,7 +8,6 @@ from bench._system.console import count_noun, join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import GUARD_METRICS, MAWE, MAWE_APPENDIX, MAWE_SCRIPT, STILLNESS
-from bench.analysis.protocols.imports import is_measured
 from bench.analysis.ranking.flags import FlagKind, detect_static
 from bench.analysis.ranking.mismatches import (
     FLOW,
@@ -20,6 +19,7 @@ from bench.analysis.ranking.mismatches import (
 )
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow, has_any_mean
 from bench.analysis.records.first_frames import list_rates
+from bench.analysis.result_files.imports import is_measured
 from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list, format_range
 from bench.analysis.sentences.scope import describe_toys, uses_toy_network
 from bench.analysis.temporal.windows import column_metric

@@ -11,8 +11,9 @@ from typing import NamedTuple
 from bench._system.console import join_words
 from bench._system.containers import group_by
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.protocols.imports import RENAMED_DIMENSIONS, is_imported, is_measured
-from bench.analysis.protocols.result_files import (
+from bench.analysis.records.sources import Sources
+from bench.analysis.result_files.imports import RENAMED_DIMENSIONS, is_imported, is_measured
+from bench.analysis.result_files.reader import (
     CLIP_GAP,
     CONSISTENCIES,
     IN_CLIP,
@@ -22,8 +23,7 @@ from bench.analysis.protocols.result_files import (
     ZERO_SCORE,
     Parts,
 )
-from bench.analysis.protocols.suites import VBENCH, VBENCH_LONG, get_suite
-from bench.analysis.records.sources import Sources
+from bench.analysis.result_files.suites import VBENCH, VBENCH_LONG, get_suite
 from bench.config.protocol import Protocol
 from bench.store.records import Record
 

@@ -9,9 +9,9 @@ from dataclasses import replace
 
 from bench._system.console import join_words, log_message
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.protocol_table import find_protocol, protocol_row
-from bench.analysis.leaderboard.protocol_values import select_videos, without_other_suites
-from bench.analysis.protocols.suites import OTHER_SUITES, get_suite
+from bench.analysis.leaderboard.protocol.table import find_protocol, protocol_row
+from bench.analysis.leaderboard.protocol.values import select_videos, without_other_suites
+from bench.analysis.result_files.suites import OTHER_SUITES, get_suite
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.profile import load_profile

@@ -17,10 +17,10 @@ from bench.analysis.human_eval.agreement import summarize_judgements
 from bench.analysis.inline_code import split_code
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.problems import list_missing_results
-from bench.analysis.leaderboard.protocol_answer import build_protocol_lead
+from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
-from bench.analysis.protocols.imports import is_imported_column
+from bench.analysis.result_files.imports import is_imported_column
 from bench.analysis.sentences.footnotes import describe_intervals
 from bench.analysis.sentences.outcomes import count_first_failures, name_first_failure
 from bench.analysis.temporal.breaks import KINDS

@@ -15,12 +15,12 @@ from bench._system.console import count_noun, join_words
 from bench._system.containers import group_by
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.lengths import merge_sentences
-from bench.analysis.leaderboard.protocol_answer import choose_protocol_title, describe_protocol, write_protocol_answer
-from bench.analysis.leaderboard.protocol_coverage import describe_missing_videos
-from bench.analysis.leaderboard.protocol_suites import describe_other_suite
-from bench.analysis.leaderboard.protocol_table import MEASURED, ProtocolRow, ProtocolTable
-from bench.analysis.leaderboard.protocol_values import expand_column
-from bench.analysis.leaderboard.protocol_warnings import list_protocol_warnings
+from bench.analysis.leaderboard.protocol.answer import choose_protocol_title, describe_protocol, write_protocol_answer
+from bench.analysis.leaderboard.protocol.coverage import describe_missing_videos
+from bench.analysis.leaderboard.protocol.suites import describe_other_suite
+from bench.analysis.leaderboard.protocol.table import MEASURED, ProtocolRow, ProtocolTable
+from bench.analysis.leaderboard.protocol.values import expand_column
+from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings
 from bench.analysis.metric_names import MAWE
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.scorecard.card import NO_VALUE

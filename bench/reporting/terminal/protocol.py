@@ -15,7 +15,7 @@ from itertools import zip_longest
 
 from bench._system.console import count_noun, join_words
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.protocol_answer import ProtocolLead
+from bench.analysis.leaderboard.protocol.answer import ProtocolLead
 from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
 from bench.analysis.sentences.caveats import list_skipped_checks
 from bench.analysis.sentences.footnotes import LEGEND, NOT_COMPARED

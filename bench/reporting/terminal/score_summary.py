@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from bench._system.console import print_output
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.protocol_answer import build_protocol_lead
+from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.metric_names import TIME_TO_FAILURE, is_time_to_failure
 from bench.analysis.records.common_duration import find_common_lengths

@@ -8,7 +8,7 @@ from bench._system.console import count_noun, escape_lines, join_words
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
 from bench.analysis.leaderboard.places import MARKS_BY_PLACE
-from bench.analysis.leaderboard.protocol_answer import build_protocol_lead
+from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.leaderboard.table_1 import Table1

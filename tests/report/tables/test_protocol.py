@@ -10,7 +10,7 @@ import pytest
 import bench
 from bench.analysis.leaderboard.lengths import add_shorter_lengths
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
-from bench.analysis.leaderboard.protocol_answer import build_protocol_lead
+from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.imported_scores import save_imports
 from bench.analysis.records.sources import gather

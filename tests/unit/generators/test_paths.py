@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from bench._compat.earlier_scores import holds_earlier_scores
-from bench.analysis.protocols.saved_imports import load_saved_results
+from bench.analysis.result_files.saved_imports import load_saved_results
 from bench.errors import StoreError
 from bench.inputs.folders import discover_videos
 from bench.monitoring.step_log import StepLog

@@ -8,9 +8,9 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
-from bench.analysis.protocols.import_arguments import expand_imports
 from bench.analysis.records.imported_scores import check_imports, save_imports
 from bench.analysis.records.sources import gather
+from bench.analysis.result_files.arguments import expand_imports
 from bench.errors import ConfigError
 from tests.support.protocol_runs import LEVELS, NAMES, write_long_files, write_unscored_run
 

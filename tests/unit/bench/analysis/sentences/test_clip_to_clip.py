@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import bench
-from bench.analysis.leaderboard.protocol_answer import write_protocol_answer
+from bench.analysis.leaderboard.protocol.answer import write_protocol_answer
 from bench.analysis.records.imported_scores import save_imports
 from bench.store.records import StoredScore
 from tests.support.protocol_runs import NAMES, build_report, write_long_files, write_unscored_run

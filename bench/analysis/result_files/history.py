@@ -14,8 +14,8 @@ from typing import NamedTuple
 
 from bench._system.console import count_noun, escape_text, join_words, pluralize
 from bench._system.containers import group_by
-from bench.analysis.protocols.result_files import ResultsFile
-from bench.analysis.protocols.result_paths import split_path
+from bench.analysis.result_files.reader import ResultsFile
+from bench.analysis.result_files.video_paths import split_path
 from bench.store.records import Record
 
 SEED_IN_FOLDER = re.compile(r"(?<![a-z])(?:seed|sample)s?[-_= ]?(\d+)", re.IGNORECASE)

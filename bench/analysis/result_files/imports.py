@@ -13,12 +13,12 @@ from statistics import fmean
 
 from bench._system.console import abbreviate, count_noun, join_words
 from bench._system.containers import group_by
-from bench.analysis.protocols.import_history import MatchedFile, Remedy, review_history
-from bench.analysis.protocols.import_warnings import ImportProblem
-from bench.analysis.protocols.result_files import LAST_FRAME, MEAN_TOLERANCE, Parts, ResultsFile, get_video_scale
-from bench.analysis.protocols.saved_imports import FOLDER
-from bench.analysis.protocols.suites import OTHER_SUITES, get_suite
-from bench.analysis.protocols.video_matching import (
+from bench.analysis.result_files.history import MatchedFile, Remedy, review_history
+from bench.analysis.result_files.import_warnings import ImportProblem
+from bench.analysis.result_files.reader import LAST_FRAME, MEAN_TOLERANCE, Parts, ResultsFile, get_video_scale
+from bench.analysis.result_files.saved_imports import FOLDER
+from bench.analysis.result_files.suites import OTHER_SUITES, get_suite
+from bench.analysis.result_files.video_matching import (
     ModelResults,
     assign_results,
     index_by_name,

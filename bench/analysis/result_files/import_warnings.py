@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from bench._system.console import join_words, pluralize, to_one_line
 from bench._system.containers import group_by
-from bench.analysis.protocols.result_files import ResultsFile
+from bench.analysis.result_files.reader import ResultsFile
 from bench.inputs.method_names import make_method_name
 
 

@@ -11,12 +11,12 @@ from typing import Any
 import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.protocol_table import ProtocolTable
+from bench.analysis.leaderboard.protocol.table import ProtocolTable
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.protocols.deviations import _all_video_deviations, _setting_deviations, _video_deviations
-from bench.analysis.protocols.result_files import load_results
-from bench.analysis.protocols.saved_imports import save_results
 from bench.analysis.records.sources import gather
+from bench.analysis.result_files.reader import load_results
+from bench.analysis.result_files.saved_imports import save_results
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.prompt import prompts_fingerprint

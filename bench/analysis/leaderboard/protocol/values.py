@@ -13,8 +13,8 @@ from bench._system.console import join_words
 from bench.analysis.broken import penalize_broken
 from bench.analysis.dataframes.comparisons import prompt_codes
 from bench.analysis.protocols.deviations import find_dimension, has_dimension_tags
-from bench.analysis.protocols.imports import PARTLY_REPLACED, ImportedResults, is_imported, is_measured
-from bench.analysis.protocols.result_files import (
+from bench.analysis.result_files.imports import PARTLY_REPLACED, ImportedResults, is_imported, is_measured
+from bench.analysis.result_files.reader import (
     CLIP_DRIFT,
     CLIP_GAP,
     IN_CLIP,
@@ -25,7 +25,7 @@ from bench.analysis.protocols.result_files import (
     Parts,
     get_video_scale,
 )
-from bench.analysis.protocols.suites import HELIOS, OTHER_SUITES, VBENCH, get_suite
+from bench.analysis.result_files.suites import HELIOS, OTHER_SUITES, VBENCH, get_suite
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import Array
 from bench.analysis.stats.totals import WeightedSum

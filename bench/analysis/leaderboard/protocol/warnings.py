@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from bench._system.console import join_words
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.lengths import merge_sentences
-from bench.analysis.leaderboard.protocol_table import ProtocolTable
-from bench.analysis.protocols.import_warnings import describe_sums
+from bench.analysis.leaderboard.protocol.table import ProtocolTable
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
+from bench.analysis.result_files.import_warnings import describe_sums
 from bench.analysis.sentences.caveats import MOTION_METRICS, list_skipped_checks, warn_about_scores
 from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
 from bench.analysis.sentences.joined_clips import describe_joined_clips

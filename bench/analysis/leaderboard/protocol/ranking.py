@@ -14,7 +14,7 @@ import pandas as pd
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import compare_values, prompt_codes
 from bench.analysis.leaderboard.places import Places, get_sign, mark_places, select_competitors
-from bench.analysis.leaderboard.protocol_values import (
+from bench.analysis.leaderboard.protocol.values import (
     ColumnSum,
     Direction,
     ModelValues,

@@ -7,8 +7,8 @@ from typing import NamedTuple
 from bench._system.console import abbreviate, to_one_line
 from bench._system.containers import group_by
 from bench._system.shortening import count_shared_items
-from bench.analysis.protocols.result_files import ResultsFile, check_scale
-from bench.analysis.protocols.result_paths import split_path
+from bench.analysis.result_files.reader import ResultsFile, check_scale
+from bench.analysis.result_files.video_paths import split_path
 from bench.errors import ConfigError
 from bench.store.records import Record
 

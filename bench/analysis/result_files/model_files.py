@@ -8,14 +8,14 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, escape_surrogates, join_words, to_one_line
 from bench._system.containers import group_by
-from bench.analysis.protocols.import_warnings import describe_empty_dimensions
-from bench.analysis.protocols.result_files import ResultsFile, check_scale, load_results
-from bench.analysis.protocols.result_paths import split_path
-from bench.analysis.records.result_file_sources import FileSource, SourcesByLength
+from bench.analysis.result_files.file_sources import FileSource, SourcesByLength
+from bench.analysis.result_files.import_warnings import describe_empty_dimensions
+from bench.analysis.result_files.reader import ResultsFile, check_scale, load_results
+from bench.analysis.result_files.samples_in_names import select_fitting
+from bench.analysis.result_files.video_paths import split_path
 from bench.errors import ConfigError
 from bench.inputs.file_names import tokenize_name
 from bench.inputs.pairing.by_pattern import identifies_prompts, split_off_model
-from bench.inputs.samples_in_names import select_fitting
 
 MODEL = "{model}"
 

@@ -9,9 +9,9 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bench.analysis.leaderboard.protocol_answer import build_protocol_lead, write_protocol_answer
-from bench.analysis.protocols.saved_imports import save_results
+from bench.analysis.leaderboard.protocol.answer import build_protocol_lead, write_protocol_answer
 from bench.analysis.records.sources import gather
+from bench.analysis.result_files.saved_imports import save_results
 from bench.analysis.stats.significance import paired_tests
 from bench.config.profile import load_profile
 from bench.reporting.export.data_files import tabulate_comparisons, tabulate_mean_scores

@@ -16,8 +16,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from bench._system.console import escape_surrogates, to_one_line
 from bench._system.containers import group_by
-from bench.analysis.protocols.result_paths import find_source_video, is_filtered, normalize_paths
-from bench.analysis.protocols.suites import (
+from bench.analysis.result_files.suites import (
     I2V_CAMERA_MOTION,
     I2V_CONSISTENCIES,
     OTHER_SUITES,
@@ -25,6 +24,7 @@ from bench.analysis.protocols.suites import (
     identify_suite,
     normalize_dimension,
 )
+from bench.analysis.result_files.video_paths import find_source_video, is_filtered, normalize_paths
 from bench.errors import ConfigError, StoreError
 from bench.store.files import read_bytes
 from bench.store.records import Number

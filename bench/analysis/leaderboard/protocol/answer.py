@@ -13,10 +13,10 @@ from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.leaderboard.answer import qualify_leaders
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.protocol_ranking import ProtocolRanking
-from bench.analysis.leaderboard.protocol_suites import correct_title
-from bench.analysis.leaderboard.protocol_values import expand_column
-from bench.analysis.leaderboard.protocol_warnings import list_protocol_warnings
+from bench.analysis.leaderboard.protocol.ranking import ProtocolRanking
+from bench.analysis.leaderboard.protocol.suites import correct_title
+from bench.analysis.leaderboard.protocol.values import expand_column
+from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.marks import Ranking, rank_models

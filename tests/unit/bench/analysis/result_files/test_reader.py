@@ -6,8 +6,8 @@ from statistics import stdev
 
 import pytest
 
-from bench.analysis.protocols import result_files
-from bench.analysis.protocols.result_files import check_scale, load_results, read_results
+from bench.analysis.result_files import reader
+from bench.analysis.result_files.reader import check_scale, load_results, read_results
 from bench.errors import ConfigError
 
 
@@ -95,7 +95,7 @@ def test_a_csv_file_is_told_the_formats(tmp_path):
 
 def test_a_file_beyond_the_limit_is_refused_unread(tmp_path, monkeypatch):
     (tmp_path / "a.json").write_text("not read")
-    monkeypatch.setattr(result_files, "MAX_FILE_BYTES", 7)
+    monkeypatch.setattr(reader, "MAX_FILE_BYTES", 7)
     with pytest.raises(ConfigError, match=r"a\.json: exceeds the limit"):
         load_results(tmp_path / "a.json")
 

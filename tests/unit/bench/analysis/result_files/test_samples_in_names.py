@@ -2,8 +2,14 @@
 
 import pytest
 
+from bench.analysis.result_files.samples_in_names import (
+    Sample,
+    align_prompts,
+    describe_shifted_numbers,
+    read_names,
+    read_samples,
+)
 from bench.errors import ConfigError
-from bench.inputs.samples_in_names import Sample, align_prompts, describe_shifted_numbers, read_names, read_samples
 
 TEXTS = ("A fox runs", "Line 5 stops, at last", "An owl")
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from bench._compat.earlier_scores import holds_earlier_scores
 from bench._system.console import abbreviate, escape_text, log_message, to_one_line
 from bench._system.containers import group_by
-from bench.analysis.protocols.import_arguments import (
+from bench.analysis.result_files.arguments import (
     RESULT_FILES,
     expand_home,
     expand_imports,

@@ -4,8 +4,8 @@ import re
 from collections.abc import Sequence
 
 from bench._system.console import join_words, pluralize
-from bench.analysis.leaderboard.protocol_values import ModelValues
-from bench.analysis.protocols.suites import VBENCH, VBENCH_LONG
+from bench.analysis.leaderboard.protocol.values import ModelValues
+from bench.analysis.result_files.suites import VBENCH, VBENCH_LONG
 from bench.config.protocol import Protocol
 from metrics.vbench.totals import DIMENSIONS
 

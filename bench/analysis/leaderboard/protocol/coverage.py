@@ -13,7 +13,7 @@ from msgspec import structs
 
 from bench._system.console import join_words, pluralize
 from bench._system.containers import group_by
-from bench.analysis.leaderboard.protocol_values import ColumnValues, ModelValues
+from bench.analysis.leaderboard.protocol.values import ColumnValues, ModelValues
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
 from bench.config.protocol import Column, Protocol

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from bench.analysis.protocols.result_files import ResultsFile, load_content, read_results
-from bench.analysis.protocols.video_matching import (
+from bench.analysis.result_files.reader import ResultsFile, load_content, read_results
+from bench.analysis.result_files.video_matching import (
     ModelResults,
     assign_results,
     get_video_path,

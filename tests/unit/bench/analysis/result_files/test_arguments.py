@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.protocols.import_arguments import expand_imports, parse_import_argument
+from bench.analysis.result_files.arguments import expand_imports, parse_import_argument
 
 pytestmark = pytest.mark.usefixtures("workdir")
 

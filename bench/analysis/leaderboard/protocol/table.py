@@ -13,10 +13,10 @@ from dataclasses import dataclass, field, replace
 from msgspec import structs
 
 from bench._system.console import count_noun
-from bench.analysis.leaderboard.protocol_coverage import VideoCount, count_file_names, count_videos
-from bench.analysis.leaderboard.protocol_ranking import ProtocolRanking, RankedValues, rank_protocol
-from bench.analysis.leaderboard.protocol_suites import describe_other_suite
-from bench.analysis.leaderboard.protocol_values import (
+from bench.analysis.leaderboard.protocol.coverage import VideoCount, count_file_names, count_videos
+from bench.analysis.leaderboard.protocol.ranking import ProtocolRanking, RankedValues, rank_protocol
+from bench.analysis.leaderboard.protocol.suites import describe_other_suite
+from bench.analysis.leaderboard.protocol.values import (
     ColumnValues,
     Direction,
     ModelValues,
@@ -26,14 +26,14 @@ from bench.analysis.leaderboard.protocol_values import (
 )
 from bench.analysis.metric_names import MAWE
 from bench.analysis.protocols.deviations import find_deviations
-from bench.analysis.protocols.imports import ImportedResults
-from bench.analysis.protocols.result_files import MAX_RATING
-from bench.analysis.protocols.suites import VBENCH_I2V, get_suite
 from bench.analysis.protocols.table_1 import is_table_1
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.records.sources import Sources
+from bench.analysis.result_files.imports import ImportedResults
+from bench.analysis.result_files.reader import MAX_RATING
+from bench.analysis.result_files.suites import VBENCH_I2V, get_suite
 from bench.analysis.results import Results
 from bench.analysis.titles import list_column_titles
 from bench.config.profile import load_profile
