@@ -28,7 +28,7 @@ from bench.analysis.result_files.samples_in_names import (
     read_names,
 )
 from bench.analysis.result_files.video_matching import assign_results
-from bench.analysis.result_files.video_paths import split_path
+from bench.analysis.result_files.video_paths import reverse_posix_path
 from bench.config.profile import Profile
 from bench.config.prompt import Prompt
 from bench.inputs.file_names import tokenize_name
@@ -65,7 +65,7 @@ class _Videos:
     def interpret(self, path: str) -> VideoName:
         """Return the prompt and the sample of a path. Without a seed, the numbers in its name identify the sample."""
         prompt, seed, _ = self.readings[self.names[path]]
-        numbers = tuple(token for token in tokenize_name(split_path(path)[0]) if not token.isalpha())
+        numbers = tuple(token for token in tokenize_name(reverse_posix_path(path)[0]) if not token.isalpha())
         folder_seed = int(seed) if seed and self.has_seed_in_folder else None
         return VideoName(tokenize_name(prompt) or prompt, int(seed) if seed else numbers, folder_seed)
 
@@ -179,7 +179,7 @@ def _name_videos(files: Sequence[ResultsFile], depth: int) -> dict[str, str]:
         >>> [*_name_videos(files, 1).values()], [*_name_videos(files[:1], 1).values()]
         (['seed0/fox', 'seed1/owl'], ['fox'])
     """
-    parts = {path: split_path(path) for results in files for path in results.paths}
+    parts = {path: reverse_posix_path(path) for results in files for path in results.paths}
     max_depth = max(map(len, parts.values()), default=1)
     for paths in (values for results in files for values in results.videos.values()):
         while depth < max_depth and len({tuple(parts[path][:depth]) for path in paths}) < len(paths):

@@ -35,11 +35,11 @@ class FileSource(NamedTuple):
     arguments: Sequence[str]
 
 
-SourcesByLength = Mapping[float | None, Sequence[FileSource]]
-"""The sources by their length in seconds, the shortest first. Without `--seconds`, the only key is None."""
+FilesByLength = Mapping[float | None, Sequence[FileSource]]
+"""The groups of result files by the videos' length in seconds, the shortest first, or by None without `--seconds`."""
 
 
-def find_file_sources(folders: Sequence[str], imports: Sequence[str], lengths: Sequence[float]) -> SourcesByLength:
+def find_file_sources(folders: Sequence[str], imports: Sequence[str], lengths: Sequence[float]) -> FilesByLength:
     """Return the sources of each length. Entries among `folders` that have no result files get one note.
 
     Raises:

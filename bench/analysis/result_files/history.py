@@ -15,7 +15,7 @@ from typing import NamedTuple
 from bench._system.console import count_noun, escape_text, join_words, pluralize
 from bench._system.containers import group_by
 from bench.analysis.result_files.reader import ResultsFile
-from bench.analysis.result_files.video_paths import split_path
+from bench.analysis.result_files.video_paths import reverse_posix_path
 from bench.store.records import Record
 
 SEED_IN_FOLDER = re.compile(r"(?<![a-z])(?:seed|sample)s?[-_= ]?(\d+)", re.IGNORECASE)
@@ -114,7 +114,7 @@ def review_history(files: Sequence[MatchedFile], remedy: Remedy) -> History:
 def _replay(files: Sequence[MatchedFile]) -> _Scores:
     scores = _Scores()
     for position, file in enumerate(files):
-        names = _name_videos(file) if file.names is None else file.names
+        names = _identify_samples(file) if file.names is None else file.names
         for dimension in file.results.videos:
             for path, value in file.results.list_averaged_values(dimension).items():
                 score = _Score(dimension, position, posixpath.dirname(path), names[path], value)
@@ -128,9 +128,9 @@ def _replay(files: Sequence[MatchedFile]) -> _Scores:
     return scores
 
 
-def _name_videos(file: MatchedFile) -> dict[str, VideoName]:
-    """Name each video after its record, or else after its file. Namesakes within one file are different videos."""
-    stems = {path: split_path(path)[0] for path in file.results.paths}
+def _identify_samples(file: MatchedFile) -> dict[str, VideoName]:
+    """Identify each video by its record, or else by its file name. Namesakes within one file are different videos."""
+    stems = {path: reverse_posix_path(path)[0] for path in file.results.paths}
     counts = Counter(stems.values())
     names = {}
     for path, stem in stems.items():

@@ -23,8 +23,8 @@ from bench.analysis.result_files.video_matching import (
     assign_results,
     index_by_name,
     match_videos,
-    reverse_path,
 )
+from bench.analysis.result_files.video_paths import reverse_any_path
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
@@ -249,7 +249,7 @@ def _explain_other_mean(
     tables = "only the protocol's table" if fits_protocols else "no table"
     if not values:
         return "no videos", f"{stated}, but it has no per-video values, so {tables} shows it"
-    if unmatched := [reverse_path(path)[0] for path in values if path not in matched]:
+    if unmatched := [reverse_any_path(path)[0] for path in values if path not in matched]:
         return "unmatched", (
             f"{stated}, but {tables} includes the {len(unmatched)} of its {len(values)} videos "
             f"that match no scored video by name: {abbreviate(unmatched, 2)}"

@@ -8,11 +8,11 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, escape_surrogates, join_words, to_one_line
 from bench._system.containers import group_by
-from bench.analysis.result_files.file_sources import FileSource, SourcesByLength
+from bench.analysis.result_files.file_sources import FilesByLength, FileSource
 from bench.analysis.result_files.import_warnings import describe_empty_dimensions
 from bench.analysis.result_files.reader import ResultsFile, check_scale, load_results
 from bench.analysis.result_files.samples_in_names import select_fitting
-from bench.analysis.result_files.video_paths import split_path
+from bench.analysis.result_files.video_paths import reverse_posix_path
 from bench.errors import ConfigError
 from bench.inputs.file_names import tokenize_name
 from bench.inputs.pairing.by_pattern import identifies_prompts, split_off_model
@@ -40,7 +40,7 @@ class ModelFiles:
         self.arguments.setdefault(title, {})[tuple(source.arguments)] = None
 
 
-def load_model_files(sources: SourcesByLength, pattern: str) -> dict[float | None, ModelFiles]:
+def load_model_files(sources: FilesByLength, pattern: str) -> dict[float | None, ModelFiles]:
     """Read the files of each length. A model has the same title at every length.
 
     Raises:
@@ -86,7 +86,7 @@ def _read_models(files: Sequence[ResultsFile], pattern: str) -> dict[str, str]:
     if MODEL not in pattern:
         return {}
     depth = 1 + pattern.count("/")
-    names = {path: "/".join(reversed(split_path(path)[:depth])) for results in files for path in results.paths}
+    names = {path: "/".join(reversed(reverse_posix_path(path)[:depth])) for results in files for path in results.paths}
     fitting = select_fitting([*dict.fromkeys(names.values())], pattern)
     models = {name: to_one_line(split_off_model(name, pattern)[0]) for name in fitting}
     return {path: models[name] for path, name in names.items() if models.get(name)}

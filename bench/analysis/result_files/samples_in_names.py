@@ -6,9 +6,9 @@
 - VBench scores every video in a folder, so a few stray names may have another form. They are read by themselves.
 
 Example:
-    >>> read_samples("ours", ["rank1-3-0_ema", "rank0-4-1_ema"])
+    >>> number_samples(read_names("ours", ["rank1-3-0_ema", "rank0-4-1_ema"]))
     [Sample(prompt='3', seed=0), Sample(prompt='4', seed=1)]
-    >>> read_samples("ours", ["A fox runs-0", "A fox runs-1", "Line 5 stops-0"])
+    >>> number_samples(read_names("ours", ["A fox runs-0", "A fox runs-1", "Line 5 stops-0"]))
     [Sample(prompt='A fox runs', seed=0), Sample(prompt='A fox runs', seed=1), Sample(prompt='Line 5 stops', seed=0)]
 """
 
@@ -65,11 +65,6 @@ class NameReading(NamedTuple):
     prompt: str
     seed: str
     is_stray: bool = False
-
-
-def read_samples(model: str, names: Sequence[str], pattern: str = "") -> list[Sample]:
-    """Return the sample of each of a model's videos. See `read_names` and `number_samples`."""
-    return number_samples(read_names(model, names, pattern))
 
 
 def read_names(model: str, names: Sequence[str], pattern: str = "") -> list[NameReading]:

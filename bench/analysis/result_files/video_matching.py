@@ -8,7 +8,7 @@ from bench._system.console import abbreviate, to_one_line
 from bench._system.containers import group_by
 from bench._system.shortening import count_shared_items
 from bench.analysis.result_files.reader import ResultsFile, check_scale
-from bench.analysis.result_files.video_paths import split_path
+from bench.analysis.result_files.video_paths import reverse_any_path
 from bench.errors import ConfigError
 from bench.store.records import Record
 
@@ -92,14 +92,14 @@ def select_finished(records: Sequence[Record], model_name: str) -> list[Record]:
 
 def index_by_name(records: Sequence[Record]) -> dict[str, list[Record]]:
     """Return the records by the file name of their video, without its extension."""
-    return group_by(records, lambda record: reverse_path(get_video_path(record))[0])
+    return group_by(records, lambda record: reverse_any_path(get_video_path(record))[0])
 
 
 def match_videos(results: ResultsFile, by_name: Mapping[str, Sequence[Record]]) -> dict[str, Record]:
     """Return the record of each path in a file that has one. If several videos have a name, their folders decide."""
     matched: dict[str, Record] = {}
     for values in (*results.videos.values(), *results.sums.values()):
-        paths_by_name = group_by(values, lambda path: reverse_path(path)[0])
+        paths_by_name = group_by(values, lambda path: reverse_any_path(path)[0])
         for name, paths in paths_by_name.items():
             if name in by_name:
                 matched |= _match_namesakes(paths, by_name[name], results.file)
@@ -114,7 +114,7 @@ def _match_namesakes(paths: Sequence[str], records: Sequence[Record], file: str)
         best, *tied = (records[index] for index in _find_closest(path, record_paths))
         if rivals := [record.method for record in tied if record.method != best.method]:
             raise ConfigError(
-                f"--import {file}: {reverse_path(path)[0]} matches videos of both {best.method} and "
+                f"--import {file}: {reverse_any_path(path)[0]} matches videos of both {best.method} and "
                 f"{rivals[0]}. Use --import MODEL=FILE"
             )
         if not tied and _find_closest(get_video_path(best), paths) == [paths.index(path)]:
@@ -129,12 +129,7 @@ def get_video_path(record: Record) -> str:
 
 def _find_closest(path: str, candidates: Sequence[str]) -> list[int]:
     """Return the indices of the candidates that share the most trailing components with a path."""
-    parts = reverse_path(path)
-    overlaps = [count_shared_items(parts, reverse_path(candidate)) for candidate in candidates]
+    parts = reverse_any_path(path)
+    overlaps = [count_shared_items(parts, reverse_any_path(candidate)) for candidate in candidates]
     longest = max(overlaps)
     return [index for index, overlap in enumerate(overlaps) if overlap == longest]
-
-
-def reverse_path(path: str) -> list[str]:
-    """Apply `split_path` to a path from any system. A name with a backslash is split alike in a file and a record."""
-    return split_path(path.replace("\\", "/"))

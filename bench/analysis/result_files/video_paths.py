@@ -50,10 +50,15 @@ def normalize_paths(paths: Collection[str]) -> dict[str, str]:
     return normalized
 
 
-def split_path(path: str) -> list[str]:
+def reverse_posix_path(path: str) -> list[str]:
     """Return the components of a normalized path from last to first, without the file extension."""
     name, *folders = re.split("/+", normalize_nfc(path).rstrip("/"))[::-1]
     return [re.sub(r"\.[A-Za-z0-9]{1,5}$", "", name), *folders]
+
+
+def reverse_any_path(path: str) -> list[str]:
+    """Like `reverse_posix_path`, but split at backslashes too, so that a file's and a record's paths split alike."""
+    return reverse_posix_path(path.replace("\\", "/"))
 
 
 def find_source_video(path: str) -> str:

@@ -6,12 +6,16 @@ from bench.analysis.result_files.samples_in_names import (
     Sample,
     align_prompts,
     describe_shifted_numbers,
+    number_samples,
     read_names,
-    read_samples,
 )
 from bench.errors import ConfigError
 
 TEXTS = ("A fox runs", "Line 5 stops, at last", "An owl")
+
+
+def read_samples(model, names, pattern=""):
+    return number_samples(read_names(model, names, pattern))
 
 
 @pytest.mark.parametrize(
