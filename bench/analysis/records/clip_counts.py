@@ -1,16 +1,25 @@
 """The length of a video that is known only from result files, which is its number of clips."""
 
+from dataclasses import dataclass
+
 from bench.analysis.records.common_duration import MIN_DURATION_RATIO
 from bench.store.records import Record
 
-NUM_CLIPS_PREFIX = "clips per video: "
-"""The start of the flag in which a record states this number. Such records are never stored."""
+
+@dataclass(frozen=True)
+class ResultFileRecord(Record):
+    """The record of a video that is known only from result files. Such records are never stored.
+
+    Attributes:
+        num_clips: The average number of clips in its model's videos, or None if the files do not show it.
+    """
+
+    num_clips: int | None = None
 
 
 def get_num_clips(record: Record) -> int | None:
-    """Return the number of clips in a record's flags, or None."""
-    counts = [flag.removeprefix(NUM_CLIPS_PREFIX) for flag in record.flags if flag.startswith(NUM_CLIPS_PREFIX)]
-    return int(counts[0]) if counts else None
+    """Return the number of clips in a video that is known only from result files, or None."""
+    return record.num_clips if isinstance(record, ResultFileRecord) else None
 
 
 def have_similar_lengths(first_clips: float, second_clips: float) -> bool:

@@ -11,7 +11,7 @@ from bench._system.console import abbreviate, escape_text, join_words, pluralize
 from bench._system.containers import group_by
 from bench._system.portability import join_arguments
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.records.clip_counts import NUM_CLIPS_PREFIX, have_similar_lengths
+from bench.analysis.records.clip_counts import ResultFileRecord, have_similar_lengths
 from bench.analysis.records.sources import Sources
 from bench.analysis.result_files.history import MatchedFile, VideoName
 from bench.analysis.result_files.import_warnings import ModelFolders, describe_wrong_files, summarize_problems
@@ -211,12 +211,13 @@ def _build_records(method: str, title: str, samples: Mapping[str, Sample], num_c
     """Return a record for each named video. A model that has only means gets one without a prompt, for its row."""
     if not samples:
         return {"": Record(method, method, title, Prompt("", ""), 0, "ok", source=method)}
-    flags = (f"{NUM_CLIPS_PREFIX}{num_clips}",) if num_clips else ()
-    records = {}
+    records: dict[str, Record] = {}
     for number, (name, sample) in enumerate(samples.items()):
         prompt = Prompt(sample.prompt, sample.prompt)
         key = f"{method}-{number}"
-        records[name] = Record(key, method, title, prompt, sample.seed, "ok", source=f"{name}.mp4", flags=flags)
+        records[name] = ResultFileRecord(
+            key, method, title, prompt, sample.seed, "ok", source=f"{name}.mp4", num_clips=num_clips or None
+        )
     return records
 
 

@@ -11,11 +11,10 @@ from bench.analysis.ranking.marks import Ranking, rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import ScorecardRow
-from bench.analysis.sentences.names import format_metric_list, format_model_list, format_range
+from bench.analysis.sentences.names import format_metric_list, format_model_list
 from bench.analysis.sentences.outcomes import describe_video
-from bench.analysis.sentences.scope import describe_prompt_count
+from bench.analysis.sentences.scope import describe_duration, describe_prompt_count
 from bench.analysis.temporal.paired_qualities import moves_clearly_more
-from bench.store.external_videos import stated_rate
 from metrics.api import MetricInfo
 
 MAX_NAMED_LEADERS = 5
@@ -53,11 +52,8 @@ def write_verdict(
 def describe_scope(results: Results) -> str:
     """Return what the verdict rests on, such as "13 prompts, 59.8 s"."""
     prompts = describe_prompt_count(results)
-    timed = [record for record in results.records if record.status == "ok" and stated_rate(record)]
-    seconds = [round(record.num_frames / stated_rate(record), 1) for record in timed]
-    if not seconds:
-        return prompts
-    return f"{prompts}, {format_range(f'{min(seconds):g}', f'{max(seconds):g}')} s"
+    duration = describe_duration(results)
+    return f"{prompts}, {duration}" if duration else prompts
 
 
 def judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, results: Results) -> str:

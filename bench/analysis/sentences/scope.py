@@ -38,6 +38,12 @@ def _count_listed_prompts(info: RunInfo) -> int:
     return len(texts)
 
 
+def describe_duration(results: Results) -> str:
+    """Return the duration of the finished videos, such as "59.8 s", or "" if none states its frame rate."""
+    timed = [record for record in results.records if record.status == "ok" and stated_rate(record)]
+    return _format_seconds(timed) if timed else ""
+
+
 def describe_shortening(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
     """Return a sentence on these models' videos of which only the beginning was scored, or "" if all are whole."""
     methods = {row.method for row in rows}
@@ -57,6 +63,10 @@ def _describe_length(records: Sequence[Record]) -> str:
     frames = {record.num_frames for record in records}
     if len(frames) == 1 or not all(map(stated_rate, records)):
         return f"{format_range(str(min(frames)), str(max(frames)))} frames"
+    return _format_seconds(records)
+
+
+def _format_seconds(records: Sequence[Record]) -> str:
     seconds = [round(record.num_frames / stated_rate(record), 1) for record in records]
     return format_range(f"{min(seconds):g}", f"{max(seconds):g}") + " s"
 

@@ -22,9 +22,8 @@ from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.marks import Ranking, rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import Scorecard
-from bench.analysis.scorecard.verdict import describe_scope
 from bench.analysis.sentences.names import describe_p_value, format_model_list
-from bench.analysis.sentences.scope import describe_prompt_count
+from bench.analysis.sentences.scope import describe_duration, describe_prompt_count
 from bench.analysis.sentences.unfinished import qualify_if_unfinished
 from bench.analysis.temporal.windows import VIDEO
 from metrics.api import MetricInfo
@@ -109,15 +108,14 @@ def _describe_block(block: Report, *, with_length: bool) -> str:
     if not has_names or _shares_no_prompt(block) or _has_unscored_videos(block):
         return ""
     prompts = describe_prompt_count(results)
-    scope = describe_scope(results) if with_length else prompts
     if shown := _select_imported_prompts(block):
         records = [record for record in records if record.prompt_key in shown]
-        own_prompts = count_noun(len(shown), "prompt")
-        scope, prompts = scope.replace(prompts, own_prompts), own_prompts
+        prompts = count_noun(len(shown), "prompt")
     num_samples = set(Counter((record.method, record.prompt_key) for record in records).values())
     if len(num_samples) == 1 and max(num_samples) > 1:
-        scope = scope.replace(prompts, f"{prompts} with {max(num_samples)} samples each")
-    return scope
+        prompts = f"{prompts} with {max(num_samples)} samples each"
+    duration = describe_duration(results) if with_length else ""
+    return f"{prompts}, {duration}" if duration else prompts
 
 
 def _select_imported_prompts(report: Report) -> set[str]:
