@@ -169,11 +169,11 @@ def report(
     from bench.analysis.leaderboard.options import ReportOptions
     from bench.reporting import write_report
     from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
-    from bench.reporting.folder import list_report_files
     from bench.reporting.terminal.paths import format_paths
     from bench.reporting.terminal.progress import TerminalProgress
     from bench.reporting.terminal.screen import detect_screen
     from bench.store.bundles import open_runs
+    from bench.store.report_list import list_report_files
 
     folder = Path(out) if runs and out else None
     options = ReportOptions(**report_options).with_lengths(frames, seconds)

@@ -16,7 +16,7 @@ from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
 from bench.store.bundles import read_bundled_digests
 from bench.store.files import TEMPORARY_PATTERN, encode_text, file_digest, make_writer_tag, remove_leftovers
-from bench.store.json_files import encode_json, read_json, write_json
+from bench.store.json_files import encode_json, write_json
 from bench.store.mounts import atomic_seekable_write
 from bench.store.own_files import is_taken, set_aside, warn_of_renames
 from bench.store.report_list import (
@@ -28,6 +28,7 @@ from bench.store.report_list import (
     find_report_digest,
     list_pending,
     read_digests,
+    read_file_list,
     read_list,
 )
 from generators.paths import is_dir, is_symlink
@@ -192,17 +193,3 @@ def _delete(path: Path) -> None:
 def _remove_if_empty(folder: Path) -> None:
     with suppress(OSError):
         folder.rmdir()
-
-
-def list_report_files(path: Path) -> list[str]:
-    """Return the names of the files that the last finished report wrote into the folder `path`."""
-    listed = read_list(path / FILE_LIST)
-    return [] if listed is None else list(listed.files)
-
-
-def read_file_list(path: Path) -> Mapping[str, object]:
-    """Return the content of a report's `FILE_LIST`, which is empty if the file is missing or corrupt."""
-    try:
-        return read_json(path / FILE_LIST)
-    except StoreError:
-        return {}

@@ -12,8 +12,7 @@ import numpy as np
 
 from bench._system.console import log_message
 from bench.analysis.leaderboard.options import ReportOptions
-from bench.reporting.folder import read_file_list
-from bench.store.report_list import FILE_LIST
+from bench.store.report_list import FILE_LIST, read_file_list
 
 FILE_OPTIONS = ("bundle", "compact", "imports", "plugins")
 

@@ -8,12 +8,15 @@ else, so a listed name counts only if a report could have written it.
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path, PurePath
 
 import msgspec
 
+from bench.errors import StoreError
 from bench.store.files import encode_text, read_bytes
+from bench.store.json_files import read_json
 from bench.store.own_files import find_digest
 from generators.paths import is_symlink, list_folder
 
@@ -53,6 +56,20 @@ def read_list(path: Path) -> FileList | None:
     if content and listed.sha256 is None and "index.html" not in listed.files:
         return None
     return listed
+
+
+def list_report_files(path: Path) -> list[str]:
+    """Return the names of the files that the last finished report wrote into the folder `path`."""
+    listed = read_list(path / FILE_LIST)
+    return [] if listed is None else list(listed.files)
+
+
+def read_file_list(path: Path) -> Mapping[str, object]:
+    """Return the content of a report's `FILE_LIST`, which is empty if the file is missing or corrupt."""
+    try:
+        return read_json(path / FILE_LIST)
+    except StoreError:
+        return {}
 
 
 def read_digests(folder: Path) -> dict[str, set[str]]:

@@ -28,12 +28,13 @@ from bench._system.portability import parse_stored_path
 from bench._system.resources import count_usable_cores
 from bench.analysis.records.sources import Sources, preview_file
 from bench.errors import BenchError, StoreError
-from bench.reporting.folder import ReportFolder, list_report_files
+from bench.reporting.folder import ReportFolder
 from bench.reporting.html.transcode import decode_plain_video, encode_preview, is_plain_video, wrap_rgb_frames
 from bench.reporting.progress import SILENT, ReportProgress
 from bench.store.external_videos import is_resampled
 from bench.store.ffv1 import pick_frames
 from bench.store.records import Record
+from bench.store.report_list import list_report_files
 from generators.api import Frames
 from metrics.decoding.reader import VideoReader
 from metrics.errors import VideoError
