@@ -81,7 +81,13 @@ def pair_with_selection(
     """Pair videos with a list of which a protocol may use only some prompts.
 
     The videos were generated either from the selected prompts alone, or from the whole list. Videos of other prompts
-    are skipped only if every selected prompt has a video.
+    are skipped only if every selected prompt has a video. The five calls of `pair_with_list` are, in order:
+
+    1. The protocol selects no prompt, so the whole list is used.
+    2. A silent trial with the selected prompts, if each could have equally many videos.
+    3. The trial paired the videos by their names, so it is repeated with its warnings, and is the result.
+    4. Otherwise the whole list is tried. If it fails and the trial failed too, its error is raised.
+    5. The whole list failed, but the trial paired the videos by their order. That pairing is used.
     """
     selected = [prompts[line] for line in requirements.select_lines([prompt.text for prompt in prompts])]
     if not selected:

@@ -270,6 +270,14 @@ def remove_leftovers(folder: Path, pattern: str = "**/.*") -> None:
 
 
 def _remove_if_abandoned(path: Path) -> None:
+    """Remove a temporary file or a lock, unless its writer may be alive. With `HERE` for this machine's id, they are:
+
+    .tmp-HERE.4711.9f3a01bc~run.json.tmp       a temporary file of process 4711
+    .tmp-HERE.4711.9f3a01bc~run.json.tmp.lock  its lock
+    .tmp-HERE-9f3a01bc~run.json                a temporary file of an earlier release, which is its own lock
+    .lock-KEY                                  the lock of a video or of a shared file
+    .tmp-OTHER.4711.9f3a01bc~run.json.tmp      a temporary file of another machine
+    """
     if "~" not in path.name and path.lstat().st_size:  # It is the user's: temporary names have a "~", locks are empty.
         return
     temporary = path.with_name(path.name.removesuffix(WRITER_LOCK)) if path.name.startswith(".tmp-") else path

@@ -107,6 +107,10 @@ class Repair:
                 stored |= {
                     name: {**stored.get(name, {}), **video_set.settings.get(name, {})} for name in ("run", FIRST_CHUNK)
                 }
+        return self._restore_run_settings(stored, example) | self._restore_sections(stored, methods, metrics)
+
+    def _restore_run_settings(self, stored: Settings, example: Record) -> dict[str, object]:
+        """Return the overrides that apply to the whole run, including the format of the videos."""
         run = stored.get("run", {})
         general = {f"run.{name}": run[name] for name in STORED_RUN_SETTINGS if name in run}
         general |= {f"video.{name}": getattr(example, name) for name in ("num_frames", "height", "width", "fps")}
@@ -114,11 +118,16 @@ class Repair:
             general["run.executor"] = "serial"
         overrides = {key: value for key, value in general.items() if not is_set_by_user(key, self._options.profile, ())}
         overrides["together"] = stored.get("together", False)
+        return overrides
+
+    def _restore_sections(self, stored: Settings, methods: Sequence[str], metrics: Sequence[str]) -> dict[str, object]:
+        """Return the overrides for the sections of the first chunk, the methods and the metrics."""
         sections = [(FIRST_CHUNK, first_chunk_class(self._catalog, self._profile), self._profile.first_chunk)]
         for name in methods:
             sections.append((f"methods.{name}", self._catalog.methods[name].cls, self._profile.methods.get(name, {})))
         for name in metrics:
             sections.append((f"metrics.{name}", self._catalog.metrics[name].cls, self._profile.metrics.get(name, {})))
+        overrides: dict[str, object] = {}
         for prefix, cls, given in sections:
             if not issubclass(cls, Command):  # The settings of an external program name its code.
                 overrides |= _restore_section(prefix, find_table(stored, prefix.split(".")), given)

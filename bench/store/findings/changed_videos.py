@@ -23,7 +23,9 @@ def describe_changed_videos(
 
     With `shows_paths`, the caller puts each record's path beside its scores, so every overwritten path is named.
     """
-    unscored_in_copy, unscored, stale_paths = set(), set(), set()
+    unscored_in_copy = set()  # New videos without scores in a copy of the project. The scored paths still exist.
+    unscored = set()  # All other new videos without scores, at the places of scored ones.
+    stale_paths = set()  # Overwritten paths that need no scores, but that the earlier videos' rows still show.
     external = [(store, record) for store, record in videos if record.source]
     for (store, _), own in group_by(external, lambda video: (video[0], video[1].method)).items():
         for path, record in _find_changed_files(store, [record for _, record in own]):
