@@ -12,18 +12,18 @@ from bench._system.console import normalize_nfc
 _FILTER_OUTPUT = r"(?:temporal_filtered_cilps/filtered_videos/)?filtered_clips/"
 """The subfolder of the videos to which VBench-Long copies the static clips. The misspelling is VBench's."""
 
-_CLIP_PATHS = (
-    re.compile(
-        rf"(?P<folder>(?:[^/]*/)*?){_FILTER_OUTPUT}(?:[^/]+/)*?(?P<name>[^/]+?)(?:-Scene-\d+)?_(?:\d+|full)\.mp4"
-    ),
-    re.compile(r"(?P<folder>.*/|)split_clip/(?P<name>[^/]+?)(?:-Scene-\d+)?/"),
+_FILTERED_CLIP = re.compile(
+    rf"(?P<folder>(?:[^/]*/)*?){_FILTER_OUTPUT}(?:[^/]+/)*?(?P<name>[^/]+?)(?:-Scene-\d+)?_(?:\d+|full)\.mp4"
 )
-"""The start of the path of a clip of VBench-Long, with and without its filter for static videos."""
+"""The start of the path of a clip that VBench-Long's filter for static videos has kept."""
 
-_FILTERED = re.compile(r"(?:^|/)(?:filtered_clips|filter_results/filtered_videos)/")
-"""The output folder of VBench-Long's static filter, and the default one of VBench's."""
+_CLIP = re.compile(r"(?P<folder>.*/|)split_clip/(?P<name>[^/]+)/")
+"""The start of the path of any other clip."""
 
-_DRIVE = re.compile(r"^[a-z](?=:/)")
+_SCENE = re.compile(r"-Scene-\d+$")
+"""The suffix of a clip's folder if VBench-Long has split the video at its cuts."""
+
+_DRIVE = re.compile(r"[a-z]:/")
 
 _BACKSLASH_IN_NAME = re.compile(r'"|split_clip/([^/]+)/\1_|filtered_clips/[^/]+_\d+\.mp4$')
 """A character that Windows forbids, or a clip whose whole name follows a slash."""
@@ -41,13 +41,23 @@ def normalize_paths(paths: Collection[str]) -> dict[str, str]:
         >>> [*normalize_paths(["out/AC\\DC.mp4", "out/an owl.mp4"]).values()]
         ['out/AC\\DC.mp4', 'out/an owl.mp4']
     """
-    folders = {posixpath.dirname(path) for path in paths if "/" in path and "\\" not in path}
+    with_slashes = _replace_backslashes(paths)
     normalized = {}
-    for path in paths:
-        is_in_name = posixpath.dirname(path) in folders or _BACKSLASH_IN_NAME.search(path)
-        with_slashes = path if is_in_name else path.replace("\\", "/")
-        normalized[path] = posixpath.normpath(_DRIVE.sub(lambda drive: drive[0].upper(), with_slashes))
+    for original in paths:
+        path = with_slashes.get(original, original)
+        if _DRIVE.match(path):
+            path = path[0].upper() + path[1:]
+        normalized[original] = posixpath.normpath(path)
     return normalized
+
+
+def _replace_backslashes(paths: Collection[str]) -> dict[str, str]:
+    """Return those paths of a list whose backslashes separate folders, each with slashes instead."""
+    candidates = [path for path in paths if "\\" in path and not _BACKSLASH_IN_NAME.search(path)]
+    if not candidates:
+        return {}
+    folders = {posixpath.dirname(path) for path in paths if "/" in path and "\\" not in path}
+    return {path: path.replace("\\", "/") for path in candidates if posixpath.dirname(path) not in folders}
 
 
 def reverse_posix_path(path: str) -> list[str]:
@@ -70,12 +80,14 @@ def find_source_video(path: str) -> str:
         >>> find_source_video("ours/temporal_filtered_cilps/filtered_videos/filtered_clips/0-0_006.mp4")
         'ours/0-0.mp4'
     """
-    for pattern in _CLIP_PATHS:
-        if match := pattern.match(path):
-            return f"{match['folder']}{match['name']}.mp4"
+    if "filtered_clips/" in path and (match := _FILTERED_CLIP.match(path)):  # The pattern is slow to fail.
+        return f"{match['folder']}{match['name']}.mp4"
+    if match := _CLIP.match(path):
+        return f"{match['folder']}{_SCENE.sub('', match['name'])}.mp4"
     return ""
 
 
 def is_filtered(path: str) -> bool:
-    """Return whether a normalized path is in the output of the static filter."""
-    return _FILTERED.search(path) is not None
+    """Return whether a normalized path is in the output folder of VBench-Long's static filter, or in VBench's."""
+    rooted = f"/{path}"
+    return "/filtered_clips/" in rooted or "/filter_results/filtered_videos/" in rooted
