@@ -9,7 +9,7 @@ import pytest
 
 import bench
 from bench.errors import ConfigError
-from tests.support.protocol_runs import NAMES, write_long_files, write_unscored_run
+from tests.support.protocol_runs import LEVELS, NAMES, write_long_files, write_unscored_run
 
 pytestmark = pytest.mark.usefixtures("workdir", "blank_figures")
 
@@ -180,3 +180,46 @@ def test_a_model_whose_evaluation_found_no_video_keeps_an_empty_row(run_command)
     Path("a.json").write_text(json.dumps({"imaging_quality": [0, [], []]}))
     run_command(f"{COMMAND} base --import ours=a.json --methods base,ours")
     assert pd.isna(read_imaging()["ours"])
+
+
+def evaluate_twice(earlier, later):
+    """Evaluate the videos of `ours` in two folders, the second time in only two dimensions. Paths stay as given."""
+    write_long_files("eval/base")
+    for number, (folder, without) in enumerate([(earlier, ()), (later, [*LEVELS][2:])], start=1):
+        for file in write_long_files(f"eval/ours/{number}", gain=0.02, videos="@", without=without).iterdir():
+            file.write_text(file.read_text().replace("/data/@", folder))
+
+
+@pytest.mark.parametrize(
+    ("earlier", "later"),
+    [
+        ("videos/ours", "/project/videos/ours"),
+        ("C:/project/videos/ours", "ours"),
+        ("../videos/ours", "/project/videos/ours"),
+    ],
+)
+@pytest.mark.parametrize("arguments", [f"{COMMAND} eval/base eval/ours", "report run --out tables"])
+def test_a_rerun_under_another_spelling_keeps_the_winner(run_command, arguments, earlier, later):
+    evaluate_twice(earlier, later)
+    if "--profile" not in arguments:
+        write_unscored_run(Path("run"))
+        arguments += " --import base=eval/base --import ours=eval/ours"
+    output = run_command(arguments)
+    assert f"those in {later} replace those in {earlier}" in " ".join(output.text.split())
+    assert "ours leads" in Path("tables/protocol.tex").read_text(encoding="utf-8").lower()
+
+
+@pytest.mark.parametrize(("earlier", "later"), [("/a/step1/v", "/a/step2/v"), ("ours", "/a/not-ours"), (".", "/a/v")])
+def test_a_half_finished_rerun_of_another_folder_has_no_winner(run_command, earlier, later):
+    evaluate_twice(earlier, later)
+    assert "only in part" in run_command(f"{COMMAND} eval/base eval/ours").err
+    assert "leads" not in Path("tables/protocol.tex").read_text(encoding="utf-8")
+
+
+def test_videos_without_a_record_count_once_under_two_spellings(run_command):
+    write_unscored_run(Path("run"), ["ours"])
+    for name, (folder, value) in {"a": ("copies", 50), "b": ("/data/copies", 70)}.items():
+        videos = [{"video_path": f"{folder}/renamed.mp4", "video_results": value}]
+        Path(f"{name}.json").write_text(json.dumps({"imaging_quality": [value / 100, videos]}))
+    run_command("report run --import ours=a.json --import ours=b.json --out tables")
+    assert [*read_imaging().values()] == [pytest.approx(70)]

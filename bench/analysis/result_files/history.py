@@ -1,8 +1,8 @@
 """Find out whether a model's result files describe one set of videos, and one evaluation of them.
 
 VBench writes all runs into one folder. Two folders of videos compete if they have a prompt in common in one dimension,
-unless their names carry different seed numbers. Nothing is split or refused, because the files cannot show which
-folders belong together.
+unless their names carry different seed numbers. A path that is the tail of exactly one other names the same folder.
+Nothing is split or refused, because the files cannot show which folders belong together.
 """
 
 import posixpath
@@ -15,7 +15,7 @@ from typing import NamedTuple
 from bench._system.console import count_noun, escape_text, join_words, pluralize
 from bench._system.containers import group_by
 from bench.analysis.result_files.reader import ResultsFile
-from bench.analysis.result_files.video_paths import reverse_posix_path
+from bench.analysis.result_files.video_paths import find_full_spellings, reverse_posix_path
 from bench.store.records import Record
 
 SEED_IN_FOLDER = re.compile(r"(?<![a-z])(?:seed|sample)s?[-_= ]?(\d+)", re.IGNORECASE)
@@ -44,6 +44,7 @@ class MatchedFile(NamedTuple):
     """One model's results, with the record of each path that has one.
 
     `names` interprets the paths if the records were built from them. Scored videos are known to belong to their model.
+    `full_spellings` has the folders that the model's other files spell differently. See `unify_spellings`.
     """
 
     method: str
@@ -51,10 +52,18 @@ class MatchedFile(NamedTuple):
     results: ResultsFile
     matched: Mapping[str, Record]
     names: Mapping[str, VideoName] | None = None
+    full_spellings: Mapping[str, str] = {}
+
+    def get_folder(self, path: str) -> str:
+        """Return the folder of a video, in the spelling that all files of the model share."""
+        folder = posixpath.dirname(path)
+        return self.full_spellings.get(folder, folder)
 
     def identify(self, path: str) -> str:
         """Return a text that is equal for the paths whose scores replace each other."""
-        return self.matched[path].key if path in self.matched else path
+        if path in self.matched:
+            return self.matched[path].key
+        return posixpath.join(self.get_folder(path), posixpath.basename(path))
 
 
 class History(NamedTuple):
@@ -65,11 +74,15 @@ class History(NamedTuple):
 
 
 class _Score(NamedTuple):
-    """One video's value in one file. `position` is the file's place in the order of the import."""
+    """One video's value in one file. `position` is the file's place in the order of the import.
+
+    `spelling` is the video's folder as the file states it, and `folder` as all files of the model share it.
+    """
 
     dimension: str
     position: int
     folder: str
+    spelling: str
     name: VideoName
     value: float
 
@@ -82,6 +95,15 @@ class _Scores:
     counted: dict[tuple[str, bool, str], _Score] = field(default_factory=dict)
     changes: list[tuple[_Score, _Score]] = field(default_factory=list)
     renewed: set[str] = field(default_factory=set)
+
+
+def unify_spellings(files: Sequence[MatchedFile]) -> list[MatchedFile]:
+    """Return the files with their `full_spellings`, because one run may use a relative path and another one not."""
+    spellings = {}
+    for method, own in group_by(files, lambda file: file.method).items():
+        lists = {frozenset(map(posixpath.dirname, paths)) for file in own for paths in file.results.videos.values()}
+        spellings[method] = find_full_spellings(lists)
+    return [file._replace(full_spellings=spellings[file.method]) for file in files]
 
 
 def review_history(files: Sequence[MatchedFile], remedy: Remedy) -> History:
@@ -117,7 +139,7 @@ def _replay(files: Sequence[MatchedFile]) -> _Scores:
         names = _identify_samples(file) if file.names is None else file.names
         for dimension in file.results.videos:
             for path, value in file.results.list_averaged_values(dimension).items():
-                score = _Score(dimension, position, posixpath.dirname(path), names[path], value)
+                score = _Score(dimension, position, file.get_folder(path), posixpath.dirname(path), names[path], value)
                 key = (dimension, file.results.fits_protocols(dimension), file.identify(path))
                 if earlier := scores.counted.get(key):
                     scores.renewed.add(dimension)
@@ -202,11 +224,21 @@ def _describe_rerun(files: Sequence[MatchedFile], scores: _Scores, changes: Sequ
     )
     if others := _join_dimensions(new for new in replacing if new.dimension != first.dimension):
         warning += f" The same applies to {others}."
+    warning += _describe_other_spellings(changes)
     outdated = {(old.dimension, old.position) for old, _ in changes}
     left = (score for score in scores.counted.values() if (score.dimension, score.position) in outdated)
     if mixed := _join_dimensions(left):
         warning += f" Both runs are mixed in {mixed}, because the later run lacks some videos."
     return warning + _describe_unrenewed(scores)
+
+
+def _describe_other_spellings(changes: Sequence[tuple[_Score, _Score]]) -> str:
+    """Name the folders of a rerun whose paths differ from those of the earlier run."""
+    pairs = dict.fromkeys((old.spelling, new.spelling) for old, new in changes if old.spelling != new.spelling)
+    clauses = [f"those in {new or '.'} replace those in {old or '.'}" for old, new in pairs]
+    if not clauses:
+        return ""
+    return f" The videos count as the same although their paths differ: {join_words(clauses, most=MAX_LISTED_FOLDERS)}."
 
 
 def _describe_unrenewed(scores: _Scores) -> str:

@@ -13,7 +13,7 @@ from statistics import fmean
 
 from bench._system.console import abbreviate, count_noun, join_words
 from bench._system.containers import group_by
-from bench.analysis.result_files.history import MatchedFile, Remedy, review_history
+from bench.analysis.result_files.history import MatchedFile, Remedy, review_history, unify_spellings
 from bench.analysis.result_files.import_warnings import ImportProblem
 from bench.analysis.result_files.reader import LAST_FRAME, MEAN_TOLERANCE, Parts, ResultsFile, get_video_scale
 from bench.analysis.result_files.saved_imports import FOLDER
@@ -110,6 +110,7 @@ def merge_files(
     run: ImportedResults, files: Sequence[MatchedFile], remedy: Remedy = _advise_removal
 ) -> ImportedResults:
     """Merge result files into a run. A video keeps its measured scores, and otherwise the last file counts."""
+    files = unify_spellings(files)
     by_method = group_by(files, lambda file: file.method)
     histories = {method: review_history(own, remedy) for method, own in by_method.items()}
     merger = _Merger(run)
@@ -190,7 +191,8 @@ class _Merger:
         column = (file.method, dimension)
         self.means[file.method][dimension] = results.means[""][dimension]
         self.suites[column] = results.suites.get(dimension, "")
-        self.unmatched.setdefault(column, {}).update({path: parts[path] for path in parts if path not in file.matched})
+        unmatched = {file.identify(path): parts[path] for path in parts if path not in file.matched}
+        self.unmatched.setdefault(column, {}).update(unmatched)
         if added and len(videos) > len(added):
             self.sharded.add(column)
         else:

@@ -5,7 +5,7 @@ Source: VBench 45e79ec, `vbench2_beta_long/utils.py` and `temporal_flickering.py
 
 import posixpath
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Set
 
 from bench._system.console import normalize_nfc
 
@@ -58,6 +58,31 @@ def _replace_backslashes(paths: Collection[str]) -> dict[str, str]:
         return {}
     folders = {posixpath.dirname(path) for path in paths if "/" in path and "\\" not in path}
     return {path: path.replace("\\", "/") for path in candidates if posixpath.dirname(path) not in folders}
+
+
+def find_full_spellings(lists: Collection[Set[str]]) -> dict[str, str]:
+    """Return the longer spelling of each folder whose path is the tail of exactly one other folder's.
+
+    Args:
+        lists: The normalized folders in each list of videos. Within one list, a folder has only one spelling.
+
+    Example:
+        >>> find_full_spellings([{"../videos/ours"}, {"/project/videos/ours"}, {"v"}, {"step1/v"}, {"step2/v"}])
+        {'../videos/ours': '/project/videos/ours'}
+    """
+    components = {}
+    for folder in sorted(set().union(*lists)):
+        components[folder] = tuple(name for name in folder.split("/") if name not in ("", ".."))
+    by_tail: dict[tuple[str, ...], list[str]] = {}
+    spellings = {}
+    for folder, names in sorted(components.items(), key=lambda item: -len(item[1])):
+        longer = by_tail.get(names, [])
+        if len(longer) == 1 and not any({folder, *longer} <= own for own in lists):
+            spellings[folder] = longer[0]
+        else:
+            for start in range(len(names)):
+                by_tail.setdefault(names[start:], []).append(folder)
+    return spellings
 
 
 def reverse_posix_path(path: str) -> list[str]:
