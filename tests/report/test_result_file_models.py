@@ -167,6 +167,21 @@ def test_folders_that_differ_in_any_labeled_number_are_samples(run_command, form
     assert "warning" not in output.err
 
 
+@pytest.mark.parametrize(
+    ("form", "words"),
+    [
+        ("samples_{}", "samples_0 and samples_1. Only samples_1 counts"),
+        ("cfg7.5.seed4{}", "cfg7.5.seed40 and cfg7.5.seed41. Only cfg7.5.seed41 counts"),
+        ("version_{}", "version_0 and version_1. They all count"),
+        ("seed{}/sample_5", "those in /data/seed1/sample_5 replace those in /data/seed0/sample_5"),
+    ],
+)
+def test_folders_that_may_be_seeds_are_named_in_the_warning(run_command, form, words):
+    for seed in range(2):
+        write_long_files(f"eval/{seed}", videos=form.format(seed))
+    assert words in run_command(f"{COMMAND} eval").err
+
+
 @pytest.mark.parametrize("ratings", [{"theirs": 8}, {"base": 6, "ours": 8}])
 def test_a_named_model_takes_its_row_from_a_table_of_ratings(ratings):
     content = {"models": {model: {"semantic": rating} for model, rating in ratings.items()}}

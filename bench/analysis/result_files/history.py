@@ -6,7 +6,6 @@ Nothing is split or refused, because the files cannot show which folders belong 
 """
 
 import posixpath
-import re
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -15,10 +14,12 @@ from typing import NamedTuple
 from bench._system.console import count_noun, escape_text, join_words, pluralize
 from bench._system.containers import group_by
 from bench.analysis.result_files.reader import ResultsFile
+from bench.analysis.result_files.samples_in_names import LABELED_SAMPLE
 from bench.analysis.result_files.video_paths import find_full_spellings, reverse_posix_path
 from bench.store.records import Record
 
-SEED_IN_FOLDER = re.compile(r"(?<![a-z])(?:seed|sample)s?[-_= ]?(\d+)", re.IGNORECASE)
+SEED_LABELS = ("seed", "sample")
+"""The labels in `LABELED_SAMPLE` that keep folders from competing. Others, such as `version`, may name checkpoints."""
 
 MAX_LISTED_FOLDERS = 3
 
@@ -173,7 +174,10 @@ def _find_competing_folders(scores: Iterable[_Score]) -> set[frozenset[str]]:
 
 
 def _read_seeds(folder: str, stated_seed: int | None) -> tuple[int, ...]:
-    return tuple(map(int, SEED_IN_FOLDER.findall(folder))) if stated_seed is None else (stated_seed,)
+    if stated_seed is not None:
+        return (stated_seed,)
+    matches = LABELED_SAMPLE.finditer(folder)
+    return tuple(int(match["number"]) for match in matches if match["label"].lower() in SEED_LABELS)
 
 
 def _describe_folders(

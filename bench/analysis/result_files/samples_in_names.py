@@ -38,7 +38,8 @@ from bench.inputs.pairing.numbers import (
 from generators.seeds import LARGEST_SEED
 
 LABELED_SAMPLE = re.compile(
-    rf"(?:^|[-_/])(?:{'|'.join(sorted({*SAMPLE_LABELS, 'sample'}))})[-_=]?(?P<number>\d+)(?![^\W_])", re.IGNORECASE
+    rf"(?:^|[-_/])(?P<label>{'|'.join(sorted({*SAMPLE_LABELS, 'sample'}))})[-_=]?(?P<number>\d+)(?![^\W_])",
+    re.IGNORECASE,
 )
 """The `_seed42` in a name, or a folder such as `sample_1`."""
 
