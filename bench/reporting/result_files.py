@@ -16,7 +16,8 @@ from bench.analysis.records.result_file_runs import gather_result_files
 from bench.analysis.records.sources import Sources
 from bench.analysis.result_files.arguments import match_paths, parse_import_argument
 from bench.analysis.result_files.file_sources import SECONDS, find_file_sources
-from bench.analysis.result_files.model_files import load_model_files
+from bench.analysis.result_files.model_advice import ModelAdvisor
+from bench.analysis.result_files.model_files import assign_models, load_files
 from bench.analysis.sentences.names import format_range
 from bench.config.profile import load_profile
 from bench.config.protocol import Protocol, get_protocol, packaged_protocols
@@ -64,13 +65,16 @@ def write_result_file_report(
     protocol = get_protocol(profile)
     if protocol is None:
         raise ConfigError(f"--profile {profile_name} defines no table. Available: {', '.join(packaged_protocols())}")
-    files = load_model_files(find_file_sources(folders, options.imports, lengths), names)
+    loaded = load_files(find_file_sources(folders, options.imports, lengths))
+    files = assign_models(loaded, names)
+    arguments = _list_arguments(profile_name, folders, lengths, options)
+    advisor = ModelAdvisor(loaded, files, arguments, names, Path(out), selects_rows=bool(options.methods))
     methods = assign_method_names([title for found in files.values() for title in found.files], {})
     by_length = {}
     for length, found in files.items():
         if all(results.is_empty for own in found.files.values() for results in own):
             raise ConfigError(f"--profile found no score in the result files. {' '.join(found.warnings)}")
-        by_length[length] = gather_result_files(profile, profile_name, found, methods, names, Path(out), length)
+        by_length[length] = gather_result_files(profile, found, methods, names, Path(out), advisor.advise, length)
         _check_columns(protocol, by_length[length])
     by_length = select_in_all_lengths(by_length, options.methods)
     report = build_length_blocks(by_length, options)
@@ -116,6 +120,21 @@ def _check_options(profile_name: str, folders: Sequence[str], options: ReportOpt
     for argument in arguments:
         if options.seconds is None and SECONDS in argument and not match_paths(parse_import_argument(argument)[1]):
             raise ConfigError(f"{escape_text(argument)}: {SECONDS} needs the lengths. Add them, as in --seconds 30,60")
+
+
+def _list_arguments(
+    profile_name: str, folders: Sequence[str], lengths: Sequence[float], options: ReportOptions
+) -> list[str]:
+    """Return the command-line arguments that a suggested command repeats."""
+    values = [("--import", argument) for argument in options.imports]
+    values += [("--plugin", plugin) for plugin in options.plugins]
+    values.append(("--seconds", ",".join(f"{length:g}" for length in lengths)))
+    values += [("--metrics", options.metrics), ("--sort", options.sort), ("--title", options.title)]
+    arguments = ["--profile", profile_name, *folders]
+    for option, value in values:
+        if value:
+            arguments += [option, value]
+    return arguments
 
 
 def _check_columns(protocol: Protocol, sources: Sources) -> None:

@@ -116,6 +116,52 @@ def test_the_command_in_the_warning_separates_competing_folders(run_command, has
     assert read_imaging() == IMAGING
 
 
+def write_checkpoints(folder):
+    for model in ("rival", "ours"):
+        write_long_files(f"{folder}/{model}", gain=GAINS[model], videos=f"runs/{model}")
+
+
+def paste_advice(run_command, arguments):
+    """Run a command, and then the one that its only warning suggests. Return the first one's LaTeX table."""
+    (warning,) = re.findall("warning: .*", run_command(f"{COMMAND} {arguments}").err)
+    table = Path("tables/protocol.tex").read_text(encoding="utf-8")
+    assert "warning" not in run_command(warning.partition("python -m bench ")[2]).err
+    return table
+
+
+def test_the_command_in_the_warning_keeps_the_other_models_lengths_and_options(run_command):
+    write_long_files("eval/3/base")
+    write_long_files("eval/4/base")
+    write_checkpoints("eval/4/new")
+    paste_advice(run_command, "eval/{seconds}/base --import new=eval/{seconds}/new --seconds 3,4 --sort quality")
+    table = Path("tables/protocol.tex").read_text(encoding="utf-8")
+    assert re.findall(r"(?m)^(base|rival|ours) &", table) == ["base", "ours", "rival", "base"]
+
+
+@pytest.mark.parametrize(("num_seeds", "options"), [(2, ""), (1, "--methods base=Baseline,new")])
+def test_a_command_that_would_change_other_rows_writes_to_another_folder(run_command, num_seeds, options):
+    for seed in range(num_seeds):
+        write_long_files(f"base/{seed}", videos=f"base/seed{seed}")
+    write_checkpoints("new")
+    assert paste_advice(run_command, f"base new {options}") == Path("tables/protocol.tex").read_text(encoding="utf-8")
+    assert {"rival", "ours"} < set(pd.read_csv("tables/by-folder/protocol.csv")["system"])
+
+
+def test_the_command_in_the_warning_keeps_the_models_of_the_pattern_apart(run_command):
+    for number, videos in enumerate(["base/step1", "ours/step1", "ours/step2"]):
+        write_long_files(f"eval/{number}", videos=videos)
+    paste_advice(run_command, "--import eval --names {model}/{_}/{_}")
+    assert list(pd.read_csv("tables/by-folder/protocol.csv")["system"]) == ["base_step1", "ours_step1", "ours_step2"]
+
+
+def test_a_pattern_that_does_not_fit_another_model_is_not_suggested(run_command):
+    for file in write_long_files("base").iterdir():
+        file.write_text(file.read_text().replace("/data/base/", ""))
+    write_checkpoints("new")
+    (warning,) = re.findall("warning: .*", run_command(f"{COMMAND} base new").err)
+    assert warning.endswith("--import MODEL=FILE.")
+
+
 @pytest.mark.parametrize("renamed", ["{}-0", "{}-0-ema"])
 def test_videos_that_were_renamed_in_their_folder_get_a_warning(run_command, renamed):
     write_long_files("eval/1", [f"{number}-0_ema" for number in range(8)], videos="ours")

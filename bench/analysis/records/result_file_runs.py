@@ -9,14 +9,13 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, join_words, pluralize, to_one_line
 from bench._system.containers import group_by
-from bench._system.portability import join_arguments
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.clip_counts import ResultFileRecord, have_similar_lengths
 from bench.analysis.records.sources import Sources
-from bench.analysis.result_files.history import MatchedFile, VideoName
+from bench.analysis.result_files.history import MatchedFile, Remedy, VideoName
 from bench.analysis.result_files.import_warnings import ModelFolders, describe_wrong_files, summarize_problems
 from bench.analysis.result_files.imports import ImportedResults, merge_files
-from bench.analysis.result_files.model_files import MODEL, ModelFiles, suggest_model_pattern
+from bench.analysis.result_files.model_files import MODEL, ModelFiles
 from bench.analysis.result_files.reader import ResultsFile
 from bench.analysis.result_files.samples_in_names import (
     LABELED_SAMPLE,
@@ -72,22 +71,22 @@ class _Videos:
 
 def gather_result_files(
     profile: Profile,
-    profile_name: str,
     found: ModelFiles,
     methods: Mapping[str, str],
     pattern: str,
     folder: Path,
+    remedy: Remedy,
     seconds: float | None = None,
 ) -> Sources:
     """Build the records of the videos in some result files, and import the files.
 
     Args:
         profile: The profile with the protocol.
-        profile_name: The value of `--profile`, for suggested commands.
         found: The files of each model.
         methods: The method of each of these models, by title.
         pattern: The value of `--names`, or "".
         folder: The report's folder, which gives the run its name. Nothing is read from it.
+        remedy: Completes the warning on a model's competing folders.
         seconds: The length that the user stated for these videos, or None.
 
     Raises:
@@ -107,18 +106,10 @@ def gather_result_files(
             if "" not in file.means:  # A table of Helios' ratings has a row for this model.
                 file = assign_results([*by_name.values()], methods[title], file)[0].results
             matched_files.append(MatchedFile(methods[title], title, file, matched, names))
-    titles = {methods[title]: title for title in videos}
-
-    def advise(method: str, groups: Collection[Collection[str]]) -> str:
-        if not (names := suggest_model_pattern(groups, pattern)):
-            return "If the folders hold different models, import each one's files with --import MODEL=FILE."
-        arguments = [word for words in found.arguments[titles[method]] for word in words]
-        command = ["report", "--profile", profile_name, *arguments, "--names", names, "--out", str(folder)]
-        return f"If the folders hold different models, give each a row: python -m bench {join_arguments(command)}"
 
     run = ImportedResults(_describe_run(profile, records, folder), tuple(records), {})
-    imported = merge_files(run, matched_files, advise)
-    folders = {method: ModelFolders(title, [title]) for method, title in titles.items()}
+    imported = merge_files(run, matched_files, remedy)
+    folders = {methods[title]: ModelFolders(title, [title]) for title in videos}
     problems = [*found.warnings, *imported.warnings]
     problems += describe_wrong_files([(file.method, file.results) for file in matched_files], folders)
     problems += [*summarize_problems(imported.problems), *_describe_strays(found.files, videos)]

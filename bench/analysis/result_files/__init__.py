@@ -6,7 +6,7 @@ reader            parses a file; `video_paths` finds each clip's video, and `sui
 With `report --profile`, the files are all that is known of the videos:
 
 file_sources      groups the files by the user's folders and imports, for each length
-model_files       assigns the files, or parts of them, to models
+model_files       assigns the files, or parts of them, to models; `model_advice` suggests how to split a model
 samples_in_names  reads the prompt and the sample from each video's name
 
 With a results folder, the files describe videos that have records:

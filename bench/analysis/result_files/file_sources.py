@@ -28,11 +28,10 @@ _LENGTH_IN_NAME = re.compile(r"[-_ ]?\{seconds\}(?:s(?:ec)?(?![a-z]))?")
 
 
 class FileSource(NamedTuple):
-    """The result files of a folder or an import, the name of their model or "", and the arguments that name them."""
+    """The result files of a folder or an import, and the name of their model or ""."""
 
     title: str
     files: Sequence[Path]
-    arguments: Sequence[str]
 
 
 FilesByLength = Mapping[float | None, Sequence[FileSource]]
@@ -52,7 +51,7 @@ def find_file_sources(folders: Sequence[str], imports: Sequence[str], lengths: S
         present = {length: text for length, text in found.items() if list_result_files(parse_import_argument(text)[1])}
         for length, text in (present or found).items():  # Without any file, this raises the error of the first length.
             models, files = zip(*expand_imports([text]), strict=True)
-            sources[length].append(FileSource(to_one_line(models[0]), files, ["--import", text]))
+            sources[length].append(FileSource(to_one_line(models[0]), files))
             if models[0] and not models[0].strip():
                 raise ConfigError(f"--import {text}: the model's name is blank. Use --import MODEL=PATH")
     for length, own in sources.items():
@@ -70,7 +69,7 @@ def _fill_in(argument: str, length: float | None) -> str:
 
 
 def _find_folders(arguments: Sequence[str], lengths: Sequence[float | None]) -> dict[float | None, list[FileSource]]:
-    found: dict[tuple[float | None, Path], tuple[Path, list[Path]]] = {}
+    found: dict[tuple[float | None, Path], list[Path]] = {}
     skipped = []
     for argument in arguments:
         matches = [
@@ -88,7 +87,7 @@ def _find_folders(arguments: Sequence[str], lengths: Sequence[float | None]) -> 
             )
         for length, path in matches:
             if files := list_result_files(path) if is_dir(path) else []:
-                found[length, _remove_length(path, Path(argument), length)] = path, files
+                found[length, _remove_length(path, Path(argument), length)] = files
             else:
                 skipped.append(to_one_line(str(path)))
     if skipped:
@@ -96,8 +95,8 @@ def _find_folders(arguments: Sequence[str], lengths: Sequence[float | None]) -> 
 
     titles = _name_folders([*dict.fromkeys(model for _, model in found)])
     sources: dict[float | None, list[FileSource]] = {length: [] for length in lengths}
-    for (length, model), (path, files) in found.items():
-        sources[length].append(FileSource(titles[model], files, [str(path)]))
+    for (length, model), files in found.items():
+        sources[length].append(FileSource(titles[model], files))
     return sources
 
 

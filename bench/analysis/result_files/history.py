@@ -24,7 +24,7 @@ SEED_LABELS = ("seed", "sample")
 MAX_LISTED_FOLDERS = 3
 
 Remedy = Callable[[str, Collection[Collection[str]]], str]
-"""Returns a sentence on how to separate a model's folders, given its method and the groups of competing folders."""
+"""Returns a sentence on how to separate a model's folders, given its title and the groups of competing folders."""
 
 
 class VideoName(NamedTuple):
@@ -123,9 +123,7 @@ def review_history(files: Sequence[MatchedFile], remedy: Remedy) -> History:
 
     warnings = []
     if replaced_folders or _find_competing_folders(scores.counted.values()):
-        warnings.append(
-            f"{_describe_folders(files[0], scores, competing, remaining)} {remedy(files[0].method, groups)}"
-        )
+        warnings.append(f"{_describe_folders(files[0], scores, competing, remaining)} {remedy(files[0].title, groups)}")
     if reruns:
         warnings.append(_describe_rerun(files, scores, reruns))
     if not warnings:

@@ -99,7 +99,7 @@ def match_files(records: Sequence[Record], files: Sequence[ModelResults]) -> lis
     ]
 
 
-def _advise_removal(method: str, folders: Collection[Collection[str]]) -> str:
+def _advise_removal(title: str, folders: Collection[Collection[str]]) -> str:
     return (
         "If a folder holds another model's videos, import its files for that model with --import MODEL=FILE, and "
         f"delete any earlier copies from {FOLDER}/ in the results folder."

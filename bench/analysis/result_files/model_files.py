@@ -3,7 +3,6 @@
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import combinations
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_surrogates, join_words, to_one_line
@@ -14,10 +13,12 @@ from bench.analysis.result_files.reader import ResultsFile, check_scale, load_re
 from bench.analysis.result_files.samples_in_names import select_fitting
 from bench.analysis.result_files.video_paths import reverse_posix_path
 from bench.errors import ConfigError
-from bench.inputs.file_names import tokenize_name
-from bench.inputs.pairing.by_pattern import identifies_prompts, split_off_model
+from bench.inputs.pairing.by_pattern import split_off_model
 
 MODEL = "{model}"
+
+LoadedFiles = Mapping[float | None, Sequence[tuple[FileSource, ResultsFile]]]
+"""The content of each file with its source, by length."""
 
 
 @dataclass
@@ -26,30 +27,27 @@ class ModelFiles:
 
     Attributes:
         files: The files by the title of their model, in the order of their import.
-        arguments: The command-line arguments that name each model's files, by title.
         warnings: The warnings on results that no model gets.
     """
 
     files: dict[str, list[ResultsFile]] = field(default_factory=dict)
-    arguments: dict[str, dict[tuple[str, ...], None]] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)
 
-    def add(self, title: str, results: ResultsFile, source: FileSource) -> None:
-        """Give a file to a model."""
-        self.files.setdefault(title, []).append(results)
-        self.arguments.setdefault(title, {})[tuple(source.arguments)] = None
 
-
-def load_model_files(sources: FilesByLength, pattern: str) -> dict[float | None, ModelFiles]:
-    """Read the files of each length. A model has the same title at every length.
-
-    Raises:
-        ConfigError: A file is invalid or has no model, or `pattern` does not fit.
-    """
-    loaded = {
+def load_files(sources: FilesByLength) -> LoadedFiles:
+    """Read the files of each length. Raise ConfigError if one is invalid."""
+    return {
         length: [(source, _load_file(path, source.title)) for source in own for path in source.files]
         for length, own in sources.items()
     }
+
+
+def assign_models(loaded: LoadedFiles, pattern: str) -> dict[float | None, ModelFiles]:
+    """Return the models' files at each length. A model has the same title at every length.
+
+    Raises:
+        ConfigError: A file has no model, or `pattern` does not fit.
+    """
     by_source = group_by((file for own in loaded.values() for file in own), lambda file: file[0].title)
     models = {title: _read_models([results for _, results in own], pattern) for title, own in by_source.items()}
     titles = _choose_titles({source: set(by_path.values()) for source, by_path in models.items()})
@@ -64,7 +62,7 @@ def load_model_files(sources: FilesByLength, pattern: str) -> dict[float | None,
                 continue
             shares = _split_file(results, source.title, models[source.title], titles[source.title])
             for title, share in shares.items():
-                found.add(title, share, source)
+                found.files.setdefault(title, []).append(share)
             left_out |= dict.fromkeys(_list_left_out(results, shares.values()))
         if left_out:
             warning = (
@@ -136,33 +134,3 @@ def _list_left_out(results: ResultsFile, shares: Collection[ResultsFile]) -> lis
     left_out = [f"the mean {join_words(means)} in {results.file}"] if means else []
     with_values = dict.fromkeys(path for values in results.videos.values() for path in values)
     return [*left_out, *(path for path in with_values if path not in paths)]
-
-
-def suggest_model_pattern(groups: Collection[Collection[str]], pattern: str) -> str:
-    """Return a value of `--names` that tells apart the folders in each group, or "" if there is none.
-
-    A level at which the folders differ in their words is preferred, because numbers alone may be seeds or dates.
-
-    Example:
-        >>> suggest_model_pattern([["runs/rover/out_7", "runs/glider/out_9"]], "")
-        '{model}/{_}/{_}'
-    """
-    parts = [[folder.split("/")[::-1] if folder else [] for folder in group] for group in groups]
-    depth = min(len(folder) for group in parts for folder in group)
-
-    def separates(levels: Sequence[int], *, by_words: bool) -> bool:
-        names = [["/".join(folder[level] for level in levels) for folder in group] for group in parts]
-        if by_words:
-            names = [[" ".join(filter(str.isalpha, tokenize_name(name))) for name in group] for group in names]
-        return all(len(set(group)) == len(group) for group in names)
-
-    single = [[level] for level in range(depth)]
-    pairs = [list(levels) for levels in combinations(range(depth), 2)]
-    usable = [levels for levels in single if separates(levels, by_words=True)]
-    usable += [levels for levels in (*single, *pairs, [*range(depth)]) if separates(levels, by_words=False)]
-    if not usable:
-        return ""
-    levels = usable[0]
-    name = pattern.rpartition("/")[2]
-    folders = [MODEL if level in levels else "{_}" for level in range(max(levels), -1, -1)]
-    return "/".join([*folders, name if identifies_prompts(name) or MODEL in name else "{_}"])
