@@ -49,6 +49,44 @@ def test_each_folder_is_a_model_and_other_entries_get_one_note(run_command):
     assert "warning" not in output.err
 
 
+def write_renamed_files(folder, gain):
+    """Write result files under other names, beside JSON files that have no results of VBench."""
+    for file in write_long_files(folder, gain=gain).glob("*eval_results.json"):
+        file.with_name(file.name.replace("eval_results", "vbench")).write_text(file.read_text(), encoding="utf-16")
+        file.unlink()
+    others = {"summary": {"imaging_quality": [0.1]}, "settings": {"models": {"a": {"steps": 50}}}, "empty": {}}
+    for name, content in others.items():
+        Path(folder, f"{name}.json").write_text(json.dumps(content))
+
+
+@pytest.mark.parametrize("arguments", ["eval/*", "eval/base eval/rival --import ours=eval/ours"])
+def test_renamed_files_are_read_if_no_folder_has_the_usual_name(run_command, arguments):
+    for model, gain in GAINS.items():
+        write_renamed_files(f"eval/{model}", gain)
+    Path("eval/base/cut.json").write_text('{"color": [0.5, [')
+    output = run_command(f"{COMMAND} {arguments}")
+    assert read_imaging() == IMAGING
+    assert f"VBench's format are read: {Path('eval/base/results_0_vbench.json')}" in output.err
+    assert re.findall("skipped (.*?),", output.err) == [str(Path("eval/base/cut.json"))]
+    assert "warning" not in output.err
+
+
+@pytest.mark.parametrize("argument", ["eval/base", "--import base=eval/base"])
+def test_renamed_files_are_not_read_beside_files_with_the_usual_name(run_command, argument):
+    write_long_files("eval/base")
+    write_renamed_files("eval/base/trial", -0.5)
+    write_renamed_files("eval/ours", 0.02)
+    assert "VBench's format" not in run_command(f"{COMMAND} eval/ours {argument}").err
+    assert read_imaging() == {"base": IMAGING["base"]}
+
+
+def test_renamed_files_may_be_imported_for_only_some_lengths(run_command):
+    for folder in ("3/base", "4/base", "4/ours"):
+        write_renamed_files(folder, 0)
+    run_command(f"{COMMAND} {{seconds}}/base --import ours={{seconds}}/ours --seconds 3,4")
+    assert re.findall(r"(?m)^(base|ours) &", Path("tables/protocol.tex").read_text("utf-8")) == ["base", "base", "ours"]
+
+
 def test_folders_of_one_name_are_named_after_their_parents():
     for model, gain in GAINS.items():
         write_long_files(f"{model}/evaluation_results", gain=gain)

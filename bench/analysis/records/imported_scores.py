@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from bench._system.console import join_words, log_message
+from bench._system.console import join_words, log_message, muted_messages
 from bench._system.containers import group_by
 from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
@@ -165,10 +165,11 @@ def save_imports(arguments: Sequence[str], store: Store) -> None:
     if not arguments:
         return
     run = attach_saved_imports(read_results_folder(store), store)
-    _, warnings = merge_imports(run, arguments)
+    with muted_messages():  # `check_imports` has said which files are read.
+        _, warnings = merge_imports(run, arguments)
+        files = expand_imports(arguments)
     for warning in warnings:
         log_message(f"warning: {warning}")
-    files = expand_imports(arguments)
     models = _find_models((model for model, _ in files), run)
     for model, path in files:
         save_results(model, path, store.path, models[model].records, models[model].name)

@@ -2,9 +2,11 @@
 
 import glob
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
+from bench._system.console import abbreviate, log_message, to_one_line
+from bench.analysis.result_files.reader import load_results
 from bench.errors import ConfigError
 
 RESULT_FILES = "*eval_results.json"
@@ -42,18 +44,25 @@ def expand_home(text: str) -> Path:
 def expand_imports(arguments: Sequence[str]) -> list[tuple[str, Path]]:
     """Return the model and the path of each file that the arguments name, also through a folder or a pattern.
 
+    If an argument names no file otherwise, `list_renamed_files` searches its folders.
+
     Raises:
         ConfigError: A folder or a pattern has no result file.
     """
     expanded = []
+    renamed = []
     for model, path in map(parse_import_argument, arguments):
         files = list_result_files(path)
+        if not files:
+            files = list_renamed_files(path)
+            renamed += files
         if not files and not path.is_dir() and not glob.has_magic(str(path)):
             files = [path]  # Reading it gives the system's reason.
         if not files:
             problem = f"this folder has no {RESULT_FILES}" if path.is_dir() else "this pattern matches no result file"
             raise ConfigError(f"--import {path}: {problem}. Pass the folder that VBench wrote to, or a result file")
         expanded += [(model, file) for file in files]
+    log_renamed_files(renamed)
     return expanded
 
 
@@ -68,6 +77,36 @@ def list_result_files(path: Path) -> list[Path]:
             files.update(_match_pattern(Path(glob.escape(str(match)), "**", RESULT_FILES)))
         elif match == path or not match.name.endswith(PROMPT_FILE_SUFFIX):
             files.add(match)
+    return _sort_by_name(files)
+
+
+def list_renamed_files(path: Path) -> list[Path]:
+    """Return the JSON files with VBench's format below a folder, or below the folders behind a pattern."""
+    files: set[Path] = set()
+    for folder in filter(Path.is_dir, match_paths(path)):
+        files.update(filter(Path.is_file, _match_pattern(Path(glob.escape(str(folder)), "**", "*.json"))))
+    return [file for file in _sort_by_name(files) if _has_vbench_format(file)]
+
+
+def log_renamed_files(files: Sequence[Path]) -> None:
+    """Say which files of `list_renamed_files` are read, if there are any."""
+    if files:
+        names = to_one_line(abbreviate([str(file) for file in files], 3))
+        log_message(f"note: found no {RESULT_FILES}, so the JSON files with VBench's format are read: {names}")
+
+
+def _has_vbench_format(file: Path) -> bool:
+    """Return whether a file lists videos as VBench does. An unreadable one gets a note, since it may have results."""
+    try:
+        results = load_results(file)
+    except ConfigError as error:
+        if error.__cause__ is not None:
+            log_message(to_one_line(f"note: skipped {file}, which cannot be read as JSON ({error.__cause__})"))
+        return False
+    return bool(results.paths) or results.is_empty
+
+
+def _sort_by_name(files: Iterable[Path]) -> list[Path]:
     return sorted(files, key=lambda file: (file.name, file))
 
 
