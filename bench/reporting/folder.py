@@ -25,7 +25,7 @@ from bench.store.report_list import (
     SUBFOLDERS,
     describe_incomplete,
     encode_digests,
-    find_report_digest,
+    find_report_digests,
     list_pending,
     read_digests,
     read_file_list,
@@ -94,11 +94,11 @@ class ReportFolder:
             yield temporary
             digest = file_digest(temporary)
             self._announce(name, {digest})
-            present = find_report_digest(self.path, name)
-            if is_taken(path) and present != digest and not self._is_known(self.path, name, present):
+            present = find_report_digests(self.path, name)
+            if is_taken(path) and digest not in present and not self._is_known(self.path, name, present):
                 self._set_aside(name)
         self._known[self.path].add((_fold_case(name), digest))
-        self._add(name, digest)
+        self._add(name, {digest})
 
     def write_text(self, name: str, text: str) -> None:
         """Write a UTF-8 text file."""
@@ -107,15 +107,15 @@ class ReportFolder:
 
     def keep_existing(self, name: str) -> bool:
         """Keep a file from an earlier report as part of this one. Return False if it is missing or was changed."""
-        digest = find_report_digest(self.path, name)
-        if digest is None or not self._is_known(self.path, name, digest):
+        present = find_report_digests(self.path, name)
+        if not self._is_known(self.path, name, present):
             return False
-        self._add(name, digest)
+        self._add(name, present)
         return True
 
     def can_reuse(self, report: Path, name: str) -> bool:
         """Return whether the folder of another report has a file as that report wrote it."""
-        return self._is_known(report, name, find_report_digest(report, name))
+        return self._is_known(report, name, find_report_digests(report, name))
 
     def remove_stale_files(self, options: Mapping[str, object] | None = None) -> None:
         """Finish the report: delete the unchanged files that only earlier reports wrote, and store the new list.
@@ -125,7 +125,7 @@ class ReportFolder:
         """
         spellings = {_fold_case(name): self.path / name for name in self.written}
         for name in sorted(self._earlier.keys() - self.written):
-            if find_report_digest(self.path, name) not in self._earlier[name]:
+            if find_report_digests(self.path, name).isdisjoint(self._earlier[name]):
                 continue
             path, namesake = self.path / name, spellings.get(_fold_case(name))
             if namesake is None or not path.samefile(namesake):  # The file system may ignore case.
@@ -141,15 +141,15 @@ class ReportFolder:
             _delete(path)
         _remove_if_empty(self.path / PENDING_FOLDER)
 
-    def _add(self, name: str, digest: str) -> None:
+    def _add(self, name: str, digests: set[str]) -> None:
         self.written.add(name)
-        self._digests[name] = {digest}
+        self._digests[name] = digests
 
-    def _is_known(self, report: Path, name: str, digest: str | None) -> bool:
-        """Return whether a report has written this content under this name into the folder `report`."""
+    def _is_known(self, report: Path, name: str, digests: set[str]) -> bool:
+        """Return whether a report has written one of these contents under this name into the folder `report`."""
         if report not in self._known:
             self._known[report] = _index_contents(read_digests(report), report)
-        return (_fold_case(name), digest) in self._known[report]
+        return any((_fold_case(name), digest) in self._known[report] for digest in digests)
 
     def _announce(self, name: str, digests: set[str]) -> None:
         """Store what is about to be written, in a new file: a long list is slow to rewrite, and appending can fail."""

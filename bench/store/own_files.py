@@ -1,6 +1,7 @@
 """Keep the user's files that are in the way of an output which a command names by itself.
 
 A command replaces a file only if it has the new content already, or a content that a command wrote under this name.
+A text file's line endings do not count, because git converts them.
 Any other file, folder or link is renamed first, for example from `table1.tex` to `table1.saved-1.tex`.
 """
 
@@ -32,6 +33,9 @@ OUTPUT_LIST = ".outputs.json"
 MAX_VERSIONS = 16
 """The number of hashes that are kept for each output. With several writers, the latest need not be that of the file."""
 
+TEXT_EXTENSIONS = frozenset({".csv", ".html", ".json", ".md", ".svg", ".tex", ".txt"})
+"""The file extensions of the outputs that are text."""
+
 
 def is_taken(path: Path) -> bool:
     """Return whether anything has this path, even a broken link."""
@@ -48,6 +52,18 @@ def find_digest(path: Path) -> str | None:
         if isinstance(error.__cause__, PermissionError | FileNotFoundError):
             return None
         raise
+
+
+def find_digests(path: Path) -> set[str]:
+    """Return the hashes under which a file may be listed: its own and, for text, those with either line ending."""
+    digest = find_digest(path)
+    if digest is None:
+        return set()
+    if path.suffix not in TEXT_EXTENSIONS:
+        return {digest}
+    with_lf = read_bytes(path).replace(b"\r\n", b"\n")
+    with_crlf = with_lf.replace(b"\n", b"\r\n")
+    return {digest, hashlib.sha256(with_lf).hexdigest(), hashlib.sha256(with_crlf).hexdigest()}
 
 
 def set_aside(path: Path) -> Path:
@@ -102,7 +118,7 @@ def write_outputs(files: Folder, contents: Mapping[str, bytes]) -> None:
         known = files.update(OUTPUT_LIST, partial(_record_outputs, listing, contents))
         for name, content in contents.items():
             files.fetch_latest(name)
-            if is_taken(files.path / name) and find_digest(files.path / name) not in known[name]:
+            if is_taken(files.path / name) and find_digests(files.path / name).isdisjoint(known[name]):
                 renames[name] = set_aside_stored(files, name)
             write_bytes(files.path / name, content)
             files.upload(name)

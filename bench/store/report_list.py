@@ -17,7 +17,7 @@ import msgspec
 from bench.errors import StoreError
 from bench.store.files import encode_text, read_bytes
 from bench.store.json_files import read_json
-from bench.store.own_files import find_digest
+from bench.store.own_files import find_digest, find_digests
 from generators.paths import is_symlink, list_folder
 
 FILE_LIST = ".files.json"
@@ -82,8 +82,8 @@ def read_digests(folder: Path) -> dict[str, set[str]]:
         for name in filter(is_report_name, listed.files if listed.sha256 is None else listed.sha256):
             if listed.sha256 is not None:
                 digests.setdefault(name, set()).update(listed.sha256[name])
-            elif digest := find_report_digest(folder, name):
-                digests.setdefault(name, set()).add(digest)
+            elif present := find_report_digests(folder, name):
+                digests.setdefault(name, set()).update(present)
     return digests
 
 
@@ -98,10 +98,10 @@ def list_pending(folder: Path) -> list[Path]:
     return [] if is_symlink(pending) else list_folder(pending, "*~.json")
 
 
-def find_report_digest(folder: Path, name: str) -> str | None:
-    """Like `find_digest`, but a file behind a linked subfolder does not count either."""
+def find_report_digests(folder: Path, name: str) -> set[str]:
+    """Like `find_digests`, but a file behind a linked subfolder does not count either."""
     path = folder / name
-    return None if path.parent != folder and is_symlink(path.parent) else find_digest(path)
+    return set() if path.parent != folder and is_symlink(path.parent) else find_digests(path)
 
 
 def is_report_name(name: str) -> bool:

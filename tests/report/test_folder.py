@@ -136,6 +136,18 @@ def test_own_files_get_no_copy_and_no_warning(history, capsys):
     assert capsys.readouterr().err == ""
 
 
+@pytest.mark.parametrize(("written", "found"), [("\n", "\r\n"), ("\r\n", "\n")])
+def test_other_line_endings_are_an_edit_only_of_a_binary_file(written, found):
+    names = ["index.html", "table.tex", "stale.csv", "edited.md", "figure.png"]
+    write(dict.fromkeys(names, f"a{written}b{written}"))
+    for name in names:
+        (PAPER / name).write_bytes(f"a{found}b{found}".encode())
+    (PAPER / "edited.md").write_bytes(f"a{found}{found}b{found}".encode())
+    write({name: "new" for name in names if name != "stale.csv"})
+    assert list_copies().keys() == {"edited.saved-1.md", "figure.saved-1.png"}
+    assert not (PAPER / "stale.csv").exists()
+
+
 def test_an_edit_counts_once_a_report_has_seen_a_list_without_hashes():
     write(FIRST)
     (PAPER / FILE_LIST).write_text(json.dumps({"files": [*FIRST]}))

@@ -43,6 +43,13 @@ def test_an_output_replaces_only_its_unchanged_versions(location, files, capsys)
     }
 
 
+def test_an_output_replaces_its_version_with_other_line_endings(location, files):
+    open_store(location).write_output("table.csv", b"first\n")
+    files["table.csv"] = b"first\r\n"
+    open_store(location).write_output("table.csv", b"second\n")
+    assert set(files) == {"table.csv", OUTPUT_LIST}
+
+
 def test_a_new_run_keeps_the_run_json_of_another_program(location, files):
     files["run.json"] = b'{"learning_rate": 0.1}'
     assert open_store(location).open(INFO) == ()
