@@ -11,10 +11,11 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-from bench._system.console import log_message, normalize_nfc
+from bench._system.console import escape_text, log_message, normalize_nfc
 from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
 from bench.store.bundles import read_bundled_digests
+from bench.store.file_locks import hold_lock
 from bench.store.files import TEMPORARY_PATTERN, encode_text, file_digest, make_writer_tag, remove_leftovers
 from bench.store.json_files import encode_json, write_json
 from bench.store.mounts import atomic_seekable_write
@@ -32,6 +33,35 @@ from bench.store.report_list import (
     read_list,
 )
 from generators.paths import is_dir, is_symlink
+
+LOCK_FILE = ".lock-report"
+
+
+@contextmanager
+def lock_report_folder(path: Path) -> Iterator[None]:
+    """Create a report's folder, and keep other reports out of it during the block if the file system has locks.
+
+    Two reports at once would take each other's files for the user's, and rename them.
+    """
+    with _explain_unwritable(path):
+        path.mkdir(parents=True, exist_ok=True)
+    with hold_lock(path / LOCK_FILE) as is_acquired:
+        if is_acquired:
+            yield
+            return
+    log_message(f"note: waiting for another report that is being written to {escape_text(str(path))}")
+    with hold_lock(path / LOCK_FILE, wait=True):
+        yield
+
+
+@contextmanager
+def _explain_unwritable(path: Path) -> Iterator[None]:
+    try:
+        yield
+    except OSError as cause:
+        raise StoreError(
+            f"{path}: cannot be written ({cause.strerror}). Make the results folder writable, or use --out."
+        ) from cause
 
 
 class ReportFolder:
@@ -53,7 +83,7 @@ class ReportFolder:
         self._digests: dict[str, set[str]] = {}  # of the files in `written`
         self._renames: dict[str, str] = {}
         self._subfolder_lock = threading.Lock()
-        try:
+        with _explain_unwritable(path):
             path.mkdir(parents=True, exist_ok=True)
             for folder in (path, *self._list_subfolders()):
                 remove_leftovers(folder, TEMPORARY_PATTERN)
@@ -62,10 +92,6 @@ class ReportFolder:
             listed = read_list(path / FILE_LIST)
             if listed is not None and listed.sha256 is None:  # Edits count from now on, even if this report fails.
                 write_json(path / FILE_LIST, {**read_file_list(path), **encode_digests(self._earlier)})
-        except OSError as cause:
-            raise StoreError(
-                f"{path}: cannot be written ({cause.strerror}). Make the results folder writable, or use --out."
-            ) from cause
 
     def __enter__(self) -> Self:
         return self

@@ -25,7 +25,7 @@ from bench.errors import ConfigError
 from bench.inputs.method_names import assign_method_names
 from bench.reporting.export import data_files
 from bench.reporting.export.csv_text import format_csv
-from bench.reporting.folder import ReportFolder
+from bench.reporting.folder import ReportFolder, lock_report_folder
 from bench.reporting.html.page import render_protocol_page
 from bench.reporting.progress import SILENT, ReportProgress
 from bench.reporting.tables import protocol as tables
@@ -91,7 +91,7 @@ def write_result_file_report(
     progress.show_summary(report)
     texts = _format_files(report, options.title)
     log_rejected_characters(texts)
-    with ReportFolder(Path(out)) as folder:
+    with lock_report_folder(Path(out)), ReportFolder(Path(out)) as folder:
         for name, text in texts.items():
             folder.write_text(name, text)
         folder.remove_stale_files({"has_imports": True})

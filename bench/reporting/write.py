@@ -41,7 +41,7 @@ from bench.reporting.figures.table_1_curves import DATA_FILE as CURVES_FILE
 from bench.reporting.figures.table_1_curves import draw_table_1_curves, write_curves_caption
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
 from bench.reporting.figures.time_curves import draw_time_curves
-from bench.reporting.folder import ReportFolder
+from bench.reporting.folder import ReportFolder, lock_report_folder
 from bench.reporting.html.evidence import write_evidence
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews, write_previews
@@ -88,43 +88,44 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
     filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
 
-    with ReportFolder(path) as folder:
-        # 2. Print the answer.
-        progress.show_summary(report)
-        if table_1_note and not report.has_table_1:
-            log_message(f"note: {table_1_note}")
-        for advice in advise_on_finishing(report.rows, report.results):
-            log_message(f"note: {escape_text(advice)}")
+    with lock_report_folder(path):  # The bundle copies the report's files, so it needs the lock too.
+        with ReportFolder(path) as folder:
+            # 2. Print the answer.
+            progress.show_summary(report)
+            if table_1_note and not report.has_table_1:
+                log_message(f"note: {table_1_note}")
+            for advice in advise_on_finishing(report.rows, report.results):
+                log_message(f"note: {escape_text(advice)}")
 
-        # 3. Write the tables, the figures and the previews.
-        progress.show_step("tables")
-        tables = build_data_tables(report, with_failures)
-        _write_tables(report, tables, options, folder)
-        with explain_missing_glyphs(row.title for row in report.rows):
-            progress.show_step("figures")
-            figures = draw_plots(report, tables, folder)
-            videos = _write_videos(report, filmstrip_videos, options, folder, progress)
-            progress.show_step("filmstrips and the page")
-            draw_sheets(arrange_for_figures(report), videos.previews, folder)
-            draw_filmstrip(arrange_for_figures(report), filmstrip_videos, videos.previews, folder)
+            # 3. Write the tables, the figures and the previews.
+            progress.show_step("tables")
+            tables = build_data_tables(report, with_failures)
+            _write_tables(report, tables, options, folder)
+            with explain_missing_glyphs(row.title for row in report.rows):
+                progress.show_step("figures")
+                figures = draw_plots(report, tables, folder)
+                videos = _write_videos(report, filmstrip_videos, options, folder, progress)
+                progress.show_step("filmstrips and the page")
+                draw_sheets(arrange_for_figures(report), videos.previews, folder)
+                draw_filmstrip(arrange_for_figures(report), filmstrip_videos, videos.previews, folder)
 
-        # 4. Write the page, which links to all of them.
-        for_page = arrange_for_display(report)
-        empty_curves = list_empty_curves(report, tables[TIME_WINDOWS_FILE])
-        progress.show_empty_curves(empty_curves)
-        paper_files = list_paper_files({*folder.written}.difference(empty_curves))
+            # 4. Write the page, which links to all of them.
+            for_page = arrange_for_display(report)
+            empty_curves = list_empty_curves(report, tables[TIME_WINDOWS_FILE])
+            progress.show_empty_curves(empty_curves)
+            paper_files = list_paper_files({*folder.written}.difference(empty_curves))
 
-        def render(video_links: Mapping[str, str]) -> str:
-            return render_page(
-                for_page, figures, videos.previews, videos.sample, video_links, paper_files, videos.review
-            )
+            def render(video_links: Mapping[str, str]) -> str:
+                return render_page(
+                    for_page, figures, videos.previews, videos.sample, video_links, paper_files, videos.review
+                )
 
-        folder.write_text("index.html", render(build_video_links(sources, path)))
-        folder.remove_stale_files(encode_options(options))
-    if options.bundle is not None:
-        with muted_messages():  # The first page has logged the same messages.
-            page = None if options.compact else render(video_links={})
-        bundle.write_bundle(sources, folder, page, options.bundle)
+            folder.write_text("index.html", render(build_video_links(sources, path)))
+            folder.remove_stale_files(encode_options(options))
+        if options.bundle is not None:
+            with muted_messages():  # The first page has logged the same messages.
+                page = None if options.compact else render(video_links={})
+            bundle.write_bundle(sources, folder, page, options.bundle)
     return path / "index.html"
 
 

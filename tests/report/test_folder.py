@@ -6,16 +6,19 @@ import os
 import random
 import shutil
 import zipfile
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from functools import partial
 from itertools import count
 from pathlib import Path
+from queue import Queue
 
 import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.errors import StoreError
 from bench.reporting import write_report
-from bench.reporting.folder import ReportFolder
+from bench.reporting.folder import ReportFolder, lock_report_folder
 from bench.reporting.result_files import write_result_file_report
 from bench.store.report_list import FILE_LIST, list_report_files
 from bench.store.store import Store
@@ -344,3 +347,32 @@ def test_no_sequence_of_reports_edits_and_failures_loses_what_the_user_wrote(sto
         assert users <= set(snapshot().values())
     assert list_copies()
     assert not list(Path().glob("target-*/*"))
+
+
+@pytest.mark.parametrize("route", ["result files", pytest.param("results folder", marks=pytest.mark.slow)])
+def test_a_report_waits_for_another_one_in_its_folder(route, request, monkeypatch):
+    if route == "result files":
+        folders = [str(write_long_files("eval/ours"))]
+        report = partial(write_result_file_report, "vbench-long-quality", folders, PAPER, ReportOptions())
+    else:
+        report = partial(write_report, request.getfixturevalue("store"), folder=PAPER)
+    messages = Queue()
+    monkeypatch.setattr("bench.reporting.folder.log_message", messages.put)
+    with ThreadPoolExecutor() as threads:
+        with lock_report_folder(PAPER):
+            second = threads.submit(report)
+            second.add_done_callback(lambda _: messages.put("finished"))
+            assert "waiting for another report" in messages.get(timeout=600)
+            write(FIRST)
+        second.result()
+    assert snapshot().keys() - {"videos"} == {*list_report_files(PAPER), FILE_LIST}
+
+
+def test_reports_without_locks_do_not_wait(monkeypatch):
+    def refuse(*args, **options):
+        raise OSError(errno.ENOLCK, "No locks available")
+
+    monkeypatch.setattr("bench.store.file_locks.acquire_lock", refuse)
+    with lock_report_folder(PAPER), lock_report_folder(PAPER):
+        write(THIRD)
+    assert snapshot().keys() == {*THIRD, FILE_LIST}
