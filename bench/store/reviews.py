@@ -22,6 +22,7 @@ from msgspec import Meta
 
 from bench._system.console import escape_text, to_one_line
 from bench.errors import ConfigError, StoreError
+from bench.store.answer_backups import back_up_before_removal
 from bench.store.file_locks import hold_lock
 from bench.store.files import list_visible, make_folders, path_exists, read_bytes, write_text
 from bench.store.json_files import check_format
@@ -232,14 +233,25 @@ def save_review(review: Review, folder: Path) -> None:
 
 
 def remove_review(review: Review, folder: Path) -> set[str]:
-    """Remove the answers of an export from a results folder, and return their videos. Later revisions stay."""
-    path = folder / review.file_name
-    if not path_exists(path):
-        return set()
+    """Remove the answers of an export from a results folder, and return their videos. Later revisions stay.
+
+    This includes an export that the user has put into `REVIEW_FOLDER`. Every file is backed up before it changes.
+    """
+    removed = set()
+    for path in list_visible(folder / REVIEW_FOLDER, "*.json"):
+        if _read_stored_review(path).file_name == review.file_name:
+            removed |= _remove_answers(review, path)
+    return removed
+
+
+def _remove_answers(review: Review, path: Path) -> set[str]:
     times = {answer.video: answer.time for answer in review.answers}
     with hold_lock(path.with_name(f".lock-{path.stem}"), wait=True):
         stored = _read_stored_review(path)
         removed = {a.video for a in stored.answers if a.video in times and a.time <= times[a.video]}
+        if not removed:
+            return removed
+        back_up_before_removal(path)
         remaining = stored.select({answer.video for answer in stored.answers} - removed)
         if remaining.answers:
             write_text(path, remaining.to_json())

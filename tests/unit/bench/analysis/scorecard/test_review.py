@@ -168,6 +168,18 @@ def test_the_latest_answer_counts_once_in_any_order_of_imports(study):
     assert study.report().review is None
 
 
+@pytest.mark.parametrize("name", ["", "returned.json"], ids=["stored copy", "the user's file"])
+def test_a_removed_review_no_longer_counts_but_is_kept(study, name):
+    review = study.add({"alpha-p0": 2.0, "beta-p0": None})
+    (folder,) = study.sources.folders
+    path = folder / review.file_name
+    path = path.rename(path.with_name(name or path.name))
+    content = path.read_bytes()
+    withdraw_review(review, study.sources)
+    assert study.report().review is None
+    assert (path.parent / "replaced" / path.name).read_bytes() == content
+
+
 @pytest.mark.parametrize("minute", [1, 9])
 def test_different_answers_under_one_name_get_a_warning(study, capsys, minute):
     for _ in range(2):
