@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 import pandas as pd
 
-from bench._system.console import abbreviate, escape_text, log_message, muted_messages
+from bench._system.console import abbreviate, escape_text, join_words, log_message, muted_messages
 from bench._system.portability import make_relative
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.fidelity import fidelity_table
@@ -22,6 +22,7 @@ from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.records.selection import list_original_titles
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
+from bench.analysis.records.training_runs import MAX_NAMED_RUNS
 from bench.analysis.scores import build_tidy_scores
 from bench.analysis.sentences.unfinished import advise_on_finishing
 from bench.config.shared_titles import NameLookup
@@ -182,6 +183,13 @@ def _write_tables(
     report: Report, tables: Mapping[str, pd.DataFrame], options: ReportOptions, folder: ReportFolder
 ) -> None:
     """Write the CSV, text, Markdown, LaTeX and Parquet files, and the exports that the options request."""
+    for runs in report.training_curves:
+        if len(runs) > 1:
+            names = escape_text(join_words(runs, most=MAX_NAMED_RUNS))
+            log_message(
+                f"note: {names} form one curve, because their steps follow each other. In training.csv, the column "
+                "`folder` has each row's own results folder."
+            )
     texts = {name: format_csv(table) for name, table in tables.items()}
     texts |= build_text_files(report)
     if report.table_1 is not None and not tables[CURVES_FILE].empty:

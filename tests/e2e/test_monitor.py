@@ -82,12 +82,12 @@ def log_noise(folder: str, noise_by_step: dict[int, float]) -> list[tuple[int, f
     return points
 
 
-def read_curves(*folders: str, **options: str) -> dict[str, list[tuple[int, float]]]:
+def read_curves(*folders: str, column: str = "run", **options: str) -> dict[str, list[tuple[int, float]]]:
     """Return the points of each run in `training.csv`. A single run has no name."""
     report(*folders, out="page", **options)
     curves: dict[str, list[tuple[int, float]]] = {}
     for row in csv.DictReader(Path("page/training.csv").read_text("utf-8").splitlines()):
-        curves.setdefault(row.get("run", ""), []).append((int(row["step"]), float(row["mean"])))
+        curves.setdefault(row.get(column, ""), []).append((int(row["step"]), float(row["mean"])))
     return curves
 
 
@@ -120,6 +120,17 @@ def test_a_resumed_training_run_is_one_curve_with_the_names_of_its_folders() -> 
     assert "start + resumed" in Path("page/training.svg").read_text("utf-8")
     assert read_curves("both.zip") == {"start + resumed": start + resumed}
     assert read_curves("both.zip", methods="step 100,step 200") == {"": start}
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("in_process", "workdir", "blank_figures")
+def test_the_rows_of_a_joined_curve_name_their_own_folders(capsys: pytest.CaptureFixture[str]) -> None:
+    runs = {"start": log_noise("start", {100: 50, 200: 40}), "resumed": log_noise("resumed", {1000: 10})}
+    assert read_curves("start", column="folder") == {"start": runs["start"]}
+    assert "one curve" not in capsys.readouterr().err
+    assert read_curves(*runs, column="folder") == runs
+    assert "start and resumed form one curve" in capsys.readouterr().err
+    assert Path("page/training.csv").read_text("utf-8").splitlines()[0].endswith(",run,folder")
 
 
 @pytest.mark.usefixtures("in_process")

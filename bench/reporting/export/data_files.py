@@ -19,7 +19,7 @@ from bench.analysis.metric_names import MAWE, MAWE_APPENDIX
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.formula_scores import find_formula
-from bench.analysis.records.training_runs import name_curve
+from bench.analysis.records.training_runs import list_training_runs, name_curve
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.survival import SurvivalStep
@@ -196,14 +196,20 @@ def tabulate_comparisons(report: Report) -> pd.DataFrame:
 
 
 def tabulate_training(report: Report) -> pd.DataFrame:
-    """Return `training.csv`: each metric's mean at each training step. With several runs, `run` names the curve."""
+    """Return `training.csv`: each metric's mean at each training step.
+
+    With several runs, `run` names the curve. `folder` names the run that has the row's checkpoint.
+    """
     curves = report.training_curves
+    checkpoints = list_training_runs(report.info)
     lines = []
     for column in report.data_columns:
         for runs, rows in curves.items():
             for step, row in rows.items():
                 summary = dataclasses.asdict(row.scores[column.name])
-                lines.append({"metric": column.name, "step": step, **summary, "run": name_curve(runs)})
+                folder = next(run for run in runs if row.method in checkpoints[run])
+                names = {"run": name_curve(runs), "folder": folder}
+                lines.append({"metric": column.name, "step": step, **summary, **names})
     table = pd.DataFrame(lines, dtype=object)
     num_runs = sum(len(runs) for runs in curves)
     return table if num_runs > 1 else table.drop(columns="run", errors="ignore")
