@@ -6,7 +6,7 @@ renamed (`bench.store.own_files`). Every file is written atomically, and no link
 
 import threading
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from types import TracebackType
 from typing import Self
@@ -45,12 +45,14 @@ def lock_report_folder(path: Path) -> Iterator[None]:
     """
     with _explain_unwritable(path):
         path.mkdir(parents=True, exist_ok=True)
-    with hold_lock(path / LOCK_FILE) as is_acquired:
-        if is_acquired:
-            yield
-            return
-    log_message(f"note: waiting for another report that is being written to {escape_text(str(path))}")
-    with hold_lock(path / LOCK_FILE, wait=True):
+    with ExitStack() as stack:
+        try:
+            if not stack.enter_context(hold_lock(path / LOCK_FILE)):
+                log_message(f"note: waiting for another report that is being written to {escape_text(str(path))}")
+                stack.enter_context(hold_lock(path / LOCK_FILE, wait=True))
+        except StoreError as error:
+            error.args = (f"{error}, or choose another folder with --out",)
+            raise
         yield
 
 

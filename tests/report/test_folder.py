@@ -368,6 +368,15 @@ def test_a_report_waits_for_another_one_in_its_folder(route, request, monkeypatc
     assert snapshot().keys() - {"videos"} == {*list_report_files(PAPER), FILE_LIST}
 
 
+def test_a_folder_that_cannot_take_the_lock_gets_the_advice_to_use_another(monkeypatch):
+    def refuse(lock, **options):
+        raise PermissionError(errno.EACCES, "Permission denied", lock.lock_file)
+
+    monkeypatch.setattr("bench.store.file_locks.acquire_lock", refuse)
+    with pytest.raises(StoreError, match=r"paper: cannot be written.*--out"), lock_report_folder(PAPER):
+        pass
+
+
 def test_reports_without_locks_do_not_wait(monkeypatch):
     def refuse(*args, **options):
         raise OSError(errno.ENOLCK, "No locks available")
