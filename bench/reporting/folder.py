@@ -19,7 +19,7 @@ from bench.store.file_locks import hold_lock
 from bench.store.files import TEMPORARY_PATTERN, encode_text, file_digest, make_writer_tag, remove_leftovers
 from bench.store.json_files import encode_json, write_json
 from bench.store.mounts import atomic_seekable_write
-from bench.store.own_files import is_taken, set_aside, warn_of_renames
+from bench.store.own_files import TEXT_EXTENSIONS, hash_text, is_taken, set_aside, warn_of_renames
 from bench.store.report_list import (
     FILE_LIST,
     PENDING_FOLDER,
@@ -120,13 +120,15 @@ class ReportFolder:
             self._make_subfolder(path.parent.name)
         with atomic_seekable_write(path) as temporary:
             yield temporary
-            digest = file_digest(temporary)
-            self._announce(name, {digest})
+            digests = {file_digest(temporary)}
+            if path.suffix in TEXT_EXTENSIONS:  # A prompt may bring other line endings, and git unifies them.
+                digests.add(hash_text(temporary, b"\n"))
+            self._announce(name, digests)
             present = find_report_digests(self.path, name)
-            if is_taken(path) and digest not in present and not self._is_known(self.path, name, present):
+            if is_taken(path) and present.isdisjoint(digests) and not self._is_known(self.path, name, present):
                 self._set_aside(name)
-        self._known[self.path].add((_fold_case(name), digest))
-        self._add(name, {digest})
+        self._known[self.path].update((_fold_case(name), digest) for digest in digests)
+        self._add(name, digests)
 
     def write_text(self, name: str, text: str) -> None:
         """Write a UTF-8 text file."""

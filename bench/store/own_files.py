@@ -61,9 +61,12 @@ def find_digests(path: Path) -> set[str]:
         return set()
     if path.suffix not in TEXT_EXTENSIONS:
         return {digest}
-    with_lf = read_bytes(path).replace(b"\r\n", b"\n")
-    with_crlf = with_lf.replace(b"\n", b"\r\n")
-    return {digest, hashlib.sha256(with_lf).hexdigest(), hashlib.sha256(with_crlf).hexdigest()}
+    return {digest, hash_text(path, b"\n"), hash_text(path, b"\r\n")}
+
+
+def hash_text(path: Path, line_ending: bytes) -> str:
+    """Return the SHA-256 that a text file would have if all its lines had this ending."""
+    return hashlib.sha256(read_bytes(path).replace(b"\r\n", b"\n").replace(b"\n", line_ending)).hexdigest()
 
 
 def set_aside(path: Path) -> Path:

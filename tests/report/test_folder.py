@@ -151,6 +151,13 @@ def test_other_line_endings_are_an_edit_only_of_a_binary_file(written, found):
     assert not (PAPER / "stale.csv").exists()
 
 
+def test_a_file_with_mixed_line_endings_stays_the_report_s_after_git_has_unified_them():
+    write({"index.html": "a\r\nb\n"})
+    (PAPER / "index.html").write_bytes(b"a\r\nb\r\n")
+    write(THIRD)
+    assert list_copies() == {}
+
+
 def test_an_edit_counts_once_a_report_has_seen_a_list_without_hashes():
     write(FIRST)
     (PAPER / FILE_LIST).write_text(json.dumps({"files": [*FIRST]}))
