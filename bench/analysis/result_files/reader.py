@@ -200,7 +200,7 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
     means, videos, parts, sums, suites = {}, {}, {}, {}, {}
     clip_counts: dict[str, int] = {}
     not_evaluated = []
-    lists = {name: _read_lists(entry) for name, entry in content.items()}
+    lists = {name: _read_lists(name, entry) for name, entry in content.items()}
     evaluated = {name: entry for name, entry in content.items() if not _is_not_evaluated(entry, lists[name])}
     stated = {name: _read_mean(file, name, entry) for name, entry in evaluated.items()}
     is_long = any(_has_long_format(entry, lists[name][-1]) for name, entry in evaluated.items())
@@ -212,7 +212,7 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
             continue
         first, last = lists[name]
         # The clips are preferred, because VBench-Long's last list cuts the name of a video at its first underscore.
-        items = first if any(item.path != item.video for item in first) else last
+        items = first if _has_clips(first) else last
         values = _average_by_video(items)
         if name in VBENCH_2_DIMENSIONS:
             values = {path: value for path, value in values.items() if value != NOT_EVALUATED}
@@ -239,12 +239,21 @@ def _read_mean(file: str, name: str, entry: object) -> float:
     return float(mean)
 
 
-def _read_lists(entry: object) -> tuple[list[_Item], list[_Item]]:
-    """Return the first and the last list of a dimension, which is [mean, videos] or [mean, clips, videos]."""
+def _read_lists(name: str, entry: object) -> tuple[list[_Item], list[_Item]]:
+    """Return the first and the last list of a dimension, which is [mean, videos] or [mean, clips, videos].
+
+    After a list of clips, only a consistency has further details. Otherwise the first list stands in for the last.
+    """
     if not isinstance(entry, list) or len(entry) < 2:
         return [], []
     first = _read_items(entry[1])
-    return first, _read_items(entry[-1]) if len(entry) > 2 else first
+    if len(entry) == 2 or (_has_clips(first) and normalize_dimension(name) not in CONSISTENCIES):
+        return first, first
+    return first, _read_items(entry[-1])
+
+
+def _has_clips(items: Sequence[_Item]) -> bool:
+    return any(item.path != item.video for item in items)
 
 
 def _read_items(results: object) -> list[_Item]:
