@@ -64,10 +64,11 @@ def test_renamed_files_are_read_if_no_folder_has_the_usual_name(run_command, arg
     for model, gain in GAINS.items():
         write_renamed_files(f"eval/{model}", gain)
     Path("eval/base/cut.json").write_text('{"color": [0.5, [')
+    Path("eval/base/no mean.json").write_text('{"color": [null, [{"video_path": "a.mp4", "video_results": 1}]]}')
     output = run_command(f"{COMMAND} {arguments}")
     assert read_imaging() == IMAGING
     assert f"VBench's format are read: {Path('eval/base/results_0_vbench.json')}" in output.err
-    assert re.findall("skipped (.*?),", output.err) == [str(Path("eval/base/cut.json"))]
+    assert re.findall("skipped eval.base.(.*?),", output.err) == ["cut.json", "no mean.json"]
     assert "warning" not in output.err
 
 

@@ -59,7 +59,9 @@ def expand_imports(arguments: Sequence[str]) -> list[tuple[str, Path]]:
         if not files and not path.is_dir() and not glob.has_magic(str(path)):
             files = [path]  # Reading it gives the system's reason.
         if not files:
-            problem = f"this folder has no {RESULT_FILES}" if path.is_dir() else "this pattern matches no result file"
+            problem = "this pattern matches no result file"
+            if path.is_dir():
+                problem = f"this folder has no {RESULT_FILES}, and no other file with VBench's format"
             raise ConfigError(f"--import {path}: {problem}. Pass the folder that VBench wrote to, or a result file")
         expanded += [(model, file) for file in files]
     log_renamed_files(renamed)
@@ -96,14 +98,20 @@ def log_renamed_files(files: Sequence[Path]) -> None:
 
 
 def _has_vbench_format(file: Path) -> bool:
-    """Return whether a file lists videos as VBench does. An unreadable one gets a note, since it may have results."""
+    """Return whether a file lists videos as VBench does. One that may be damaged gets a note."""
     try:
         results = load_results(file)
     except ConfigError as error:
-        if error.__cause__ is not None:
-            log_message(to_one_line(f"note: skipped {file}, which cannot be read as JSON ({error.__cause__})"))
+        is_unreadable = error.__cause__ is not None
+        if is_unreadable or _mentions_video_results(file):
+            log_message(to_one_line(f"note: skipped {file}, because importing it fails: {error}"))
         return False
     return bool(results.paths) or results.is_empty
+
+
+def _mentions_video_results(file: Path) -> bool:
+    with file.open("rb") as stream:
+        return b'"video_results"' in stream.read(2**16)
 
 
 def _sort_by_name(files: Iterable[Path]) -> list[Path]:
