@@ -1,6 +1,7 @@
 """A report replaces or deletes only what a report wrote, and nobody has changed since."""
 
 import errno
+import hashlib
 import json
 import os
 import random
@@ -142,7 +143,9 @@ def test_own_files_get_no_copy_and_no_warning(history, capsys):
 @pytest.mark.parametrize(("written", "found"), [("\n", "\r\n"), ("\r\n", "\n")])
 def test_other_line_endings_are_an_edit_only_of_a_binary_file(written, found):
     names = ["index.html", "table.tex", "stale.csv", "edited.md", "figure.png"]
-    write(dict.fromkeys(names, f"a{written}b{written}"))
+    PAPER.mkdir()
+    digest = hashlib.sha256(f"a{written}b{written}".encode()).hexdigest()  # Release 0.23.0 listed only this hash.
+    (PAPER / FILE_LIST).write_text(json.dumps({"files": names, "sha256": {name: [digest] for name in names}}))
     for name in names:
         (PAPER / name).write_bytes(f"a{found}b{found}".encode())
     (PAPER / "edited.md").write_bytes(f"a{found}{found}b{found}".encode())
