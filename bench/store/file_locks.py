@@ -33,10 +33,17 @@ def hold_lock(path: Path, *, wait: bool = False) -> Iterator[bool]:
         yield acquired
     finally:
         if acquired:
-            with suppress(OSError):  # Unlink before releasing: a lock on a deleted file cannot be acquired.
-                delete_locked_file(path)
-            with suppress(OSError):  # A plugin may have closed the file, which releases the lock.
-                lock.release()
+            _release(lock, path)
+
+
+def _release(lock: BaseFileLock, path: Path) -> None:
+    """Delete a lock's file and release it. The release survives an interrupt, since the process may need it again."""
+    try:
+        with suppress(OSError):  # Unlink before releasing: a lock on a deleted file cannot be acquired.
+            delete_locked_file(path)
+    finally:
+        with suppress(OSError):  # A plugin may have closed the file, which releases the lock.
+            lock.release()
 
 
 @retry_transient
