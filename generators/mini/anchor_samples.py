@@ -10,7 +10,7 @@ For complete captions, training preserves the first stage's predictions (`denois
 
 The second stage starts with APM's warm-up (`apm_warm_up`), and APM then learns 500 times as fast as the other layers.
 It takes 15 minutes on one core. The ablations add `--short-term` or `--no-long-term` to the first stage.
-The third stage (`seam_samples`) gives the bundled weights.
+Two more stages (`seam_samples`) give the bundled weights.
 
 Example:
     $ python -m generators.streaming_t2v.train @generators/mini/streaming_t2v.args --out results/first-stage

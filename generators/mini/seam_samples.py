@@ -1,15 +1,20 @@
-r"""Training samples for the third stage of the toy StreamingT2V, which teaches it to continue a motion across a seam.
+r"""Training samples for the last two stages of the toy StreamingT2V, which teach it to continue a motion across a seam.
 
 A window must repeat its conditioning frames in their order, or its first new frame does not follow the last one. CAM's
-attention has no positional encoding, so its encoder half has to provide that order. This stage trains that encoder
-half, on many more windows than the second stage has (`anchor_samples`). Most of them have an unchanged past. The others
-keep APM in use, and keep the precedence of the caption.
+attention has no positional encoding, so its encoder half has to provide that order. Both stages train that encoder
+half, on many more windows than the second stage has (`anchor_samples`).
+
+In the third stage, a fifth of the samples have a hidden or recolored object in their past. They keep APM in use, and
+keep the precedence of the caption. They also teach CAM to distrust its frames, which makes the seams more visible. The
+short fourth stage therefore omits them.
 
 The ablations get the same samples and steps, each from its own second stage.
 
 Example:
     $ python -m generators.streaming_t2v.train @generators/mini/streaming_t2v_seams.args --init results/second-stage \
-        --out results/third-stage --export generators/mini/weights/streaming_t2v
+        --out results/third-stage
+    $ python -m generators.streaming_t2v.train @generators/mini/streaming_t2v_final.args --init results/third-stage \
+        --out results/fourth-stage --export generators/mini/weights/streaming_t2v
 """
 
 from __future__ import annotations
@@ -24,9 +29,14 @@ NUM_WINDOWS: dict[Past, int] = {"same": 2400, "hidden": 280, "recolored": 360}
 """Number of training windows of each kind."""
 
 PAST_RATES: dict[Past, float] = {"same": 0.8, "hidden": 0.1, "recolored": 0.1}
-"""Fraction of the samples of each kind."""
+"""Fraction of the samples of each kind in the third stage."""
 
 
 def load_seam_sampler(config: NetworkConfig, cache: Path = CACHE_DIR) -> AnchorSampler:
-    """Return the source of training samples. The windows are computed first (in minutes) if `cache` lacks them."""
+    """Return the third stage's source of samples. The windows are computed first (in minutes) if `cache` lacks them."""
     return build_sampler(config, cache, NUM_WINDOWS, PAST_RATES)
+
+
+def load_final_sampler(config: NetworkConfig, cache: Path = CACHE_DIR) -> AnchorSampler:
+    """Return the fourth stage's source of samples, which has only the windows with an unchanged past."""
+    return build_sampler(config, cache, {"same": NUM_WINDOWS["same"]}, {"same": 1.0})

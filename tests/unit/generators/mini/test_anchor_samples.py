@@ -61,14 +61,15 @@ def test_short_caption_always_comes_with_the_true_anchor(sampler):
 
 
 @pytest.mark.slow
-def test_third_stage_trains_the_encoder_half_on_mostly_unchanged_pasts(tmp_path, monkeypatch, second_stage):
+@pytest.mark.parametrize(("stage", "unchanged_rate"), [("seams", 0.8), ("final", 1.0)])
+def test_later_stages_train_the_encoder_half(stage, unchanged_rate, tmp_path, monkeypatch, second_stage):
     monkeypatch.setattr(seam_samples, "NUM_WINDOWS", dict.fromkeys(seam_samples.NUM_WINDOWS, 1))
-    arguments = [f"@{MINI / 'streaming_t2v_seams.args'}", *second_stage[1:], "--steps", "1", "--batch", "1"]
+    arguments = [f"@{MINI}/streaming_t2v_{stage}.args", *second_stage[1:], "--steps", "1", "--batch", "1"]
     load_sampler = train.load_function(train.build_parser().parse_args(arguments).samples, "--samples")
     sampler = load_sampler(loading.read_config(MINI / "streaming_t2v.json"), tmp_path / "cache")
     rng = np.random.default_rng(0)
     unchanged = [sampler.sample(rng).latents is sampler.windows["same"][0].latents for _ in range(400)]
-    assert np.mean(unchanged) == pytest.approx(0.8, abs=0.06)
+    assert np.mean(unchanged) == pytest.approx(unchanged_rate, abs=0.06)
 
     monkeypatch.setattr(train, "load_samples", lambda *arguments: sampler)
     train.main(arguments)
