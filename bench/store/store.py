@@ -597,7 +597,7 @@ def find_run_to_report(results: Path) -> Path:
     If no folder has one, return the most recently used.
     """
     runs = _list_runs(results)
-    chosen = next(filter(_may_have_video, runs), runs[0])
+    chosen = next((run for run in runs if _may_have_video(run, is_latest=run == runs[0])), runs[0])
     if newer := [str(run) for run in runs[: runs.index(chosen)]]:
         verb = pluralize(len(newer), "has", "have")
         log_message(
@@ -614,13 +614,18 @@ def _list_runs(results: Path) -> list[Path]:
     return sorted(runs, key=_last_used, reverse=True)
 
 
-def _may_have_video(run: Path) -> bool:
-    """Return whether a folder has a finished video of any command, or a corrupt record that the report must name."""
+def _may_have_video(run: Path, *, is_latest: bool) -> bool:
+    """Return whether a folder has a finished video of any command, or an unreadable record that the report must name.
+
+    An older folder that this release cannot open must not stop the report on the latest one.
+    """
     paths = (path for folder in list_visible(run / "cells") for path in list_visible(folder, "*.json"))
     try:
         return any(read_record(path, series=False).status == "ok" for path in paths)
     except CorruptFileError:
         return True
+    except StoreError:
+        return is_latest
 
 
 def _last_used(run: Path) -> tuple[datetime, float]:

@@ -244,6 +244,15 @@ def test_a_report_passes_over_runs_without_a_finished_video(tmp_path: Path, caps
     assert find_run_to_report(tmp_path) == tmp_path / "new"
 
 
+def test_an_older_run_of_a_later_format_does_not_stop_the_report(tmp_path: Path) -> None:
+    for age, name in enumerate(("new", "old")):
+        Store(tmp_path / name).open(info("still/k1"))
+        Store(tmp_path / name).save(dataclasses.replace(RECORD, status="skipped"))
+        os.utime(tmp_path / name / "run.json", (1000 - age, 1000 - age))
+    Store(tmp_path / "old").record_path(RECORD).write_text('{"format": 99}')
+    assert find_run_to_report(tmp_path) == tmp_path / "new"
+
+
 def given(store: Store, path: str) -> tuple[Cell, Grid]:
     """A recorded external video of the model "mine", as seen by a command that finds the video at `path`."""
     cell = Cell("g1", "mine", PROMPT, 0, "", external=ExternalVideo(path, "hash"))
