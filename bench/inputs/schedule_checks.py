@@ -10,6 +10,7 @@ Example:
 
 import re
 from collections.abc import Sequence
+from itertools import pairwise
 
 from bench._system.console import count_noun, escape_text, log_message
 from bench.inputs.prompt_schedules import SCHEDULE_ADVICE, Generator, Schedule, TimedText
@@ -39,9 +40,6 @@ _SCHEDULE_MARKUP = re.compile(
 _MARKUP_CHARACTERS = re.compile(r"[\d|>→\[]|;;|BREAK")
 """Any such sign contains one of these, which are much faster to find."""
 
-_LOOP_NUMBER = re.compile(r"(?:\A|\|)\s*\d{1,3}\s*\|")
-"""A number before a bar, as in Open-Sora's `|0|rain|2|sun`. Only the model knows at which frame a loop begins."""
-
 MAX_SEARCHED_LENGTH = 10_000
 
 
@@ -55,9 +53,18 @@ def split_at_bars(schedules: Sequence[Schedule], every: str) -> list[Schedule]:
     split = []
     for schedule in schedules:
         texts = [text.strip() for segment in schedule for text in segment.text.split("|") if text.strip()]
-        is_joined = len(texts) > 1 and not any(_LOOP_NUMBER.search(segment.text) for segment in schedule)
+        is_joined = len(texts) > 1 and not any(_has_loop_numbers(segment.text) for segment in schedule)
         split.append(tuple(TimedText("", text) for text in texts) if is_joined else schedule)
     return split
+
+
+def _has_loop_numbers(text: str) -> bool:
+    """Return whether numbers and prompts alternate between bars, as in Open-Sora's `|0|rain|2|sun`.
+
+    Only the model knows at which frame a loop begins. Consecutive numbers, as in a countdown, are prompts.
+    """
+    is_number = [re.fullmatch(r"\s*\d{1,3}\s*", field) is not None for field in text.split("|")]
+    return any(is_number[:-1]) and not any(first and second for first, second in pairwise(is_number))
 
 
 def check_schedules(schedules: Sequence[Schedule], every: str) -> None:
@@ -67,7 +74,7 @@ def check_schedules(schedules: Sequence[Schedule], every: str) -> None:
         log_message(message)
 
     texts = dict.fromkeys(segment.text for segment in segments)
-    numbered = [text for text in texts if _LOOP_NUMBER.search(text)]
+    numbered = [text for text in texts if _has_loop_numbers(text)]
     if numbered:
         log_message(
             f"warning: {count_noun(len(numbered), 'prompt has', 'prompts have')} numbers between bars, such as "
@@ -75,7 +82,7 @@ def check_schedules(schedules: Sequence[Schedule], every: str) -> None:
             f"prompt, even with --switch-every. {SCHEDULE_ADVICE}"
         )
 
-    markup_by_text = {text: find_schedule_markup(text) for text in texts if not _LOOP_NUMBER.search(text)}
+    markup_by_text = {text: find_schedule_markup(text) for text in texts if not _has_loop_numbers(text)}
     suspects = [(text, markup) for text, markup in markup_by_text.items() if markup]
     if suspects:
         text, markup = suspects[0]

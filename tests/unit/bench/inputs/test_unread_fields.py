@@ -189,6 +189,11 @@ def test_loop_numbers_do_not_become_prompts(capsys, line, every):
     assert "loop numbers" in warning
 
 
+def test_a_countdown_is_split_at_its_bars(capsys):
+    assert load("p.txt", "ready | 2 | 1 | go\n", "5s") == [[(0, "ready"), (40, "2"), (80, "1"), (120, "go")]]
+    assert not list_warnings(capsys)
+
+
 def test_bars_without_switch_every_point_to_it(capsys):
     assert load("p.txt", "rain | sun\nsnow\n") == [[(0, "rain | sun")], [(0, "snow")]]
     assert list_warnings(capsys)[0].endswith("pass --switch-every")
