@@ -29,7 +29,7 @@ from bench._compat.corrected_settings import (
     SAME_FRAMES,
     revert_corrections,
 )
-from bench._compat.retrained_weights import before_retraining
+from bench._compat.retrained_weights import RETRAININGS, before_retraining
 from bench._system.console import count_noun, escape_text, join_words
 from bench._system.portability import join_arguments
 from bench.config.catalog import CLASS_KEY, Catalog
@@ -144,8 +144,9 @@ def _list_earlier_names(grid: Grid, catalog: Catalog) -> Iterator[str]:
     start = _without_lora_corrections(start)
     yield run_name(grid, methods, start)
 
-    methods, start = before_retraining(methods), before_retraining(start)
-    yield run_name(grid, methods, start)
+    for retraining in RETRAININGS:
+        methods, start = before_retraining(methods, retraining), before_retraining(start, retraining)
+        yield run_name(grid, methods, start)
 
     for corrections in ALL_CORRECTIONS:
         methods = {name: revert_corrections(name, settings, [corrections]) for name, settings in methods.items()}
@@ -206,18 +207,20 @@ def _keep_videos_of_earlier_weights(grid: Grid, catalog: Catalog, store: Store) 
     if not missing:
         return grid, []
     _, start = resolve_start_settings(catalog, grid.profile)
-    earlier_start = before_retraining(start)
     generators = {
-        name: before_retraining(identify_generator(catalog.methods[name], grid.methods[name]))
+        name: identify_generator(catalog.methods[name], grid.methods[name])
         for name in {cell.method for cell in missing}
     }
-    kept = {}
-    for cell in missing:
-        key, _ = video_keys(grid.profile, earlier_start, cell.method, generators[cell.method], cell.prompt, cell.seed)
-        earlier = replace(cell, key=key)
-        record = store.find_valid(earlier) if key != cell.key else None
-        if record is not None and record.status == "ok":
-            kept[cell.key] = earlier
+    kept: dict[str, Cell] = {}  # By the current key. A video of newer weights takes precedence.
+    for retraining in RETRAININGS:
+        start = before_retraining(start, retraining)
+        generators = before_retraining(generators, retraining)
+        for cell in missing:
+            key, _ = video_keys(grid.profile, start, cell.method, generators[cell.method], cell.prompt, cell.seed)
+            earlier = replace(cell, key=key)
+            record = store.find_valid(earlier) if key != cell.key else None
+            if record is not None and record.status == "ok":
+                kept.setdefault(cell.key, earlier)
     if not kept:
         return grid, []
     methods = list(dict.fromkeys(cell.method for cell in kept.values()))

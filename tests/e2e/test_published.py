@@ -100,11 +100,12 @@ def test_the_manual_ranks_the_frozen_video_correctly(data):
     models = [row.method for row in data.rows if row.published]
     means = pd.DataFrame({row.method: {name: row.scores[name].mean for name in TABLE_1} for row in data.rows}).T
     losses = means.assign(clip=-means["clip"])
-    assert (losses.loc["still"] < losses.loc[models].min()).all()
+    lead = losses.loc[models].min() - losses.loc["still"]
+    assert np.sign(lead).to_dict() == {"mawe": 1, "scuts": 0, "clip": 1}  # StreamingT2V has no cuts either.
     appendix = {}
     for method in (*models, "still"):
         appendix[method] = np.mean([video.scores["mawe"].parts["paper"] for video in data.results.finished(method)])
-    assert pd.Series(appendix).rank()["still"] == 3
+    assert pd.Series(appendix).rank()["still"] == 2
 
 
 def test_a_video_without_a_failure_shows_fewer_than_three_jumps_that_count(sources, data):

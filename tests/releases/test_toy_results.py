@@ -1,4 +1,4 @@
-"""Toy videos and studies that release 0.8.0 stored stay in use, although the toy weights have been retrained."""
+"""Toy videos and studies that earlier releases stored stay in use, although the toy weights have been retrained."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from tests.support.releases import write_run
 pytestmark = pytest.mark.usefixtures("workdir")
 
 
-# The default folders and the keys that release 0.8.0 planned for the first prompt.
+# The default folders and the keys that the last release before each retraining planned for the first prompt.
 PLANS = {
-    ("mini", "streaming_t2v,ablations,streaming_t2v_refined", "results/mini-4c739a63"): {
+    ("0.8.0", "mini", "streaming_t2v,ablations,streaming_t2v_refined", "results/mini-4c739a63"): {
         "streaming_t2v": "37a4d0271244b416",
         "streaming_t2v_concat": "a6051fa2cfba95da",
         "streaming_t2v_no_apm": "8f6b83c18bdbe2ec",
@@ -29,21 +29,32 @@ PLANS = {
         "streaming_t2v_sparse": "a847c903b3b3972f",
         "streaming_t2v_refined": "9ab035ff242066ea",
     },
-    ("mini-refined", "still,naive,streaming_t2v_refined", "results/mini-refined-6419e99d"): {
+    ("0.8.0", "mini-refined", "still,naive,streaming_t2v_refined", "results/mini-refined-6419e99d"): {
         "still": "7140a95e8f90560d",
         "naive": "ccdbbb152aeaf26c",
         "streaming_t2v_refined": "2f038b47460a714b",
     },
+    ("0.23.0", "mini", "streaming_t2v,ablations,streaming_t2v_refined", "results/mini-9482e239"): {
+        "streaming_t2v": "6d2559174abe323a",
+        "streaming_t2v_concat": "64e83b0eac9dcddf",
+        "streaming_t2v_no_apm": "ca13c1e744704f42",
+        "streaming_t2v_no_cam": "24cf1cf3f441dd27",
+        "streaming_t2v_sparse": "068792252466436c",
+        "streaming_t2v_refined": "949588ec1473f29b",
+    },
+    ("0.23.0", "mini-refined", "still,naive,streaming_t2v_refined", "results/mini-refined-88da510e"): {
+        "streaming_t2v_refined": "e6647192dc5eed64",  # The other two have kept their keys.
+    },
 }
 
 
-@pytest.mark.parametrize(("profile", "methods", "folder"), PLANS)
-def test_a_repeated_run_keeps_the_videos_of_the_earlier_weights(profile, methods, folder, capsys):
-    keys = PLANS[profile, methods, folder]
+@pytest.mark.parametrize(("release", "profile", "methods", "folder"), PLANS)
+def test_a_repeated_run_keeps_the_videos_of_the_earlier_weights(release, profile, methods, folder, capsys):
+    keys = PLANS[release, profile, methods, folder]
     options = RunOptions(profile=profile, methods=methods, prompts="1")
     fresh = prepare_run(options)
-    cells = tuple(replace(cell, key=keys[cell.method]) for cell in fresh.grid.cells)
-    write_run(Path(folder), replace(fresh.grid, cells=cells), fresh.catalog, "0.8.0")
+    cells = tuple(replace(cell, key=keys.get(cell.method, cell.key)) for cell in fresh.grid.cells)
+    write_run(Path(folder), replace(fresh.grid, cells=cells), fresh.catalog, release)
 
     repeated = prepare_run(options)
     assert (repeated.store.path, repeated.grid.cells) == (Path(folder), cells)
@@ -51,14 +62,24 @@ def test_a_repeated_run_keeps_the_videos_of_the_earlier_weights(profile, methods
     assert prepare_run(replace(options, redo="all")).grid.cells == fresh.grid.cells
 
 
-@pytest.mark.parametrize(("method", "num_warnings"), [("streaming_t2v", 1), ("svd", 0)])
-def test_a_row_that_mixes_both_weights_is_reported(method, num_warnings):
+@pytest.mark.parametrize(
+    ("method", "releases", "num_warnings"),
+    [
+        ("streaming_t2v", ("0.8.0 (1a2b)", "0.9.0"), 1),
+        ("streaming_t2v", ("0.8.0", "0.24.0"), 1),
+        ("streaming_t2v", ("0.9.0", "0.24.0"), 1),
+        ("streaming_t2v_sparse", ("0.23.0 (1a2b)", "0.24.0"), 1),
+        ("streaming_t2v", ("0.9.0", "0.23.0"), 0),
+        ("streaming_t2v", ("0.24.0", "1.0.0"), 0),
+        ("svd", ("0.8.0", "0.9.0", "0.24.0"), 0),
+    ],
+)
+def test_a_row_that_mixes_two_versions_of_the_weights_is_reported(method, releases, num_warnings):
     work = prepare_run(RunOptions(methods=method, prompts="1"))
     write_run(Path("out"), work.grid, work.catalog, "0.9.0")
     info, (record,) = Store("out").info(), Store("out").records()
-    earlier, current, later = (replace(record, release=release) for release in ("0.8.0 (1a2b)", "0.9.0", "0.10.0"))
-    assert len(list(describe_mixed_weights(info, [earlier, current]))) == num_warnings
-    assert not list(describe_mixed_weights(info, [current, later]))
+    records = [replace(record, release=release) for release in releases]
+    assert len(list(describe_mixed_weights(info, records))) == num_warnings
 
 
 @pytest.mark.slow

@@ -1,16 +1,20 @@
-"""The bundled weights do what the manual says: APM uses its anchor, and the refiner sharpens without harm."""
+"""The bundled weights do what the manual says: CAM keeps its order, APM uses its anchor, and the refiner sharpens."""
 
 from __future__ import annotations
 
+from functools import partial
 from statistics import mean
 
 import pytest
+import torch
 
 from bench.config.profile import load_profile
 from bench.studies import refiner
 from bench.studies.anchor import CONDITIONS, draw_trials
+from generators.frames import to_tensor
 from generators.mini.denoising import WEIGHTS_DIR
-from generators.mini.renderer import random_clip
+from generators.mini.grammar import BACKGROUND_PHRASES, parse
+from generators.mini.renderer import Clip, random_clip
 from generators.streaming_t2v.method import StreamingT2V
 from generators.training import StepRandom
 
@@ -18,6 +22,24 @@ from generators.training import StepRandom
 @pytest.fixture(scope="module")
 def model():
     return StreamingT2V(**load_profile("mini").methods["streaming_t2v"])
+
+
+def test_window_repeats_its_conditioning_frames_in_their_order(model):
+    """Otherwise the new frames continue an earlier frame than the last one, and the video jumps back at the seam."""
+    stage = model._stage
+    errors = []
+    for number, background in enumerate(BACKGROUND_PHRASES.values()):
+        random = StepRandom.of("test", number)
+        prompt = f"a red square circling around {background}"  # It never rests, so all of its frames differ.
+        frames = to_tensor(Clip(parse(prompt), number).render(0, 8))
+        with torch.no_grad():
+            anchor = stage.encode_image(frames[:1])[:, None]
+            conditioning = stage.network.prepare(stage.encode_text([prompt]), anchor, frames[None])
+        window = stage.denoise(conditioning, (1, 4, 16, 8, 8), partial(torch.randn, generator=random.noise))
+        repeated = window[0, :, :8].transpose(0, 1)
+        nearest = torch.cdist(repeated.flatten(1), stage.codec.encode(frames).flatten(1)).argmin(dim=1)
+        errors.append(float((nearest - torch.arange(8)).abs().float().mean()))
+    assert mean(errors) < 0.5, errors
 
 
 @pytest.mark.slow
@@ -46,5 +68,5 @@ def test_refiner_sharpens_without_harm():
 
 def test_weights_stay_within_their_budget_and_name_no_local_path():
     files = [path for path in WEIGHTS_DIR.rglob("*") if path.is_file()]
-    assert sum(path.stat().st_size for path in files) < 51e6
+    assert sum(path.stat().st_size for path in files) < 58e6
     assert not [path for path in files if path.name == "config.json" and '": "/' in path.read_text(encoding="utf-8")]
