@@ -175,11 +175,12 @@ def _forget_earlier_plugin_folders() -> None:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def _default_torch_precision() -> None:
-    """Undo the float32 precision that earlier test files have set, for example by running a training command."""
+def _default_torch_settings() -> None:
+    """Undo the device and the float32 precision that earlier test files have set, as a training command does."""
     torch = sys.modules.get("torch")
     if torch is None:
         return
+    torch.set_default_device(None)  # Even "cpu" intercepts every operation.
     torch.set_float32_matmul_precision("highest")
     for backend in (torch.backends, torch.backends.cuda.matmul, torch.backends.mkldnn.matmul):
         backend.fp32_precision = "none"  # torch's default, which "highest" does not restore
