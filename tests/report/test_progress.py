@@ -23,13 +23,13 @@ def test_the_summary_precedes_every_file(store, tmp_path, blank_figures):
 
     class Recorder(ReportProgress):
         def show_summary(self, report):
-            events.append((format_summary(report), list(tmp_path.iterdir())))
+            events.append((format_summary(report), [path.name for path in tmp_path.iterdir()]))
 
         def show_step(self, name, done=0, total=0):
             events.append((name, done))
 
     write_report(store, folder=tmp_path, progress=Recorder())
-    assert events[0] == ((tmp_path / "table1.txt").read_text(), [])
+    assert events[0] == ((tmp_path / "table1.txt").read_text(), [".lock-report"])
     assert ("video previews", 0) in events
 
 
