@@ -347,7 +347,7 @@ class Record:
 
     @property
     def broken_output(self) -> BrokenKind:
-        """How the video is broken from its start or from the end of the shared first chunk, or "" if it is not."""
+        """The kind of defect, such as "blank", in the whole video or its generated frames, or "" if it has none."""
         if self.broken is None:  # The video is too small to check, or has not been scored.
             return ""
         if kind := self.broken or self.broken_continuation:

@@ -25,7 +25,7 @@ MAX_WRITING_SECONDS = 1.0
 
 
 class _Receipt(NamedTuple):
-    """What the Hub's client has noted about a file that it downloaded into a folder.
+    """The download metadata that huggingface_hub stores for one file in a local folder.
 
     Attributes:
         age: The seconds from the download to the modification time of the note itself.
