@@ -16,7 +16,8 @@ from bench.errors import ConfigError, StoreError
 from bench.store.files import file_digest, is_visible
 from bench.store.folder import create_local_folder
 from bench.store.json_files import check_format, read_json
-from bench.store.store import Store, find_run_to_report, open_store
+from bench.store.run_to_report import find_run_to_report
+from bench.store.store import Store, open_store
 from generators.paths import is_file, list_files_below
 
 BUNDLE_FORMAT = "longvideo-bench bundle 1"

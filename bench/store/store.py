@@ -18,7 +18,7 @@ from pathlib import Path
 
 from bench._compat.earlier_scores import EarlierScores, holds_earlier_scores
 from bench._compat.shared_folders import restore_displaced_scores
-from bench._system.console import abbreviate, escape_text, log_message, pluralize
+from bench._system.console import escape_text, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import parse_stored_path
 from bench._system.urls import find_url
@@ -588,44 +588,15 @@ def open_store(location: str, records: bool = True) -> Store:
 
 def find_latest_run(results: Path) -> Path:
     """Return the most recently used results folder. The time in run.json decides, because copying changes mtimes."""
-    return _list_runs(results)[0]
+    return list_runs(results)[0]
 
 
-def find_run_to_report(results: Path) -> Path:
-    """Return the most recently used results folder that has a finished video, and name the newer ones in a note.
-
-    If no folder has one, return the most recently used.
-    """
-    runs = _list_runs(results)
-    chosen = next((run for run in runs if _may_have_video(run, is_latest=run == runs[0])), runs[0])
-    if newer := [str(run) for run in runs[: runs.index(chosen)]]:
-        verb = pluralize(len(newer), "has", "have")
-        log_message(
-            escape_text(f"note: reporting on {chosen}, because {abbreviate(newer, 3)} {verb} no finished video")
-        )
-    return chosen
-
-
-def _list_runs(results: Path) -> list[Path]:
+def list_runs(results: Path) -> list[Path]:
     """Return the results folders, the most recently used first. Raise StoreError if there is none."""
     runs = [folder for folder in list_visible(results) if Store(folder).exists()]
     if not runs:
         raise StoreError(f"{results}: no run found; {CREATE_RUN_HINT}, or name its results folder")
     return sorted(runs, key=_last_used, reverse=True)
-
-
-def _may_have_video(run: Path, *, is_latest: bool) -> bool:
-    """Return whether a folder has a finished video of any command, or an unreadable record that the report must name.
-
-    An older folder that this release cannot open must not stop the report on the latest one.
-    """
-    paths = (path for folder in list_visible(run / "cells") for path in list_visible(folder, "*.json"))
-    try:
-        return any(read_record(path, series=False).status == "ok" for path in paths)
-    except CorruptFileError:
-        return True
-    except StoreError:
-        return is_latest
 
 
 def _last_used(run: Path) -> tuple[datetime, float]:

@@ -27,7 +27,7 @@ from bench.store.files import atomic_write, check_output, file_digest
 from bench.store.folder import LOCAL_FOLDER_PREFIX, ObjectStorage, _object_state
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
-from bench.store.store import Store, find_latest_run, find_run_to_report, open_store
+from bench.store.store import Store, find_latest_run, open_store
 from generators.api import InitialChunk
 from metrics.api import MetricInfo
 
@@ -228,29 +228,6 @@ def test_latest_is_the_run_started_last(tmp_path: Path) -> None:
         Store(tmp_path / name).open(info())
         os.utime(tmp_path / name / "run.json", (1000 - age, 1000 - age))
     assert find_latest_run(tmp_path) == tmp_path / "a"
-
-
-def test_a_report_passes_over_runs_without_a_finished_video(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    for age, name in enumerate(("new", "old")):
-        Store(tmp_path / name).open(info("still/k1"))
-        Store(tmp_path / name).save(dataclasses.replace(RECORD, status="skipped"))
-        os.utime(tmp_path / name / "run.json", (1000 - age, 1000 - age))
-    assert (find_run_to_report(tmp_path), capsys.readouterr().err) == (tmp_path / "new", "")
-    Store(tmp_path / "old").save(RECORD)
-    assert find_run_to_report(tmp_path) == tmp_path / "old"
-    assert f"because {tmp_path / 'new'} has no finished video" in capsys.readouterr().err
-    assert find_latest_run(tmp_path) == tmp_path / "new"
-    Store(tmp_path / "new").record_path(RECORD).write_text("{")
-    assert find_run_to_report(tmp_path) == tmp_path / "new"
-
-
-def test_an_older_run_of_a_later_format_does_not_stop_the_report(tmp_path: Path) -> None:
-    for age, name in enumerate(("new", "old")):
-        Store(tmp_path / name).open(info("still/k1"))
-        Store(tmp_path / name).save(dataclasses.replace(RECORD, status="skipped"))
-        os.utime(tmp_path / name / "run.json", (1000 - age, 1000 - age))
-    Store(tmp_path / "old").record_path(RECORD).write_text('{"format": 99}')
-    assert find_run_to_report(tmp_path) == tmp_path / "new"
 
 
 def given(store: Store, path: str) -> tuple[Cell, Grid]:

@@ -1,0 +1,38 @@
+"""Choose the results folder of a `report` that names none."""
+
+from pathlib import Path
+
+from bench._system.console import abbreviate, escape_text, log_message, pluralize
+from bench.errors import CorruptFileError, StoreError
+from bench.store.files import list_visible
+from bench.store.records import read_record
+from bench.store.store import list_runs
+
+
+def find_run_to_report(results: Path) -> Path:
+    """Return the most recently used results folder that has a finished video, and name the newer ones in a note.
+
+    If no folder has one, return the most recently used.
+    """
+    runs = list_runs(results)
+    chosen = next((run for run in runs if _may_have_video(run, is_latest=run == runs[0])), runs[0])
+    if newer := [str(run) for run in runs[: runs.index(chosen)]]:
+        verb = pluralize(len(newer), "has", "have")
+        log_message(
+            escape_text(f"note: reporting on {chosen}, because {abbreviate(newer, 3)} {verb} no finished video")
+        )
+    return chosen
+
+
+def _may_have_video(run: Path, *, is_latest: bool) -> bool:
+    """Return whether a folder has a finished video of any command, or an unreadable record that the report must name.
+
+    An older folder that this release cannot open must not stop the report on the latest one.
+    """
+    paths = (path for folder in list_visible(run / "cells") for path in list_visible(folder, "*.json"))
+    try:
+        return any(read_record(path, series=False).status == "ok" for path in paths)
+    except CorruptFileError:
+        return True
+    except StoreError:
+        return is_latest
