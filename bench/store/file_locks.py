@@ -37,7 +37,7 @@ def hold_lock(path: Path, *, wait: bool = False) -> Iterator[bool]:
 
 
 def _release(lock: BaseFileLock, path: Path) -> None:
-    """Delete a lock's file and release it. The release survives an interrupt, since the process may need it again."""
+    """Delete a lock's file and release the lock, even after Ctrl-C, because this process may need it again."""
     try:
         with suppress(OSError):  # Unlink before releasing: a lock on a deleted file cannot be acquired.
             delete_locked_file(path)

@@ -242,7 +242,8 @@ def _read_mean(file: str, name: str, entry: object) -> float:
 def _read_lists(name: str, entry: object) -> tuple[list[_Item], list[_Item]]:
     """Return the first and the last list of a dimension, which is [mean, videos] or [mean, clips, videos].
 
-    After a list of clips, only a consistency has further details. Otherwise the first list stands in for the last.
+    If the first list has clips, the list of videos adds information only for the consistency dimensions. For all other
+    dimensions it is not parsed, which saves time, and the first list is returned twice.
     """
     if not isinstance(entry, list) or len(entry) < 2:
         return [], []
