@@ -15,8 +15,9 @@ from bench.analysis.sentences.scope import describe_toy_weights
 from bench.config.settings import resolve_key_settings
 from bench.planning.grid import empty_record, run_info
 from bench.planning.prepare import PreparedWork
+from bench.store.findings.hidden_videos import find_foreign_records
 from bench.store.records import Record
-from bench.store.run_info import merge_run_info
+from bench.store.run_info import RunInfo, merge_run_info
 
 METHOD_FLAGS = (FlagKind.FIRST_PROMPT_ONLY, FlagKind.REMARK)
 """The flags that follow from a method's declaration. The caveats cover those that follow from formats and prompts."""
@@ -26,7 +27,7 @@ def predict_warnings(work: PreparedWork) -> Iterator[str]:
     """Yield the report's warnings if all videos succeed, except the conversions, which planning has named."""
     planned = run_info(work.grid, work.catalog, name="")
     info = merge_run_info(work.store.info_or_none(), planned)
-    records = tuple(_list_unscored_videos(work))
+    records = tuple(_list_unscored_videos(work, info))
     results = Results(Sources(info, records, {record.key: (work.store, record) for record in records}))
     rows = table_rows(results, [])
     scoring = _plan_scoring(work, [row.method for row in rows])
@@ -54,8 +55,8 @@ def _plan_scoring(work: PreparedWork, methods: list[str]) -> Scoring:
     )
 
 
-def _list_unscored_videos(work: PreparedWork) -> Iterator[Record]:
-    """Yield a record with the format of each planned video, and of each video of the folder's other models."""
+def _list_unscored_videos(work: PreparedWork, info: RunInfo) -> Iterator[Record]:
+    """Yield a record with the format of each planned video, and of the other models' videos that the report shows."""
     grid, video = work.grid, work.grid.profile.video
     stored = [record for record in work.store.records_without_series() if record.status == "ok"]
     keys = {cell.key for cell in grid.cells}
@@ -65,8 +66,9 @@ def _list_unscored_videos(work: PreparedWork) -> Iterator[Record]:
         is_lossy = any(lossy.values()) if lossy[cell.method] is None else lossy[cell.method]  # Avoids a false alarm.
         record = replace(empty_record(grid, cell, "ok", ""), lossy=is_lossy)
         yield replace(record, num_frames=video.num_frames, height=video.height, width=video.width, fps=video.fps)
+    hidden_keys = find_foreign_records(info, stored)
     for old in stored:
-        if old.method not in grid.methods:
+        if old.method not in grid.methods and old.key not in hidden_keys:
             record = Record(old.key, old.method, old.title, old.prompt, old.seed, "ok", lossy=old.lossy)
             record = replace(record, num_frames=old.num_frames, height=old.height, width=old.width, fps=old.fps)
             yield replace(record, source=old.source, flags=old.flags)
