@@ -105,7 +105,7 @@ def describe_needed_download(grid: Grid, catalog: Catalog, store: Store, skipped
         f"This run needs a download of {downloads.size_gb:.1f} GB"
     ]
     if problem := _describe_missing_gpu(grid, enabled):
-        sentences.append(f"It also needs a GPU, and this machine has no usable GPU: {problem}")
+        sentences.append(f"It also needs a GPU, but no usable GPU was found: {problem}")
     sentences.append(f"To download everything, run `{fetch_command(downloads.names, downloads.weights_dir)}`")
     return ". ".join(sentences)
 
