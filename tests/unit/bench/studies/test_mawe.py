@@ -24,12 +24,8 @@ from tests.support.curve_runs import make_video
 def test_a_seam_belongs_to_the_pair_that_ends_with_its_frame():
     video = make_video("a", error=[2.0, 2.0, 10.0, 2.0], num_frames=5, seams=(3,))
     row = jumps.tabulate_models([video, make_video("without_seams", seams=())]).loc["a"]
-    assert row[["warp error, seams", "warp error, others", "MAWE (appendix)", "without seams"]].tolist() == [
-        10,
-        2,
-        4,
-        2,
-    ]
+    expected = {"warp error, seams": 10, "warp error, others": 2, "MAWE (appendix)": 4, "without seams": 2}
+    assert row[list(expected)].to_dict() == expected
     with pytest.raises(BenchError, match="no video has both seams and MAWE"):
         jumps.tabulate_models([make_video("without_seams", seams=())])
 
