@@ -64,7 +64,7 @@ def _has_loop_numbers(text: str) -> bool:
     Only the model knows at which frame a loop begins. Consecutive numbers, as in a countdown, are prompts.
     """
     is_number = [re.fullmatch(r"\s*\d{1,3}\s*", field) is not None for field in text.split("|")]
-    return any(is_number[:-1]) and not any(first and second for first, second in pairwise(is_number))
+    return any(is_number[1:-1]) and not any(first and second for first, second in pairwise(is_number))
 
 
 def check_schedules(schedules: Sequence[Schedule], every: str) -> None:

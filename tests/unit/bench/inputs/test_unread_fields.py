@@ -194,6 +194,11 @@ def test_a_countdown_is_split_at_its_bars(capsys):
     assert not list_warnings(capsys)
 
 
+def test_a_number_before_the_first_bar_is_a_prompt(capsys):
+    assert load("p.txt", "3 | a rocket lifts off\n", "5s") == [[(0, "3"), (40, "a rocket lifts off")]]
+    assert not list_warnings(capsys)
+
+
 def test_bars_without_switch_every_point_to_it(capsys):
     assert load("p.txt", "rain | sun\nsnow\n") == [[(0, "rain | sun")], [(0, "snow")]]
     assert list_warnings(capsys)[0].endswith("pass --switch-every")
