@@ -12,7 +12,7 @@ import warnings
 import zipfile
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import NamedTuple
+from typing import BinaryIO, NamedTuple
 
 from generators.paths import is_file
 from generators.weights.integrity import describe_damage, reveals_truncation
@@ -46,6 +46,7 @@ def is_truncated_download(file: Path, url: str, size: int) -> bool:
     """Return whether a file that seems undamaged is only the beginning of the `size` bytes at a URL.
 
     The Hub is asked only for formats that cannot tell, such as a vocabulary, and only up to the first difference.
+    Zeros at the end of the file do not count, because a crash can leave its last blocks unwritten.
     """
     from huggingface_hub import get_session
     from huggingface_hub.utils import build_hf_headers, hf_raise_for_status
@@ -60,8 +61,15 @@ def is_truncated_download(file: Path, url: str, size: int) -> bool:
         for published in response.iter_bytes():
             local = stream.read(len(published))
             if local != published:
-                return bool(published.startswith(local))
+                return published.startswith(local.rstrip(b"\0")) and _has_only_zeros_left(stream)
     return False
+
+
+def _has_only_zeros_left(stream: BinaryIO) -> bool:
+    while block := stream.read(2**20):
+        if block.strip(b"\0"):
+            return False
+    return True
 
 
 def list_differing_files(folder: Path, names: Iterable[str], published: Mapping[str, str]) -> list[str]:

@@ -327,12 +327,13 @@ def test_a_pinned_file_of_the_user_is_kept_and_its_folder_stays_usable(hub, tmp_
     assert find_weights(entry, str(tmp_path)) == folder
 
 
+@pytest.mark.parametrize("padding", [b"", b"\0\0"], ids=["cut", "unwritten end"])
 @pytest.mark.parametrize("place", ["", "weights"])
-def test_truncated_files_of_every_format_are_repaired(hub, tmp_path, place):
+def test_truncated_files_of_every_format_are_repaired(hub, tmp_path, place, padding):
     weights_dir = place and str(tmp_path / place)
     folder = fetch_weights(SMALL_ENTRY, weights_dir)
     for name, content in PUBLISHED.items():
-        overwrite(folder / name, content[: len(content) // 2])
+        overwrite(folder / name, content[: len(content) // 2] + padding)
     fetch_weights(SMALL_ENTRY, weights_dir)
     assert {name: (folder / name).read_bytes() for name in PUBLISHED} == PUBLISHED
 
