@@ -1,4 +1,4 @@
-"""Choose the results folder of a `report` that names none."""
+"""Choose the results folder of a `report` or a `judge` that names none."""
 
 from pathlib import Path
 

@@ -288,6 +288,16 @@ def test_judge_stores_nothing_if_one_file_is_invalid(study, tmp_path, capsys, co
     assert not (store.path / "reviews").exists()
 
 
+def test_a_plain_judge_uses_the_folder_of_a_plain_report(study, workdir, monkeypatch):
+    monkeypatch.setattr("bench.cli.judge._update_report", lambda sources, folder, *_: folder)
+    for year, (name, status) in enumerate({"judged": "ok", "newer": "skipped"}.items(), start=2030):
+        store = Store(f"results/{name}")
+        store.open(replace(study.info, latest=f"{year}-01-01T00:00:00+00:00"))
+        store.save(replace(study.records[0], source="0.mp4", status=status))
+    main(["judge", str(write_export(workdir / "review.json", {"alpha-p0": None}))])
+    assert [path.parent.name for path in workdir.glob("results/*/reviews")] == ["judged"]
+
+
 def test_a_corrupt_stored_review_is_reported(study):
     review = study.add({"alpha-p0": None})
     (study.folder / review.file_name).write_text("{")
