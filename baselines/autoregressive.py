@@ -38,8 +38,6 @@ from generators.conditioning import ConditioningMixin, build_editor
 from generators.pipelines import check_option, check_sides
 from generators.seeds import chunk_seed
 
-__all__ = ["ChunkExtender", "ChunkGenerator", "ChunkModel", "autoregress", "continue_video"]
-
 ChunkExtender = Callable[[Frames, int], Any]
 """(conditioning [C, h, w, 3], seed) -> F frames of h x w pixels, the first C of which re-render the conditioning."""
 
@@ -122,14 +120,6 @@ class ChunkModel(ConditioningMixin, ABC):
         yield from continue_video(
             generate_chunk, request, start.frames, size, keep=num_conditioning, pad=self.pad, unpad=self.unpad
         )
-
-
-def autoregress(model: ChunkModel, request: Request, start: InitialChunk) -> Iterator[Frames]:
-    """Run `ChunkModel.generate` on any object that has the attributes of `ChunkModel`.
-
-    `size_multiple` and `prepare_conditioning` are optional.
-    """
-    return ChunkModel.generate(model, request, start)
 
 
 def continue_video(

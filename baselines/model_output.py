@@ -121,8 +121,3 @@ class ProgramOutput:
                 yield chunk[0]
         except VideoError as error:
             raise ValueError(str(error)) from error
-
-
-def read_output_frames(path: Path) -> Iterator[Frames]:
-    """Yield the frames of a program's output one at a time; see `ProgramOutput.frames`."""
-    return ProgramOutput(path).frames()

@@ -12,8 +12,6 @@ from itertools import chain
 from generators.api import Frames, InitialChunk, Request, method
 from generators.first_chunk import FirstChunk
 
-__all__ = ["Naive"]
-
 
 @method(
     name="naive",

@@ -16,8 +16,6 @@ from numpy.typing import NDArray
 from generators.api import Frames, InitialChunk, Request, method
 from generators.seeds import chunk_seed
 
-__all__ = ["Pan"]
-
 
 @method(name="pan", title="Pan", paper="", licence="none", continues_start=True, group="floor")
 @dataclass

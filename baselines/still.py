@@ -12,8 +12,6 @@ import numpy as np
 
 from generators.api import Frames, InitialChunk, Request, method
 
-__all__ = ["Still"]
-
 
 @method(name="still", title="Still", paper="", licence="none", continues_start=True, group="floor")
 @dataclass

@@ -17,8 +17,6 @@ from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from generators.api import method
 from generators.native_format import NativeFormat
 
-__all__ = ["Svd"]
-
 
 def _default_arguments() -> dict[str, Any]:
     return {

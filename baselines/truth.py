@@ -12,8 +12,6 @@ from generators.api import Frames, InitialChunk, Request, UnsupportedRequestErro
 from generators.mini.grammar import Scene, parse
 from generators.mini.renderer import Clip
 
-__all__ = ["Truth"]
-
 
 @method(
     name="truth",

@@ -31,13 +31,7 @@ if os.environ.get("PYTHONSAFEPATH") == "bench":  # Set for our own child process
 if _is_our_command() and not sys.flags.safe_path and __file__ != os.sep.join([sys.path[0], "bench", "__init__.py"]):  # noqa: PTH118
     del sys.path[0]  # `python -m bench` would otherwise import a file such as click.py from the working directory.
 
-from bench._compat.import_hook import load_hook as _load_hook
-
-_load_hook().register_finder()  # The modules below have deprecated names, too.
-
 from bench.api import compare, load, report, run, score, score_frames
 from bench.monitoring.monitor import Monitor
 
 __all__ = ["Monitor", "compare", "load", "report", "run", "score", "score_frames"]
-
-_load_hook().install(__name__)

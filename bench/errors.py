@@ -26,28 +26,6 @@ from pathlib import Path
 from types import FrameType
 from typing import ClassVar
 
-__all__ = [
-    "MAX_MESSAGE_LENGTH",
-    "MAX_TRACEBACK_LENGTH",
-    "TRANSIENT_ERRNOS",
-    "BenchError",
-    "ConfigError",
-    "CorruptFileError",
-    "InterruptHandler",
-    "MethodFailure",
-    "MetricFailure",
-    "PluginError",
-    "StoreError",
-    "TransientStorageError",
-    "format_traceback",
-    "interruptible",
-    "raise_if_transient",
-    "require_supported_platform",
-    "sanitize",
-    "storage_errors",
-    "wrap_errors",
-]
-
 MAX_MESSAGE_LENGTH = 2000
 """The number of characters that are kept of a third-party exception's message."""
 

@@ -11,10 +11,8 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files, InclusionLevel
 from mkdocs.structure.pages import Page
 
-from bench._compat.page import render_tables
 from bench.studies.references import replace_section
 from bench.validation.pages import render_stored_pages
-from metrics._compat.table import NameTable
 from metrics.cards import load_cards
 
 REPOSITORY = Path(__file__).parents[1]
@@ -52,15 +50,14 @@ LISTING_LANGUAGES = {".py": "python", ".toml": "toml"}
 SEARCH_BOOSTS = {
     "reference/validation-status.md": 3,
     "reference/metrics.md": 3,
-    "interface.md": 0.1,
     "upgrading.md": 0.3,
     "upgrading-older.md": 0.3,
     "golden-data.md": 0.3,
 }
 """Factors for the rank of pages in search results. Front matter would do the same, but a git host displays it."""
 
-MARK = re.compile(r"<!-- generated: (?P<section>[\w ]+) -->")
-"""Matches the place in a page where a generated section is inserted."""
+DEFINITIONS_MARK = "<!-- generated: definitions -->"
+"""The place where the definitions of the metrics without a card are inserted."""
 
 UNLINKED_METRIC = re.compile(r"^- `(\w+)`", re.M)
 """Matches an entry of the list of metrics whose card only the site renders. A git host would show raw TOML."""
@@ -158,11 +155,7 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
         markdown = UNLINKED_METRIC.sub(r"- [`\1`](../../metrics/cards/\1.toml)", markdown)
     markdown = CODE_OR_LINK.sub(lambda match: rewrite_link(match, page.file.src_uri), markdown)
     markdown = replace_section(markdown, "functions", PYTHON_REFERENCE)
-    sections = {
-        "definitions": format_definitions,
-        "deprecated names": lambda: render_tables(NameTable.load()),
-    }
-    return MARK.sub(lambda match: sections[match["section"]](), markdown)
+    return markdown.replace(DEFINITIONS_MARK, format_definitions())
 
 
 def rewrite_link(match: re.Match[str], page: str) -> str:

@@ -24,7 +24,6 @@ import torch
 from safetensors.torch import load_file
 from torch import Tensor, nn
 
-from generators.pickled_checkpoints import IgnoredObject as IgnoredObject
 from generators.pickled_checkpoints import load_ignoring_objects
 from generators.weights import MissingWeightsError
 from generators.weights.integrity import PICKLE_EXTENSIONS, is_intact_legacy_checkpoint

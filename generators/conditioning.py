@@ -18,7 +18,6 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from generators._compat.conditioning import accepts_frames_and_start, prefer_later_base
 from generators.api import Frames, InitialChunk
 from generators.native_format import content_box
 
@@ -39,15 +38,11 @@ class ConditioningMixin:
         Args:
             frames: A copy of the conditioning frames, oldest first, which may be changed in place. They have the
                 model's own scale, without padding. The result must have the same shape.
-            start: The shared first chunk. The parameter must have this name. StreamingT2V continues the unrefined
-                `start.base`. The other models continue `start.frames`, whose resolution may differ from that of
-                `frames`. All calls for one video get the same copy.
+            start: The shared first chunk. StreamingT2V continues the unrefined `start.base`. The other models continue
+                `start.frames`, whose resolution may differ from that of `frames`. All calls for one video get the
+                same copy.
         """
         return frames
-
-    def __init_subclass__(cls, **options: object) -> None:
-        super().__init_subclass__(**options)
-        prefer_later_base(cls, default_owner=ConditioningMixin)
 
 
 @dataclass(frozen=True)
@@ -67,7 +62,7 @@ def build_editor(model: object, start: InitialChunk, height: int, width: int) ->
     """
     prepare = getattr(model, "prepare_conditioning", None)
     is_default = getattr(prepare, "__func__", None) is ConditioningMixin.prepare_conditioning
-    if is_default or not callable(prepare) or not accepts_frames_and_start(prepare):
+    if is_default or not callable(prepare):
         return None
     start_copy = deepcopy(start.original if isinstance(start, LengthenedChunk) else start)
 

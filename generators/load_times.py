@@ -16,8 +16,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-__all__ = ["load_times", "loading_weights", "timed_imports"]
-
 _listener: ContextVar[list[float] | None] = ContextVar("_listener", default=None)
 _untimed_seconds: ContextVar[float] = ContextVar("_untimed_seconds", default=0.0)
 

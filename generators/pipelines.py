@@ -28,35 +28,6 @@ from generators.weights.quantization import check_quantization
 if TYPE_CHECKING:
     import torch
 
-__all__ = [
-    "DTYPES",
-    "OFFLOADS",
-    "TEXT_FILLS",
-    "ImageVaeSettings",
-    "PipelineSettings",
-    "check_option",
-    "check_sides",
-    "check_steps",
-    "clip_token_ids",
-    "compile_blocks",
-    "cpu_generator",
-    "encode_penultimate",
-    "encode_text",
-    "forked_rng",
-    "hook_vae_encode",
-    "limit_vae_memory",
-    "load_network",
-    "load_part",
-    "load_pipeline",
-    "move_to_device",
-    "patch_safety_checker",
-    "quicken",
-    "quiet_libraries",
-    "seeded_generator",
-    "torch_dtype",
-    "use_scheduler",
-]
-
 DTYPES = ("float32", "float16", "bfloat16")
 OFFLOADS = ("none", "model", "sequential")
 TEXT_FILLS = ("zero", "tokenizer")
@@ -248,10 +219,6 @@ def load_network(network_class: Any, folder: Path, settings: PipelineSettings) -
             use_safetensors=True,
             local_files_only=True,
         )
-
-
-def quicken(settings: PipelineSettings, *parts: object) -> None:
-    """Do nothing. Kept because plugins for release 0.2.0 call it for a speedup, which never changed the output."""
 
 
 def load_part(pipeline_class: Any, name: str, folder: Path, settings: PipelineSettings) -> Any:

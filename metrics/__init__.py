@@ -25,8 +25,6 @@ scores by as much as half:
     [(4, 128, 128, 3)]
 """
 
-# ruff: noqa: E402
-
 from __future__ import annotations
 
 import os
@@ -39,14 +37,9 @@ from typing import Any, Literal
 
 import numpy as np
 
-from metrics._compat import install as _install_deprecated_names
-from metrics._compat import register_finder as _register_finder
-
-_register_finder()  # The modules below have deprecated names, too.
-
 from metrics.api import Accumulator, AssumedFps, Frames, Metric, MetricInfo, Onset, Score, Series, metric, onset_parts
 from metrics.errors import MetricError, SettingError, VideoError, WeightsError
-from metrics.features.base import FeatureReader, TrackReader
+from metrics.features.base import FeatureReader
 from metrics.per_frame import PerFrame, PerPair
 from metrics.registry import BUILT_IN, GROUPS, find_profile_color_conversion, resolve_metrics
 from metrics.runtime.standard_input import withhold_stdin
@@ -257,7 +250,6 @@ __all__ = [
     "Score",
     "Series",
     "SettingError",
-    "TrackReader",
     "VideoError",
     "VideoScores",
     "WeightsError",
@@ -267,5 +259,3 @@ __all__ = [
     "score",
     "score_frames",
 ]
-
-_install_deprecated_names(__name__)

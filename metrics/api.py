@@ -148,8 +148,6 @@ class PromptSchedule(str):
         """Return, for each frame, the index in `texts` of the prompt that applies to it."""
         return [sum(at <= frame for at, _ in self.changes) for frame in range(num_frames)]
 
-    in_force = active_text_index  # the name of earlier releases, which plugins may call
-
 
 def check_switches(num_changes: int, switch_frames: Sequence[int], cuts: Sequence[int]) -> None:
     """Raise SettingError unless each prompt change has one switch frame, and each cut is at a switch."""

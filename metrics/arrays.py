@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from typing import Any
 
 from metrics.api import Frames
-from metrics.conversion import FRAMES_PER_CHUNK as FRAMES_PER_CHUNK
 from metrics.conversion import FramesError, PixelConverter, ValueRange, convert_video
 from metrics.errors import VideoError
 

@@ -5,18 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-__all__ = [
-    "FULL_INSTALL_COMMAND",
-    "FULL_INSTALL_HINT",
-    "NETWORK_PACKAGES",
-    "MetricError",
-    "SettingError",
-    "VideoError",
-    "WeightsError",
-    "explain_missing_packages",
-    "missing_package_hint",
-]
-
 NETWORK_PACKAGES = frozenset({"accelerate", "diffusers", "open_clip", "timm", "torch", "torchvision", "transformers"})
 """Packages that only the models on PyTorch need. The light installation omits them."""
 

@@ -14,8 +14,6 @@ from metrics.features.cache import CachedFeatures, FeatureCache, content_hash
 from metrics.runtime.standard_input import withhold_stdin
 from metrics.scoring import VideoScorer
 
-__all__ = ["ScoredFile", "score_file"]
-
 
 @dataclass(frozen=True)
 class ScoredFile:

@@ -33,17 +33,6 @@ from metrics.features.base import FrameBuffer, to_json_list
 from metrics.features.buffers import FrameRows
 from metrics.packed_series import to_array
 
-__all__ = [
-    "FRAMES_PER_BATCH",
-    "NO_PARTS",
-    "Columns",
-    "PerFrame",
-    "PerFrameAccumulator",
-    "PerPair",
-    "SeriesMean",
-    "WindowedMetric",
-]
-
 FRAMES_PER_BATCH = 16
 """Batch size of `measure`. It is fixed because a model's rounding can depend on the batch size."""
 

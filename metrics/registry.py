@@ -23,18 +23,6 @@ from metrics.runtime.standard_input import withhold_stdin
 if TYPE_CHECKING:
     from metrics.decoding import ColorConversion
 
-__all__ = [
-    "BUILT_IN",
-    "DEFAULT_METRICS",
-    "GROUPS",
-    "METRIC_ENTRY_POINT_GROUP",
-    "PROFILE_ENTRY_POINT_GROUP",
-    "RESERVED_METRICS",
-    "find_entry_points",
-    "metric_entry_points",
-    "resolve_metrics",
-]
-
 DEFAULT_METRICS = ("mawe", "scuts")
 """The metrics that `metrics.score` computes by default."""
 

@@ -17,8 +17,6 @@ from metrics.errors import WeightsError, explain_missing_packages
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, PreparingPass, SharesWork, VideoFacts
 from metrics.runtime.threads import count_cores
 
-__all__ = ["PREPROCESSING_THREADS", "PreparedInputs", "VideoScorer"]
-
 PreparedInputs = Mapping[Feature, Future[Any]]
 """The pending preprocessing results for one chunk of frames, by feature."""
 

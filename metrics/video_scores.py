@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
 
-__all__ = ["VideoScores"]
-
 
 class VideoScores(dict[str, Score]):
     """The scores of one video: a dictionary by metric name that prints as a table and can plot a metric over time.

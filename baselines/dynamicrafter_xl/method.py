@@ -23,8 +23,6 @@ from generators.weights import resolve_weights
 if TYPE_CHECKING:
     import torch
 
-__all__ = ["DynamiCrafterXl"]
-
 
 @method(
     name="dynamicrafter_xl",

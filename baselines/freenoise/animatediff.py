@@ -28,8 +28,6 @@ from generators.seeds import chunk_seed
 if TYPE_CHECKING:
     import torch
 
-__all__ = ["FreeNoiseAnimateDiff"]
-
 SPLIT_POSITIONS = 2048
 SPLIT_FRAMES = 64
 """The batch sizes of the temporal and of the spatial layers, with offloading."""

@@ -28,8 +28,6 @@ if TYPE_CHECKING:
 
     from baselines.networks.ddim import DdimSchedule, Denoiser, Prediction
 
-__all__ = ["FreeNoise"]
-
 SCHEDULES = ("uniform", "trailing")
 """DDIM schedules: VideoCrafter2's (noise prediction), or one with zero terminal SNR (v-prediction)."""
 

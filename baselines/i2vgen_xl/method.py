@@ -38,8 +38,6 @@ from generators.weights import resolve_weights
 if TYPE_CHECKING:
     import torch
 
-__all__ = ["I2vgenXl"]
-
 
 @method(
     name="i2vgen_xl",

@@ -28,8 +28,6 @@ from generators.weights import resolve_weights
 if TYPE_CHECKING:
     from baselines.networks.text_embeddings import TextEmbedding
 
-__all__ = ["OpenSora"]
-
 SEGMENT_FRAMES = 17
 """Number of frames that the autoencoder encodes together. Source: opensora/models/vae/vae.py, micro_frame_size."""
 

@@ -22,8 +22,6 @@ from generators.weights import resolve_weights
 if TYPE_CHECKING:
     from baselines.networks.text_embeddings import TextEmbedding
 
-__all__ = ["OpenSoraPlan"]
-
 NEGATIVE_PROMPT = (
     "nsfw, lowres, bad anatomy, bad hands, text, error, missing fingers, extra digit, fewer digits, cropped, "
     "worst quality, low quality, normal quality, jpeg artifacts, signature, watermark, username, blurry."

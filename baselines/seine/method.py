@@ -25,8 +25,6 @@ from generators.weights import resolve_weights
 if TYPE_CHECKING:
     import torch
 
-__all__ = ["Seine"]
-
 DEFAULT_STEPS = {"ddpm": 250, "ddim": 50}
 """Default number of denoising steps per sampler. DDPM is the official setting, and DDIM the fast one."""
 

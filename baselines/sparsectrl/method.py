@@ -25,8 +25,6 @@ from generators.weights import resolve_weights
 if TYPE_CHECKING:
     import torch
 
-__all__ = ["SparseCtrl"]
-
 
 @method(
     name="sparsectrl",

@@ -25,8 +25,6 @@ if TYPE_CHECKING:
 
     from generators.components.encoders import ImageEncoder
 
-__all__ = ["StreamingOpenSora"]
-
 
 @method(
     name="streaming_opensora",

@@ -32,8 +32,8 @@ from bench._compat.corrected_settings import (
 from bench._compat.retrained_weights import RETRAININGS, before_retraining
 from bench._system.console import count_noun, escape_text, join_words
 from bench._system.portability import join_arguments
-from bench.config.catalog import CLASS_KEY, Catalog
-from bench.config.profile import Settings
+from bench.config.catalog import Catalog
+from bench.config.sections import CLASS_KEY, Settings
 from bench.config.settings import cache_key_settings, drop_added_defaults
 from bench.errors import CorruptFileError
 from bench.planning.grid import (

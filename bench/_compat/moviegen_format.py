@@ -2,7 +2,8 @@
 
 from collections.abc import Mapping
 
-from bench.config.profile import Settings, load_profile
+from bench.config.profile import load_profile
+from bench.config.sections import Settings
 
 TITLE = "MovieGen-128"
 

@@ -10,7 +10,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from baselines.adapters.output_size import is_scaled_copy
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.planning.grid import crops_first_chunk
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, list_video_sets

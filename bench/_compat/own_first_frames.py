@@ -11,8 +11,7 @@ from bench._compat.retrained_weights import predates_release
 from bench._system.console import count_noun, escape_text
 from bench._system.portability import join_arguments
 from bench.config.catalog import Catalog, Plugin
-from bench.config.profile import Settings
-from bench.config.sections import as_section
+from bench.config.sections import Settings, as_section
 from bench.planning.grid import Grid, identify_generator, resolve_start_settings, with_keys
 from bench.store.run_info import list_video_sets
 from bench.store.store import Store

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from bench._system.console import escape_text
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.config.settings import list_weight_locations
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, settings_of_runs

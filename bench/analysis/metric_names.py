@@ -2,7 +2,7 @@
 
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
-from metrics.failures.time_to_failure import TIME_TO_FAILURE as TIME_TO_FAILURE
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.motion.mawe_formulas import APPENDIX, SCRIPT, get_formula_by_metric
 from metrics.stability import ONSET_METRICS, STABLE_TIME
 

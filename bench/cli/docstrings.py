@@ -41,8 +41,7 @@ def read_setting_descriptions(cls: type[Any]) -> dict[str, str]:
 def read_public_functions(cls: type[Any], omit: Collection[str] = ()) -> dict[str, str]:
     """Return the summary of each public function of a class, by a signature such as "begin(self, prompt)".
 
-    Properties, deprecated names and the names in `omit` are left out. An override without a docstring gets the summary
-    of its parent.
+    Properties and the names in `omit` are left out. An override without a docstring gets the summary of its parent.
     """
     summaries = {}
     for name, function in inspect.getmembers_static(cls, inspect.isfunction):

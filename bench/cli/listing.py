@@ -12,8 +12,9 @@ from bench.cli.card_text import format_card
 from bench.cli.docstrings import read_introduction, read_public_functions, read_setting_descriptions
 from bench.config.catalog import Catalog, Plugin, find_section, strip_description
 from bench.config.pretrained_weights import list_named_weights
-from bench.config.profile import Profile, RunSettings, Settings, load_profile, packaged_profiles
+from bench.config.profile import Profile, RunSettings, load_profile, packaged_profiles
 from bench.config.protocol import VideoRequirements, get_protocol
+from bench.config.sections import Settings
 from bench.config.settings import resolve_settings, shared_settings
 from bench.config.typed_names import find_metric_names
 from bench.config.typed_values import get_defaults

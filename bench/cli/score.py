@@ -140,7 +140,6 @@ VIDEOS = "Videos"
     "Columns: video, seconds, frames, hardware.",
 )
 # This option has no effect any more, because extra manifest columns are always kept.
-@click.option("--extra", type=click.Choice(["keep"]), expose_value=False, hidden=True)
 @grouped_option(
     PROMPTS,
     "--names",
@@ -280,7 +279,6 @@ def _finish(
     from bench.reporting.terminal import scores_table
     from bench.reporting.terminal.score_summary import print_score_summary
     from bench.store.records import with_unsaved_failures
-    from generators.paths import is_file
 
     for line in summary.remarks(retry_command=format_retry_command()):
         log_message(line)
@@ -299,12 +297,7 @@ def _finish(
             log_message(f"note: {json_path} gets only this shard's videos. For all videos, omit --shard afterward")
         print_score_summary(records, metrics, store, screen, requested, work.grid.cells if work.is_shard else ())
         print_output(format_last_line(store, summary, screen))
-    # The JSON files come last, so that the table is printed even if the disk is full.
-    json_paths = [] if json_path is None else [json_path]
-    legacy_path = Path(store.location, "scores.json")  # Release 0.1.0 wrote this file. It must not keep stale scores.
-    if is_file(legacy_path) and not summary.unsaved_failures:
-        json_paths.append(legacy_path)
-    for path in json_paths:
+    if json_path is not None:  # This comes last, so that the table is printed even if the disk is full.
         full_records = with_unsaved_failures(list(_read_records(grid, store)), summary.unsaved_failures)
-        scores_table.write_results(path, full_records, metrics)
+        scores_table.write_results(json_path, full_records, metrics)
     sys.exit(summary.exit_code or int(bool(grid.cells) and not scores_table.has_any_score(records)))

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from baselines.adapters.program.command import KEY_VALUES
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from generators.supervision.redaction import ENVIRONMENT
 
 

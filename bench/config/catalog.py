@@ -31,12 +31,10 @@ from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.file_versions import locate_cache_entry
 from bench.config.importing.loading import import_entry_point, import_plugin_file, import_user_module
 from bench.config.importing.scopes import forget_outdated_modules
-from bench.config.inheritance import BUILT_IN_PREFIXES as BUILT_IN_PREFIXES
-from bench.config.inheritance import inherit_from_base
+from bench.config.inheritance import BUILT_IN_PREFIXES, inherit_from_base
 from bench.config.presets import MODERN_PROFILE, load_presets
 from bench.config.profile import Profile, convert_setting
-from bench.config.sections import CLASS_KEY as CLASS_KEY
-from bench.config.sections import Settings, as_section, inherit_section
+from bench.config.sections import CLASS_KEY, Settings, as_section, inherit_section
 from bench.config.typed_values import read_section, read_text
 from bench.errors import ConfigError, PluginError
 from generators.api import NAME_PATTERN, MethodInfo

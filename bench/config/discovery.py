@@ -23,7 +23,7 @@ from metrics.registry import find_entry_points
 
 SHARED_MODULES = frozenset(
     {
-        *("_compat", "adapters", "animatediff", "networks"),
+        *("adapters", "animatediff", "networks"),
         *("__init__.py", "autoregressive.py", "latent_video.py", "model_output.py", "padding.py", "train.py"),
         "video_transformer.py",
     }

@@ -62,8 +62,7 @@ def apply_declared_defaults(cls: type[Any], parent: type[Any], section: Settings
     - `dtype` is written into the section, because a mere default would yield to `[run]`.
     - Any other field is removed from the section, so that the subclass's default applies.
     """
-    renamed = getattr(cls, "renamed", {})
-    inherited = {renamed.get(name, name): value for name, value in section.items()}
+    inherited = dict(section)
     fields, defaults, parent_defaults = _get_fields(cls), get_defaults(cls), get_defaults(parent)
     declared = {}
     for name, parent_field in _get_fields(parent).items():

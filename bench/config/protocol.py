@@ -18,8 +18,9 @@ import msgspec
 from msgspec import Meta, Struct
 
 from bench._system.console import join_words, log_message
-from bench.config.profile import Profile, Settings, convert_setting, load_profile, packaged_profiles
+from bench.config.profile import Profile, convert_setting, load_profile, packaged_profiles
 from bench.config.prompt import prompts_fingerprint
+from bench.config.sections import Settings
 from bench.errors import ConfigError
 from metrics.aggregation.helios import THRESHOLDS
 from metrics.aggregation.totals import Formula

@@ -33,16 +33,16 @@ from bench._system.file_state import FileState, is_settled, read_state
 from bench.config.catalog import DESCRIPTION_KEYS, Plugin, strip_description
 from bench.config.importing.scopes import use_modules_of
 from bench.config.pretrained_weights import find_weight_files, resolve_weights_path
-from bench.config.profile import RunSettings, Settings, convert_setting
+from bench.config.profile import RunSettings, convert_setting
 from bench.config.provenance import installed_version
 from bench.config.relative_paths import describe_relative_paths, with_absolute_paths
+from bench.config.sections import Settings
 from bench.config.typed_values import format_paths, get_defaults, read_section, restore_paths
 from bench.config.value_types import read_annotation
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.paths import is_file, list_files_below
 from generators.supervision.redaction import are_equal_as_stored, has_hidden, redact_settings, restore_hidden
 from generators.weights import MissingWeightsError, resolve_weights
-from metrics._compat.signatures import rename_arguments
 from metrics.api import MetricInfo, SupportsResolvedSettings
 from metrics.runtime.availability import OMITTED
 from metrics.runtime.standard_input import withhold_stdin
@@ -106,10 +106,7 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
     typed = read_section(cls, drop_hidden_defaults(cls, section))
     if typed.errors:
         raise ConfigError(f"{where}.{typed.errors[0]}")
-    try:
-        section = rename_arguments(cls.__name__, typed.values, getattr(cls, "renamed", {}))
-    except TypeError as error:
-        raise ConfigError(f"{where}: {error}") from None
+    section = typed.values
     unknown = sorted(section.keys() - fields.keys())
     if unknown:
         valid = ", ".join(sorted(fields)) or "none"

@@ -22,9 +22,7 @@ from bench.config.profile import Profile
 from bench.config.sections import Settings, inherit_section
 from bench.config.settings import construct, shared_settings
 from bench.config.typed_values import get_defaults, read_section
-from generators._compat.conditioning import accepts_frames_and_start
 from generators.api import list_parent_methods
-from generators.conditioning import ConditioningMixin
 from generators.supervision.redaction import redact_settings
 
 
@@ -33,7 +31,6 @@ def review_subclass(plugin: Plugin[Any], profile: Profile, settings: Settings) -
     if plugin.root.is_built_in:
         return []
     messages = [*_note_missed_settings(plugin, profile, settings), *_warn_of_ignored_values(plugin, profile, settings)]
-    messages += _warn_of_ignored_override(plugin, settings)
     return [escape_text(message) for message in messages]
 
 
@@ -91,22 +88,6 @@ def _warn_of_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Set
         if name in shared_settings(profile.run) and not (has_base and name == "dtype"):
             problem += f". To take precedence over run.{name}, set {where}.{name}"
         yield f"warning: {where}: {owner.__name__}.{name} is ignored, because it {problem}"
-
-
-def _warn_of_ignored_override(plugin: Plugin[Any], settings: Settings) -> Iterator[str]:
-    """Yield a warning if a model has a `prepare_conditioning` that the benchmark does not call."""
-    cls = plugin.cls
-    function = getattr(cls, "prepare_conditioning", None)  # It may also be a setting or a property.
-    is_replaced = callable(function) and function is not ConditioningMixin.prepare_conditioning
-    if not issubclass(cls, ConditioningMixin) or not is_replaced:
-        return
-    where = f"{plugin.kind}.{plugin.info.name}"
-    if not accepts_frames_and_start(construct(cls, settings, where).prepare_conditioning):
-        yield (
-            f"warning: {where}: the benchmark does not call {cls.__name__}.prepare_conditioning, because its "
-            "parameters are not (self, frames, start). To change the conditioning frames, use these names. If it is "
-            "a helper that your own code calls, rename it"
-        )
 
 
 def _format_declaration(field: dataclasses.Field[Any], value: object) -> str:

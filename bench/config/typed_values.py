@@ -91,10 +91,9 @@ def read_section(cls: type[Any], section: Settings) -> TypedSection:
     reader = _SectionReader(as_section(section), defaults)
     with use_modules_of(cls):
         for name, value in section.items():
-            field_name = getattr(cls, "renamed", {}).get(name, name)
-            if field_name in defaults:
-                default = defaults[field_name]
-                declared = find_declared_type(cls, field_name, default)
+            if name in defaults:
+                default = defaults[name]
+                declared = find_declared_type(cls, name, default)
                 is_strict = default is not None and default is not dataclasses.MISSING
                 reader.result.values[name] = reader.read((name,), value, declared, is_strict=is_strict)
     return reader.result

@@ -17,7 +17,8 @@ from bench.config.discovery import find_origin
 from bench.config.importing.scopes import list_plugin_folders, use_modules_of
 from bench.config.method_source import locate_method
 from bench.config.presets import list_defined_methods
-from bench.config.profile import Profile, Settings, VideoSettings, is_profile_file
+from bench.config.profile import Profile, VideoSettings, is_profile_file
+from bench.config.sections import Settings
 from bench.config.settings import construct, resolve_settings, shared_settings, with_local_weights
 from bench.config.subclass_review import review_subclass
 from bench.config.typed_values import read_section

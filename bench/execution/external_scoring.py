@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from bench._system.console import escape_text
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.errors import MethodFailure, TransientStorageError, format_traceback, raise_if_transient, wrap_errors
 from bench.execution.scorer import Scorer
 from bench.failures.causes import find_cause

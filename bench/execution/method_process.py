@@ -28,7 +28,7 @@ from bench._system.garbage_collection import collect_less_often, keep_freed_memo
 from bench._system.processes import SHUTDOWN_SECONDS, TERMINATION_SECONDS
 from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders
 from bench.config.method_source import MethodSource
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.errors import InterruptHandler, PluginError, TransientStorageError, format_traceback, storage_errors
 from bench.execution.child_output import ChildOutput
 from bench.execution.cost import MemoryBaseline

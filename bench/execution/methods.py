@@ -18,7 +18,7 @@ from baselines.adapters.independent_calls import makes_independent_calls
 from bench._system.global_settings import plugin_step
 from bench._system.processes import describe_exit
 from bench.config.importing.scopes import get_scope
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.config.settings import OFFLOAD, construct
 from bench.errors import BenchError, ConfigError, MethodFailure, format_traceback, wrap_errors
 from bench.execution.contracts import generate_checked_chunks, validate_frames

@@ -17,8 +17,8 @@ from dataclasses import replace
 
 from bench._system.global_settings import plugin_step
 from bench.config.catalog import Catalog
-from bench.config.profile import Settings
 from bench.config.prompt import serialize_prompt, serialize_switches
+from bench.config.sections import Settings
 from bench.config.settings import construct, reads_frame_rate, require_secrets, score_settings, with_local_weights
 from bench.errors import MetricFailure, format_traceback, wrap_errors
 from bench.execution.contracts import validate_score

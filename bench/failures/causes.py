@@ -85,11 +85,6 @@ def find_cause(error: BaseException | None) -> Cause:
     return "error"
 
 
-def is_out_of_memory(error: BaseException | None) -> bool:
-    """Return whether an error means that RAM or GPU memory ran out."""
-    return find_cause(error) == "out of memory"
-
-
 def explain_exit(exit_code: int | None, output: ErrorFinder) -> tuple[Cause, str]:
     """Return why a process has died, and a description that quotes its output.
 

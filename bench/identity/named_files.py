@@ -19,7 +19,7 @@ from bench._system.containers import list_strings
 from bench._system.portability import make_relative
 from bench.config.importing.file_log import CHECKPOINT_EXTENSIONS, LOG_EXTENSIONS, OUTPUT_EXTENSIONS
 from bench.config.importing.local_imports import find_script_imports
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.identity.comparison import Fingerprints, is_checkpoint, is_inside, strip_location
 from bench.store.files import is_visible
 from generators.supervision.redaction import ENVIRONMENT

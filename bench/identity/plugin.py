@@ -23,7 +23,7 @@ from bench.config.importing.file_versions import UNKNOWN, FileVersion, is_unchan
 from bench.config.importing.local_imports import find_local_imports, is_local, list_imports, list_strings
 from bench.config.importing.modules import LIBRARIES, RESERVED_PACKAGES, changed_since_start, get_file
 from bench.config.importing.scopes import get_scope, list_program_modules
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.identity.comparison import (
     LOCATION_SEPARATOR,
     OUTPUT,

@@ -521,9 +521,3 @@ def _read_settings_file(file: Path) -> tuple[Schedule, list[str]]:
         return (), []
     schedule = tuple(replace(segment, text=" ".join(segment.text.split())) for segment in schedule)
     return schedule, describe_unread_fields(table, rows, has_one_video=True)
-
-
-def read_caption(file: Path) -> str:
-    """Return the first prompt in a caption file, or an empty string. See `read_caption_files`."""
-    (schedule,) = read_caption_files([file])
-    return schedule[0].text if schedule else ""

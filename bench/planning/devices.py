@@ -8,8 +8,8 @@ from bench._system.console import log_message
 from bench._system.devices import check_device_name, describe_device_problem, get_device_type, is_device_name
 from bench.config.catalog import Catalog
 from bench.config.environment import OUR_PACKAGES
-from bench.config.profile import Overrides, Profile, RunSettings, Settings, merge_overrides
-from bench.config.sections import as_section
+from bench.config.profile import Overrides, Profile, RunSettings, merge_overrides
+from bench.config.sections import Settings, as_section
 from bench.errors import ConfigError
 from bench.planning.grid import Grid, first_chunk_class, metric_settings
 from bench.planning.readiness import list_torch_networks, missing_weights

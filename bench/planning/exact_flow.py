@@ -9,7 +9,8 @@ from pathlib import Path
 
 from bench._system.console import join_words
 from bench.config.pretrained_weights import list_named_weights
-from bench.config.profile import Profile, Settings, is_set_by_user
+from bench.config.profile import Profile, is_set_by_user
+from bench.config.sections import Settings
 from bench.errors import ConfigError
 from bench.planning.options import ScoreOptions
 from bench.store.run_info import generated_methods

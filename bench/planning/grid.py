@@ -23,12 +23,12 @@ import msgspec
 from baselines.adapters.program.command import KEY_VALUES, Command
 from bench._system.console import escape_text
 from bench._system.time_limits import TimeLimitExceeded, format_longer_limit, time_limit
-from bench.config.catalog import CLASS_KEY, Catalog, Plugin, find_section, strip_description
+from bench.config.catalog import Catalog, Plugin, find_section, strip_description
 from bench.config.method_source import MethodSource, locate_class, locate_method
-from bench.config.profile import Profile, RunSettings, Settings
+from bench.config.profile import Profile, RunSettings
 from bench.config.prompt import Prompt, PromptSet
 from bench.config.provenance import collect_provenance, current_release
-from bench.config.sections import as_section
+from bench.config.sections import CLASS_KEY, Settings, as_section
 from bench.config.settings import (
     cache_key_settings,
     construct,

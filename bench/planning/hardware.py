@@ -12,7 +12,8 @@ from typing import Self
 
 from bench._system.devices import describe_driver_problem, describe_unsupported_gpu
 from bench.config.adapter_settings import is_pipeline
-from bench.config.profile import Settings, VideoSettings
+from bench.config.profile import VideoSettings
+from bench.config.sections import Settings
 from bench.config.settings import OFFLOAD, list_weight_locations
 from bench.planning.estimates.pipeline_memory import (
     SMALLEST_VIDEO,

@@ -20,7 +20,8 @@ from bench._system.console import log_message, muted_messages, split_commas
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import quote_argument
 from bench.config.catalog import ABLATED_MODEL, ABLATIONS_GROUP, Catalog, Plugin, find_plugins, find_section
-from bench.config.profile import Overrides, Profile, Settings, is_set_by_user, load_profile, merge_overrides
+from bench.config.profile import Overrides, Profile, is_set_by_user, load_profile, merge_overrides
+from bench.config.sections import Settings
 from bench.config.settings import review_settings
 from bench.config.shared_titles import NameLookup
 from bench.config.subclass_review import review_subclass

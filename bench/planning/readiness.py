@@ -21,12 +21,9 @@ from bench.config.damaged_weights import (
 )
 from bench.config.environment import OUR_PACKAGES
 from bench.config.pretrained_weights import list_hub_models, list_named_weights, resolve_weights_path
-from bench.config.profile import Settings
 from bench.config.provenance import installed_version
+from bench.config.sections import Settings
 from bench.config.settings import list_weight_locations
-from bench.planning.estimates.pipeline_memory import (
-    BYTES_PER_PARAMETER as BYTES_PER_PARAMETER,  # Earlier releases offer it here.
-)
 from bench.planning.estimates.pipeline_memory import name_section
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
 from bench.planning.hardware import Machine, describe_missing_hardware

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from bench.config.catalog import Catalog
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.inputs.references import VideoIdentity, match_all_models
 from bench.planning.grid import Grid
 from bench.store.cell import Cell, ExternalVideo

@@ -7,7 +7,7 @@ from bench._system.console import count_noun, join_words
 from bench._system.containers import group_by
 from bench.config.catalog import Catalog
 from bench.config.environment import OUR_PACKAGES
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.config.settings import construct, list_weight_locations
 from bench.planning.grid import Grid
 from bench.planning.readiness import list_blocking_weights, methods_without_torch

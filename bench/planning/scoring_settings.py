@@ -19,7 +19,6 @@ from bench.config.profile import (
     Overrides,
     Profile,
     RunSettings,
-    Settings,
     convert_setting,
     is_set_by_user,
     load_profile,
@@ -28,7 +27,7 @@ from bench.config.profile import (
     restore_profile,
 )
 from bench.config.protocol import VideoRequirements, get_requirements
-from bench.config.sections import as_section
+from bench.config.sections import Settings, as_section
 from bench.config.settings import COLOR_CONVERSION, construct, with_local_weights
 from bench.errors import BenchError, ConfigError
 from bench.planning.grid import metric_settings

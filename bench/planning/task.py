@@ -16,8 +16,8 @@ from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.containers import group_by
 from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog
-from bench.config.profile import Settings
 from bench.config.prompt import serialize_prompt, serialize_switches
+from bench.config.sections import Settings
 from bench.config.settings import get_color_conversion, matches_settings, reads_frame_rate, score_settings
 from bench.errors import CorruptFileError
 from bench.failures.policy import decide, is_loss, is_retried, merge_failures, needs_new_process

@@ -8,7 +8,7 @@ from PIL import Image
 
 from bench._system.console import escape_text, log_message
 from bench.analysis.protocols.table_1 import find_published_row
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.config.settings import OFFLOAD
 from bench.planning.grid import Grid
 from bench.planning.hardware import estimate_ram_gb, networks_gb, simulated_gpu_memory

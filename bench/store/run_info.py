@@ -13,8 +13,8 @@ from msgspec import Meta
 from baselines.adapters.program.command import KEY_VALUES, Command
 from bench._system.portability import localize_stored_path
 from bench.config.adapter_settings import is_program
-from bench.config.profile import Settings
 from bench.config.prompt import Prompt
+from bench.config.sections import Settings
 from bench.config.settings import AFFECTS_FRAMES_KEY
 from bench.errors import ConfigError
 from bench.store.cell_names import format_cell_name, get_key, get_method

@@ -34,7 +34,6 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from bench.analysis.dataframes.comparisons import pair_values
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.regression.gate import CompareOptions, VersionComparison, compare_versions
@@ -61,7 +60,7 @@ from generators.mini.faults import STRENGTH_UNITS, Fault, FaultyClip, add_noise
 from generators.mini.grammar import caption, random_scene
 from generators.mini.renderer import FPS
 from metrics.api import MetricInfo
-from metrics.failures.time_to_failure import read_checks
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks
 from metrics.scoring import VideoScorer
 from metrics.stability import STABLE_TIME
 

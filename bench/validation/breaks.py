@@ -15,7 +15,7 @@ import pandas as pd
 
 from bench._system.console import log_message
 from bench.analysis.temporal import subject_change
-from bench.analysis.temporal.breaks import Break, Kind, find_breaks
+from bench.analysis.temporal.breaks import Break, find_breaks
 from bench.analysis.temporal.single_video import WEIGHT_FREE_METRICS, score_and_find_breaks
 from bench.validation.markdown import render_page
 from bench.validation.measuring import Rows, collect_rows
@@ -26,6 +26,7 @@ from generators.api import Frames
 from generators.mini.faults import STRENGTH_UNITS, FaultyClip
 from generators.mini.renderer import FPS, Clip
 from metrics.api import Metric
+from metrics.failures.findings import Kind
 from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
 

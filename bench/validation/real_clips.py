@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
-from bench.analysis.temporal.breaks import Kind
+from metrics.failures.findings import Kind
 
 JUMPS: Mapping[str, tuple[int, ...]] = MappingProxyType(
     {

@@ -15,8 +15,6 @@ from generators.frames import clamp_finite
 from generators.pipelines import encode_text
 from generators.transfer import copy_to
 
-__all__ = ["CLIP_MEAN", "CLIP_STD", "ImageEncoder", "LatentCodec", "TextEncoder", "clip_pixels"]
-
 CLIP_MEAN = (0.48145466, 0.4578275, 0.40821073)
 CLIP_STD = (0.26862954, 0.26130258, 0.27577711)
 

@@ -19,19 +19,6 @@ from generators.streaming_t2v.cam import FeatureExtractor, FrameEncoder, zero_in
 from generators.streaming_t2v.network import Conditioning, NetworkConfig, StreamingNetwork, add_prefix, encoder_half
 from generators.streaming_t2v.unet import EncoderOutput, VideoUNetConfig, video_unet
 
-__all__ = [
-    "Concatenation",
-    "IndependentNoise",
-    "NumberedFrames",
-    "SparseEncoder",
-    "SparseEncoding",
-    "WithoutCam",
-    "add_frame_positions",
-    "frame_positions",
-    "network_class",
-    "pad_with_mask",
-]
-
 
 def network_class(config: NetworkConfig) -> type[StreamingNetwork]:
     """Return the network class for a configuration: `StreamingNetwork` or one of the ablations."""

@@ -20,8 +20,6 @@ from torch.nn.functional import silu
 
 from generators.streaming_t2v.unet import attend, text_attentions
 
-__all__ = ["AnchorTokens", "AnchoredCrossAttention", "add_projection_blocks"]
-
 
 class AnchorTokens(nn.Module):
     """MLP that maps CLIP image embeddings to tokens in the text embedding space.

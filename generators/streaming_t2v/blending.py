@@ -26,19 +26,6 @@ from torch import Tensor
 
 from generators.transfer import copy_to
 
-__all__ = [
-    "Blending",
-    "ChunkedDenoising",
-    "LatentChunk",
-    "SharedNoise",
-    "Solver",
-    "Thresholds",
-    "chunk_ranges",
-    "random_thresholds",
-    "randomized_blending",
-    "split_into_chunks",
-]
-
 Blending = Literal["paper", "released", "shared_noise", "independent"]
 """The way in which overlapping chunks are blended. O is the number of overlapping frames.
 

@@ -24,15 +24,6 @@ from torch import Tensor, nn
 
 from generators.streaming_t2v.unet import EncoderHalf, EncoderOutput, VideoUNetConfig, encode, share_text_between_frames
 
-__all__ = [
-    "INITIAL_LOGIT",
-    "FeatureExtractor",
-    "FeatureInjector",
-    "FrameEncoder",
-    "TemporalAttention",
-    "zero_init",
-]
-
 INITIAL_LOGIT = 16.0
 """The attention logit of a unit-variance feature with itself at initialization."""
 

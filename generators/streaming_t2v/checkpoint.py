@@ -32,18 +32,6 @@ from generators.checkpoints import (
 from generators.components.lvdm_keys import convert_lvdm_keys
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 
-__all__ = [
-    "AUTOENCODER_CONFIG",
-    "RENAME_RULES",
-    "UNUSED_KEYS",
-    "convert_refiner",
-    "convert_streaming",
-    "map_checkpoint",
-    "read_pickle",
-    "refiner_module",
-    "released_modules",
-]
-
 UNUSED_KEYS = {
     r"image_encoder\.model\.(positional_embedding|token_embedding\.weight|ln_final\.(weight|bias)|text_projection)":
         "left over from open_clip's text tower, whose transformer the authors removed; only images are encoded",

@@ -31,21 +31,6 @@ from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.weights import resolve_weights
 from generators.weights.conversion import find_or_convert
 
-__all__ = [
-    "LEGACY_UNET_SETTINGS",
-    "load_base",
-    "load_refiner_parts",
-    "load_refiner_unet",
-    "load_streaming_network",
-    "new_network",
-    "read_config",
-    "read_network",
-    "refiner_folder",
-    "streaming_config",
-    "streaming_folder",
-]
-
-
 LEGACY_UNET_SETTINGS = {
     "transformer_in_heads": 8,
     "transformer_in_norm_groups": None,

@@ -29,19 +29,6 @@ if TYPE_CHECKING:
     from generators.streaming_t2v.refiner import Refiner
     from generators.streaming_t2v.streaming import StreamingStage, StreamState, Window
 
-__all__ = [
-    "BLENDINGS",
-    "WEIGHTS_LICENSE",
-    "StreamingT2V",
-    "StreamingT2VConcat",
-    "StreamingT2VNoApm",
-    "StreamingT2VNoCam",
-    "StreamingT2VRefined",
-    "StreamingT2VSparse",
-    "ablation_method",
-    "paper_method",
-]
-
 BLENDINGS = ("released", "paper", "shared_noise", "independent")
 """Options for blending the refiner's chunks; see `generators.streaming_t2v.blending.Blending`."""
 

@@ -29,16 +29,6 @@ from generators.streaming_t2v.apm import AnchorTokens, add_projection_blocks
 from generators.streaming_t2v.cam import FeatureExtractor, FeatureInjector, FrameEncoder
 from generators.streaming_t2v.unet import EncoderOutput, VideoUNetConfig, decode, encode, video_unet
 
-__all__ = [
-    "DECODER_PREFIXES",
-    "Conditioning",
-    "NetworkConfig",
-    "ShortTerm",
-    "StreamingNetwork",
-    "add_prefix",
-    "encoder_half",
-]
-
 ShortTerm = Literal["cam", "none", "concat", "sparse"]
 """The short-term memory that conditions the network on the previous frames: CAM or one of the `ablations`."""
 

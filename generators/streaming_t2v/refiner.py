@@ -31,16 +31,6 @@ from generators.streaming_t2v.sdedit import GuidedVelocity, SDEdit, refiner_sigm
 from generators.streaming_t2v.unet import decode, encode, share_text_between_frames
 from generators.transfer import copy_to
 
-__all__ = [
-    "BLACK",
-    "CroppedUpsample",
-    "Placement",
-    "Refiner",
-    "TimedPrompts",
-    "check_latent_size",
-    "pad_rows_when_downsampling",
-]
-
 BLACK = -1.0
 
 TimedPrompts = Sequence[tuple[int, str]]

@@ -24,17 +24,6 @@ from torch import Tensor
 
 from generators.streaming_t2v.blending import LatentChunk
 
-__all__ = [
-    "RELEASED_START",
-    "GuidedVelocity",
-    "Noise",
-    "SDEdit",
-    "guided_prediction",
-    "nearest_timestep",
-    "refiner_sigmas",
-    "solver_sigmas",
-]
-
 RELEASED_START = 599
 """The timestep, out of 1000, at which the official pipeline starts: `total_noise_levels` - 1."""
 

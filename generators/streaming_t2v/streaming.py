@@ -21,8 +21,6 @@ from generators.offloading import GpuSlot
 from generators.streaming_t2v.network import Conditioning, StreamingNetwork
 from generators.transfer import copy_to
 
-__all__ = ["NoiseSampler", "StreamState", "StreamingStage", "Window"]
-
 NoiseSampler = Callable[[tuple[int, ...]], Tensor]
 """Function shape -> standard normal noise. It is called in a fixed order."""
 

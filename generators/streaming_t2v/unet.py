@@ -24,19 +24,6 @@ from torch.nn.functional import scaled_dot_product_attention
 
 from generators.transfer import copy_to
 
-__all__ = [
-    "EncoderHalf",
-    "EncoderOutput",
-    "TextCrossAttention",
-    "VideoUNetConfig",
-    "attend",
-    "decode",
-    "encode",
-    "share_text_between_frames",
-    "text_attentions",
-    "video_unet",
-]
-
 
 @dataclass(frozen=True)
 class VideoUNetConfig:

@@ -27,30 +27,6 @@ from numpy.typing import NDArray
 from metrics.aggregation.helios import eight_frames_at_both_ends
 from metrics.api import Metric, Series
 
-__all__ = [
-    "DRIFTS",
-    "END_FRACTION",
-    "END_SECONDS",
-    "MAX_SLOPE_POINTS",
-    "PREFIX_LENGTHS",
-    "SEGMENT_SECONDS",
-    "VDE_CHUNKS",
-    "WINDOW_SECONDS",
-    "DriftDefinition",
-    "WindowValue",
-    "bind_window",
-    "edge_length",
-    "first_and_last_5s",
-    "frames_of_5s",
-    "segment_starts",
-    "slope_10s",
-    "theil_sen",
-    "vde",
-    "vde_even",
-    "why_undefined",
-    "window_value",
-]
-
 PREFIX_LENGTHS = (120, 140, 160, 180, 200, 220, 240)
 """Prefix lengths in frames. Source: StreamingT2V (arXiv:2403.14773 v2), stability curves; its table uses 240."""
 
@@ -154,11 +130,6 @@ def why_undefined(definition: DriftDefinition, num_frames: int, fps: float) -> s
     return "the metric is undefined on one of the compared windows, or is 0 on the first window"
 
 
-def bind_window(metric: Metric, series: Series) -> WindowValue:
-    """Return a `WindowValue` that evaluates `metric` on one video's series."""
-    return lambda start, stop: window_value(metric, series, start, stop)
-
-
 def edge_length(num_frames: int) -> int:
     """Return the number of frames in 15 % of a video, rounded down but at least 1."""
     return max(1, int(END_FRACTION * num_frames))
@@ -168,16 +139,6 @@ def frames_of_5s(num_frames: int, fps: float) -> int | None:
     """Return the number of frames in 5 s, or None if the video is shorter or its frame rate is unknown (0)."""
     width = round(END_SECONDS * fps)
     return width if 1 <= width <= num_frames and num_frames >= 2 else None
-
-
-def first_and_last_5s(window: WindowValue, num_frames: int, fps: float) -> tuple[float, float] | None:
-    """Return the values on the first and the last 5 s of a video, or None if either is undefined.
-
-    In a video of 5 to 10 s the two windows overlap, so the drift is underestimated. Below 5 s it is undefined.
-    """
-    values = [window(*end) for end in _ends_of_5s(num_frames, fps)]
-    first, last = values or (None, None)
-    return None if first is None or last is None else (first, last)
 
 
 def slope_10s(window: WindowValue, num_frames: int, fps: float) -> float | None:

@@ -12,8 +12,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
-__all__ = ["END_FRAMES", "THRESHOLDS", "eight_frames_at_both_ends", "rating"]
-
 END_FRAMES = 8
 """Number of frames compared at each end of a video."""
 

@@ -17,8 +17,6 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-__all__ = ["Formula", "Total", "totals"]
-
 
 @dataclass(frozen=True)
 class Formula:

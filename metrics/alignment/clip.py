@@ -20,8 +20,6 @@ from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.per_frame import SeriesMean
 
-__all__ = ["ZERO_NORM_REASON", "ClipScore", "FloatT", "l2_normalize"]
-
 FloatT = TypeVar("FloatT", bound=np.floating[Any])
 
 ZERO_NORM_REASON = "cosine similarity is undefined because some feature vectors have zero length"

@@ -24,8 +24,6 @@ from metrics.features.base import to_json_list
 from metrics.per_frame import Columns, WindowedMetric
 from metrics.runtime.opencv import cv2
 
-__all__ = ["NUM_HUES", "ColorDrift", "histogram_overlap", "hue_histogram"]
-
 NUM_HUES = 180
 """Number of hues in OpenCV's 8-bit HSV format. Each covers two degrees."""
 

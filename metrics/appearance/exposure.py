@@ -33,8 +33,6 @@ from metrics.features.frame_statistics import (
 )
 from metrics.per_frame import Columns, WindowedMetric
 
-__all__ = ["FRAME_STATISTICS", "SCORED_CHANGES", "SERIES_DECIMALS", "Exposure", "start_to_end_changes"]
-
 FRAME_STATISTICS = ("exposure", "thumbnail", "detail")
 """The frame statistics that the metric needs. It requests "detail" as a part of `EXTENDED_DETAIL`."""
 

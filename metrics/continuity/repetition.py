@@ -24,17 +24,6 @@ from metrics.features.base import SERIES_REVISION, Arrays, Feature, FeatureReade
 from metrics.features.frame_statistics import MAX_ANCHORS, THUMBNAIL_SIDE, FrameStatistics, frame_columns
 from metrics.per_frame import Columns, WindowedMetric
 
-__all__ = [
-    "MIN_DISTANCE",
-    "MIN_LAG",
-    "NoRepeatResult",
-    "Repetition",
-    "SinkCollapse",
-    "lag_distances",
-    "largest_return",
-    "norepeat",
-]
-
 MIN_DISTANCE = 1.0
 """Both scores divide a drop in distance by a maximum distance. This is the smallest such denominator, in gray levels.
 
@@ -256,38 +245,3 @@ def largest_return(by_lag: Sequence[float | None], num_frames: int) -> tuple[flo
     drops = (farthest_so_far - distances) / np.maximum(farthest_so_far, MIN_DISTANCE)
     lag = shortest_lag + int(drops[shortest_lag:].argmax())
     return 100 * float(drops[lag]), lag
-
-
-@dataclass(frozen=True)
-class NoRepeatResult:
-    """The distance between a video's first frames and their most likely repetition.
-
-    Attributes:
-        start: The first frame of the repetition. Of the frames near the expected period, it is most similar to frame 0.
-        length: The number of compared pairs of frames. Frame i is compared with frame `start + i`.
-        rms_levels: The mean RMS difference of these pairs, in gray levels.
-        l2: The same difference as a Euclidean distance between frames scaled to [0, 1]. The paper's threshold is 100.
-    """
-
-    start: int
-    length: int
-    rms_levels: float
-    l2: float
-
-
-def norepeat(frames: NDArray[np.uint8], expected: int, radius: int) -> NoRepeatResult | None:
-    """Compute NoRepeat for frames [T, H, W, 3], searching within `radius` of the model's `expected` period.
-
-    Return None if the video is too short.
-
-    Source: RIFLEx (arXiv:2502.15894), appendix D, which specifies neither the search radius nor the scale.
-    """
-    flattened = frames.reshape(len(frames), -1).astype(np.float64)
-    candidates = range(max(1, expected - radius), min(len(frames), expected + radius + 1))
-    if not candidates:
-        return None
-    start = min(candidates, key=lambda frame: float(np.linalg.norm(flattened[frame] - flattened[0])))
-    length = min(start, len(frames) - start)
-    original, repetition = flattened[:length], flattened[start : start + length]
-    distance = float(np.linalg.norm(repetition - original, axis=1).mean())
-    return NoRepeatResult(start, length, rms_levels=distance / flattened.shape[1] ** 0.5, l2=distance / 255)

@@ -33,8 +33,6 @@ from metrics.errors import SettingError
 from metrics.runtime.opencv import cv2
 from metrics.runtime.standard_input import withhold_stdin
 
-__all__ = ["DETECTOR_PACKAGE", "DETECTOR_WINDOW_WIDTH", "EFFECTIVE_WIDTH", "MIN_SCENE_LEN", "SceneCuts"]
-
 DETECTOR_PACKAGE = "scenedetect-headless"
 """The PySceneDetect distribution that has no GUI dependencies."""
 

@@ -20,17 +20,6 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-__all__ = [
-    "MIN_CHUNK_FRAMES",
-    "MIN_TOTAL_EXCESS",
-    "NEIGHBOR_PAIRS",
-    "OUTLIER_THRESHOLD",
-    "SEARCHED_SIGNALS",
-    "BoundaryGuess",
-    "guess_boundaries",
-    "relative_jumps",
-]
-
 MIN_CHUNK_FRAMES = 4
 """Shortest chunk length to search for. No model in the benchmark generates shorter chunks."""
 

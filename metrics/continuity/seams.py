@@ -37,8 +37,6 @@ from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.flow import NON_FINITE_FLOW_REASON
 from metrics.runtime.availability import OMITTED, OptionalPart
 
-__all__ = ["LUMA_WEIGHTS", "NOISE_FLOORS", "Seams", "Signals", "pair_signals", "seam_contrasts"]
-
 Signals = Mapping[str, NDArray[np.float64]]
 """Signals by name, each with one non-negative value per frame pair. Larger values mean more change."""
 

@@ -17,8 +17,6 @@ from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.networks import TRANSNET_PACKAGE, ShotBoundaries, transnet_version
 
-__all__ = ["TransNetCuts", "cut_boundaries"]
-
 
 @metric(
     name="tcuts",

@@ -60,23 +60,6 @@ from metrics.features.buffers import DeviceRows
 if TYPE_CHECKING:
     from torch import Tensor
 
-__all__ = [
-    "Arrays",
-    "Feature",
-    "FeaturePass",
-    "FeatureReader",
-    "FrameBuffer",
-    "FramePass",
-    "Loaded",
-    "LoadedFeature",
-    "PreparingPass",
-    "TrackReader",
-    "TrackSource",
-    "VideoFacts",
-    "iter_batches",
-    "to_json_list",
-]
-
 Arrays = Mapping[str, NDArray[Any]]
 """Named arrays that a pass returns for a video, small enough to cache on disk."""
 
@@ -323,28 +306,3 @@ def to_json_list(values: NDArray[Any]) -> list[float | None]:
 
 
 # The interface of release 0.1.0, which plugins may still use
-
-
-@runtime_checkable
-class TrackSource(Protocol):
-    """The interface of a loaded feature in release 0.1.0 (d6e5b39), where a pass was called a track."""
-
-    def track(self, prompt: str) -> FeaturePass:
-        """Return a fresh track for one video."""
-
-
-class TrackReader(FeatureReader):
-    """A metric that was written for release 0.1.0 (d6e5b39), where features were called sources."""
-
-    @abstractmethod
-    def sources(self) -> tuple[Feature, ...]:
-        """Return the features this metric reads."""
-
-    def features(self) -> tuple[Feature, ...]:
-        return self.sources()
-
-    def open(self, feature: Feature, prompt: str) -> FeaturePass:
-        if feature not in self._networks:
-            self._networks[feature] = feature.load()
-        loaded = self._networks[feature]
-        return loaded.track(prompt) if isinstance(loaded, TrackSource) else loaded.begin(prompt)

@@ -31,16 +31,6 @@ from metrics.decoding.sources import stored_file
 from metrics.errors import VideoError
 from metrics.features.base import Arrays, Feature, FeatureReader
 
-__all__ = [
-    "DEFAULT_LIMIT",
-    "CachedFeatures",
-    "FeatureCache",
-    "content_hash",
-    "content_name",
-    "default_folder",
-    "file_hashes",
-]
-
 DEFAULT_LIMIT = 2 * 1024**3
 """Maximum cache size in bytes. A 240-frame video takes about 0.5 MB, mostly for CLIP features."""
 

@@ -24,19 +24,6 @@ if TYPE_CHECKING:
 
     from metrics.flow.raft_streaming import RaftFlow
 
-__all__ = [
-    "ESTIMATORS",
-    "PTLFLOW_INSTALL_HINT",
-    "RAFT_UPDATES",
-    "VBENCH_UPDATES",
-    "PairFlow",
-    "PairwiseFlow",
-    "load_estimator",
-    "load_vbench_raft",
-    "precision_identity",
-    "weights_identity",
-]
-
 ESTIMATORS = ("raft_large", "raft_small", "mini", "dis", "ptlflow:NAME")
 """The values of a metric's `flow` setting."""
 

@@ -16,7 +16,6 @@ from metrics.runtime.weights import fingerprint_files, load_tensors, read_tensor
 
 if TYPE_CHECKING:
     from torch import Tensor
-    from torchvision.models import WeightsEnum
     from torchvision.models.optical_flow import RAFT
 
 RAFT_MINI: Mapping[str, Any] = MappingProxyType(
@@ -84,7 +83,7 @@ RELEASES = MappingProxyType(
         "raft_things": RaftRelease("raft_large_C_T_V1-22a6c225.pth", 20.1, "dynamic_degree", "fcfa4125"),
     }
 )
-"""The checkpoints of `get_torchvision_weights`, listed here so that they can be located without importing torch."""
+"""torchvision's checkpoints, listed here so that they can be located without importing torch."""
 
 AUTHORS_TO_TORCHVISION = (
     (r"^fnet\.", "feature_encoder."),
@@ -179,20 +178,6 @@ def save_raft(model: RAFT, config: Mapping[str, Any], folder: str | Path) -> Non
     }
     save_file(state, folder / "model.safetensors")
     (folder / "config.json").write_text(json.dumps(dict(config), indent=1), encoding="utf-8")
-
-
-def get_torchvision_weights(network: str) -> WeightsEnum:
-    """Return torchvision's weights entry for "raft_large", "raft_small" or "raft_things" (VBench's weights).
-
-    Source: torchvision, `models/optical_flow/raft.py`; C_T_V1 is "ported from" the authors' `raft-things.pth`.
-    """
-    from torchvision.models.optical_flow import Raft_Large_Weights, Raft_Small_Weights
-
-    return {
-        "raft_large": Raft_Large_Weights.C_T_SKHT_V2,
-        "raft_small": Raft_Small_Weights.C_T_V2,
-        "raft_things": Raft_Large_Weights.C_T_V1,
-    }[network]
 
 
 def load_pretrained_raft(network: str, weights: str = "") -> RAFT:

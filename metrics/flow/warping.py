@@ -24,8 +24,6 @@ from torch import Tensor
 
 from metrics.runtime.precision import find_widest_float
 
-__all__ = ["PairNumbers", "forward_warp", "pair_numbers"]
-
 
 def forward_warp(image: Tensor, flow: Tensor) -> tuple[Tensor, Tensor]:
     """Warp an image along its flow. Return it as uint8 [N, C, H, W], with a mask of covered pixels [N, H, W].

@@ -24,8 +24,6 @@ from metrics.vbench.dynamic_degree import FastestFlow, VBenchFlow
 if TYPE_CHECKING:
     from metrics.flow.raft_streaming import RaftFlow
 
-__all__ = ["PAIRS_PER_CHUNK", "ChunkDiscontinuity"]
-
 PAIRS_PER_CHUNK = 12
 """Assumed chunk length if the number of chunks is unknown. It equals three latent frames in current models."""
 

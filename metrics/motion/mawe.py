@@ -43,8 +43,6 @@ from metrics.features.flow_statistics import FlowSettings
 from metrics.motion.mawe_formulas import SCRIPT
 from metrics.per_frame import Columns, WindowedMetric
 
-__all__ = ["Mawe"]
-
 
 @metric(
     name="mawe",

@@ -20,8 +20,6 @@ from metrics.features.sampled_flow import SampledFlowSettings
 from metrics.motion.mawe import Mawe, explain_undefined
 from metrics.per_frame import Columns
 
-__all__ = ["MaweFast"]
-
 
 @metric(
     name="mawe_fast",

@@ -21,8 +21,6 @@ from metrics.per_frame import SeriesMean
 from metrics.runtime.opencv import cv2
 from metrics.vbench.resizing import resized_height
 
-__all__ = ["MotionAmplitude"]
-
 WIDTH = 640
 """The width to which HeliosBench resizes frames. The aspect ratio is kept."""
 

@@ -18,8 +18,6 @@ from numpy.typing import NDArray
 from metrics.api import AssumedFps, Frames, Part, Score, Series, metric
 from metrics.vbench.dynamic_degree import DynamicDegree, VBenchFlow
 
-__all__ = ["MotionDrift"]
-
 
 @metric(
     name="motion_drift",

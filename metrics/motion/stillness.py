@@ -31,14 +31,6 @@ from metrics.motion.moving_stills import find_still_spans
 from metrics.per_frame import SeriesMean
 from metrics.runtime.availability import OMITTED, OptionalPart
 
-__all__ = [
-    "FLOOR_PERCENTILE",
-    "FROZEN_DIFFERENCE",
-    "MIN_LOOP_FRACTION",
-    "Stillness",
-    "consecutive_correlations",
-]
-
 FROZEN_DIFFERENCE = 0.25
 """Largest mean absolute difference of a frozen pair, in gray levels. It allows for compression noise."""
 

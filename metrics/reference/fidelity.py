@@ -36,25 +36,6 @@ from metrics.runtime.weights import read_tensors, require_torchvision_file
 if TYPE_CHECKING:
     import torch
 
-__all__ = [
-    "ALEXNET_FILE",
-    "FRAME_PSNR_CAP",
-    "IDENTICAL_PSNR",
-    "LPIPS_MIN_SIDE",
-    "NO_REFERENCE",
-    "PEAK_VALUE",
-    "PIXELS_PER_BATCH",
-    "SSIM_C1_C2",
-    "SSIM_STRIP_ROWS",
-    "Comparison",
-    "Fidelity",
-    "Lpips",
-    "Psnr",
-    "Reference",
-    "Ssim",
-    "mse_to_psnr",
-]
-
 PEAK_VALUE = 255.0
 """The maximum pixel value."""
 

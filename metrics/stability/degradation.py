@@ -44,8 +44,6 @@ from metrics.stability.features.image_statistics import ImageStatistics
 from metrics.stability.severity import can_measure_batch, find_onset, measure_batch_levels, summarize_severity
 from metrics.stability.variants import BUNDLED, TEXTURE, attach_variants, list_simpler_variants, variant_of
 
-__all__ = ["Degradation"]
-
 TOO_SHORT = "degradation compares a video with its beginning, which needs at least two frames"
 
 MIN_FRACTION_FOR_KINDS = 0.9

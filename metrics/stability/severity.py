@@ -19,10 +19,10 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from metrics._compat import severity_version_1
 from metrics.api import Series
 from metrics.features.base import to_json_list
 from metrics.per_frame import Columns
+from metrics.stability import severity_version_1
 from metrics.stability.features.sampling import (
     SAMPLES_PER_SECOND,
     Curve,

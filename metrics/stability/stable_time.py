@@ -21,8 +21,6 @@ from metrics.stability.assessment import Assessment
 from metrics.stability.degradation import SeverityReader
 from metrics.stability.severity import can_measure_batch, find_batch_onsets, find_onset
 
-__all__ = ["StableTime"]
-
 UNKNOWN_RATE = "stable time is measured in seconds, but the video states no frame rate; pass one with --fps"
 
 

@@ -32,8 +32,6 @@ from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve, share
 from metrics.stability.segment_change import measure_segment_change
 from metrics.stability.subject_travel import measure_segment_travel
 
-__all__ = ["Stagnation"]
-
 HORIZON_SECONDS = 5
 """The length of a segment. It is the same for videos of every length."""
 

@@ -27,8 +27,6 @@ from metrics.stability.severity import measure_lasting_level
 from metrics.stability.subject_distance import measure_subject_distance
 from metrics.stability.variants import DINOV2, variant_of
 
-__all__ = ["SubjectDrift"]
-
 LASTING_SECONDS = 8
 """A distance counts only if it lasts this long, because a subject may be hidden for a few seconds."""
 

@@ -28,8 +28,6 @@ from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import DinoFeatures
 from metrics.per_frame import Columns, WindowedMetric
 
-__all__ = ["DIGITS", "LAGS", "BackgroundConsistency", "SubjectConsistency", "consistency", "lag_curve", "similarities"]
-
 LAGS = (1, 2, 4, 8, 16, 32, 64, 128)
 """Frame distances at which the lag curve is evaluated."""
 

@@ -32,21 +32,6 @@ if TYPE_CHECKING:
     from metrics.flow.api import FlowPairs
     from metrics.flow.raft_streaming import RaftFlow
 
-__all__ = [
-    "SAMPLED_FPS",
-    "DynamicDegree",
-    "FastestFlow",
-    "StaticPairs",
-    "StaticPairsPass",
-    "VBenchFlow",
-    "is_dynamic",
-    "is_static",
-    "mean_top_magnitudes",
-    "passes_static_filter",
-    "sampling_step",
-    "threshold",
-]
-
 SAMPLED_FPS = 8
 """Frame rate to which videos are subsampled.
 

@@ -20,8 +20,6 @@ from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.vbench.clip_average import ClipScores, ClipwiseMean
 from metrics.vbench.dynamic_degree import StaticPairs, passes_static_filter
 
-__all__ = ["Flickering"]
-
 HAS_MOTION = "the video contains motion, so the static filter excludes it"
 TOO_SMALL = "the frames are too small for the flow network of the static filter"
 

@@ -35,18 +35,6 @@ from metrics.vbench.consistency import consistency, similarities
 from metrics.vbench.dynamic_degree import CLIP_DYNAMIC, is_dynamic
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
 
-__all__ = [
-    "CLIP_SECONDS",
-    "WEIGHT_CLIP_TO_CLIP",
-    "WEIGHT_IN_CLIP",
-    "BackgroundConsistencyLong",
-    "SubjectConsistencyLong",
-    "clip_spans",
-    "count_dynamic_clips",
-    "fuse_scores",
-    "remap_score",
-]
-
 CLIP_SECONDS = 2
 """Length of a clip. Source: VBench-Long, `long_custom_input` mode."""
 

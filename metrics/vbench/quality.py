@@ -28,8 +28,6 @@ from metrics.runtime.weights import read_tensors
 from metrics.vbench.clip_average import ClipwiseMean
 from metrics.vbench.resizing import ResizingReader
 
-__all__ = ["AestheticQuality", "ImagingQuality"]
-
 AESTHETIC_HEAD_FILE = "sa_0_4_vit_l_14_linear.pth"
 
 

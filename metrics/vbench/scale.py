@@ -15,8 +15,6 @@ from types import MappingProxyType
 from metrics.registry import GROUPS
 from metrics.vbench.totals import DIMENSIONS
 
-__all__ = ["RANGES", "final_scale"]
-
 RANGES: Mapping[str, tuple[float, float]] = MappingProxyType(
     {
         column: DIMENSIONS["temporal_flickering" if column == "flickering" else column]

@@ -20,8 +20,6 @@ from metrics.features.networks import InterpolationErrors
 from metrics.vbench.clip_average import ClipwiseMean
 from metrics.vbench.resizing import ResizingReader
 
-__all__ = ["MotionSmoothness"]
-
 
 @metric(
     name="motion_smoothness",

@@ -19,8 +19,6 @@ from metrics.features.networks import ViClipFeatures
 from metrics.vbench.clip_average import CLIP_SCORE, ClipwiseMean, mean_over_clips
 from metrics.vbench.resizing import ResizingReader
 
-__all__ = ["AppearanceStyle", "OverallConsistency"]
-
 
 @metric(
     name="overall_consistency",

@@ -15,8 +15,6 @@ from types import MappingProxyType
 
 from metrics.aggregation.totals import Formula
 
-__all__ = ["DIMENSIONS", "LONG", "QUALITY", "SEMANTIC", "build_total_formula"]
-
 DIMENSIONS: Mapping[str, tuple[float, float]] = MappingProxyType(
     {
         "subject_consistency": (0.1462, 1.0),

@@ -15,9 +15,11 @@ import yaml
 
 from baselines.adapters.diffusers_pipeline.checks import check_arguments
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
-from baselines.adapters.program.command import Command, fill_placeholders
-from bench.config.catalog import CLASS_KEY, find_plugins, strip_description
+from baselines.adapters.program.command import Command
+from baselines.adapters.program.placeholders import fill_placeholders
+from bench.config.catalog import find_plugins, strip_description
 from bench.config.profile import VideoSettings
+from bench.config.sections import CLASS_KEY
 from bench.config.settings import construct, list_weight_locations, resolve_settings
 from bench.execution.check import sample_first_chunk
 from generators.api import Request

@@ -173,11 +173,10 @@ def test_preset_is_described_in_a_profile_that_can_run_it(run_command):
     assert 'wan22_i2v_a14b.device="cuda"' in output
 
 
-def test_method_description_spells_out_choices_and_omits_deprecated_names(run_command):
+def test_method_description_spells_out_choices(run_command):
     text = " ".join(run_command("list methods seine").out.split())
     assert 'one of "float32", "float16" or "bfloat16"' in text
     assert " predict_guided(self, " in text
-    assert " guided(" not in text
 
 
 @pytest.mark.parametrize("profile", ["mini", pytest.param("paper", marks=pytest.mark.slow)])

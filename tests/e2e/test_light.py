@@ -99,7 +99,7 @@ def test_mp4_files_are_scored_reported_and_compared(tmp_path: Path, monkeypatch:
 
     run("score steady cut --metrics scuts,exposure --out run --json scores.json")
     scored = json.loads((tmp_path / "scores.json").read_text())["videos"]
-    assert sorted(video["values"]["scuts"] for video in scored) == [0, 1]
+    assert sorted(video["scores"]["scuts"]["value"] for video in scored) == [0, 1]
     assert "cut" in run("breaks cut/fox.mp4")
     run("report --out run")
     assert list((tmp_path / "run/report").rglob("*.mp4"))
@@ -170,7 +170,10 @@ def test_flow_metrics_are_scored_with_dis(videos: Path) -> None:
     scored = command(videos, *line.split(), "--fps", "8", "--chunk", "8", "--out", "dis", "--json", "dis.json")
     assert scored.returncode == 0, scored.stderr
     (video,) = json.loads((videos / "dis.json").read_text())["videos"]
-    assert [name for name, value in video["values"].items() if value is None] == ["clip", "stagnation"]  # under 6 s
+    assert [name for name, score in video["scores"].items() if score["value"] is None] == [
+        "clip",
+        "stagnation",
+    ]  # under 6 s
 
 
 @pytest.mark.slow

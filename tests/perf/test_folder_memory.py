@@ -122,6 +122,8 @@ def test_real_videos_are_scored_and_reported_with_the_default_metrics(tmp_path):
     assert parent_peak + 2 * worker < 2000
     videos = json.loads((tmp_path / "all.json").read_text())["videos"]
     assert [video["num_frames"] for video in videos] == [40] * 4
-    assert all(video["values"][name] is not None for video in videos for name in ("scuts", "stillness", "exposure"))
+    assert all(
+        video["scores"][name]["value"] is not None for video in videos for name in ("scuts", "stillness", "exposure")
+    )
     assert measure(tmp_path, "report", "--out", "run", installation="full")[0] < 2000
     assert (tmp_path / "run/report/index.html").is_file()

@@ -132,8 +132,6 @@ def _fill(folder: Path) -> None:
     shutil.copyfile(folder / "run/report/table1.csv", folder / "table1.csv")
     _write_lines(folder / "tables.txt", tables_of(folder / "run/report"))
     shutil.rmtree(folder / "run/report")
-    snapshot = Path(__file__).resolve().with_name("snapshot.py")
-    subprocess.run([sys.executable, snapshot, snapshot.parents[2], folder / "interface.json"], check=True)
     if "--bundle" in _bench(folder, "report", "--help"):
         _bench(folder, "report", "run", "--out", "page", "--bundle", "whole.zip")
         _without_pictures(folder / "whole.zip", folder / "bundle.zip")

@@ -23,7 +23,7 @@ from bench.store.store import open_store
 from tests.conftest import shared_data
 from tests.releases.sample import COMMANDS, PLUGINS, tables_of
 from tests.support.command_lines import bench
-from tests.support.releases import SAMPLES_FOLDER
+from tests.support.releases import SAMPLES_FOLDER, define_start
 from tests.support.tiers import slow_except
 
 RELEASES = sorted(path.parent for path in SAMPLES_FOLDER.glob("*/mine.toml"))
@@ -33,11 +33,7 @@ NEWEST, *_, OLDEST = (
 )
 WITH_BUNDLE = [path for path in RELEASES if (path / "bundle.zip").is_file()]
 
-# The profiles of the samples use a deprecated setting.
-pytestmark = [
-    pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning"),
-    pytest.mark.usefixtures("blank_figures"),
-]
+pytestmark = pytest.mark.usefixtures("blank_figures")
 
 
 @pytest.fixture(params=slow_except(RELEASES, OLDEST, NEWEST), ids=lambda path: path.name)
@@ -50,6 +46,7 @@ def sample(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.M
         info["plugins"] = [str(folder / Path(plugin).name) for plugin in info["plugins"]]
         file.write_text(json.dumps(info))
     monkeypatch.chdir(folder)
+    define_start(monkeypatch)
     return folder
 
 
@@ -149,22 +146,6 @@ def test_workers_do_not_bring_back_the_replaced_scores(sample: Path) -> None:
     rescored = open_store("scores").records()
     worker.save(rescored[0])
     assert open_store("scores").info().cells == tuple(f"{record.method}/{record.key}" for record in rescored)
-
-
-def test_scores_json_keeps_its_keys(sample: Path) -> None:
-    then = json.loads((sample / "scores.json").read_text())
-    shutil.copyfile("scores.json", "scores/scores.json")  # where release d6e5b39 put it without --json
-    bench(*COMMANDS["scores"])
-    now = json.loads((sample / "scores.json").read_text())
-    assert json.loads((sample / "scores/scores.json").read_text()) == now
-    assert then.keys() <= now.keys()
-    for old, new in zip(then["videos"], now["videos"], strict=True):
-        assert old.keys() <= new.keys()
-        assert old.get("job") in (None, new["job"])
-        assert old.get("values", {}).keys() <= new["values"].keys()
-        assert old.get("seconds", {}).keys() <= new["seconds"].keys()
-    for old, new in zip(then.get("groups", []), now["groups"], strict=False):
-        assert {**old, "mean": 0} == {**{key: new[key] for key in old}, "mean": 0}
 
 
 @pytest.mark.usefixtures("blank_figures")

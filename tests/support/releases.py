@@ -7,9 +7,15 @@ from dataclasses import replace
 from bench.planning.grid import empty_record, run_info
 from bench.store.records import write_record
 from bench.store.run_info import write_info
+from generators import api
 from tests.conftest import REPOSITORY
 
 SAMPLES_FOLDER = REPOSITORY / "tests" / "releases"
+
+
+def define_start(monkeypatch):
+    """Define the name that the method of the oldest samples imports. Editing that plugin would change its keys."""
+    monkeypatch.setattr(api, "Start", api.InitialChunk, raising=False)
 
 
 def write_run(folder, grid, catalog, release):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from bench.analysis.human_eval.judgements import save_exports
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.report import build_short_report
 from bench.analysis.records.sources import Sources
@@ -82,3 +83,8 @@ def report_from_scores(
         method_infos,
     )
     return make_report(info, records, sort=sort)
+
+
+def save_judgements(path, sources, run):
+    """Save one export, and return its saved path."""
+    return save_exports([path], sources, run)[path]

@@ -79,8 +79,6 @@ from generators.weights import resolve_weights
 if TYPE_CHECKING:
     import torch
 
-__all__ = ["DiffusersVideo"]
-
 SEED_LIMIT = 2**31
 """Exclusive upper limit of the seed, for pipelines that take it as an integer."""
 

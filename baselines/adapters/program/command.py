@@ -74,8 +74,6 @@ from generators.supervision.video_context import get_video_context
 from generators.video_files import write_clip, write_images
 from generators.weights import MissingWeightsError
 
-__all__ = ["Command"]
-
 CONDITIONING_TYPES = ("nothing", "image", "video")
 PLACEHOLDER_UNITS = ("frames", "latents")
 LATENT_FRAMES = 4

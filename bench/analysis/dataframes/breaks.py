@@ -12,14 +12,14 @@ import pandas as pd
 
 from bench._compat.drift_rules import is_legacy_record
 from bench._system.console import count_noun
-from bench.analysis.temporal.breaks import CUT_DETECTORS, LASTING_KINDS, Break, find_breaks, to_breaks
+from bench.analysis.temporal.breaks import LASTING_KINDS, Break, find_breaks, to_breaks
 from bench.analysis.temporal.onset_breaks import find_stagnation
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.content import KINDS as BROKEN_KINDS
 from metrics.failures.findings import ASSUMED_FPS
-from metrics.failures.jumps import count_encoding_cuts, read_cuts
+from metrics.failures.jumps import CUT_DETECTORS, count_encoding_cuts, read_cuts
 from metrics.failures.switches import Switches
 from metrics.stability import STAGNATION
 

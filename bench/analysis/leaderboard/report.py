@@ -37,12 +37,7 @@ from bench.analysis.leaderboard.protocol.table import (
     sort_by_column,
 )
 from bench.analysis.leaderboard.selection_notes import list_selection_notes
-from bench.analysis.metric_names import (
-    HEADLINE_METRICS,
-    STABILITY_METRICS,
-    TIME_TO_FAILURE,
-    is_derived_formula,
-)
+from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS, is_derived_formula
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.ranking.marks import mark_best, sort_rows
@@ -74,6 +69,7 @@ from bench.config.training_steps import parse_step_name
 from metrics.api import MetricInfo
 from metrics.failures.jumps import CUT_DETECTORS
 from metrics.failures.rules import find_degradation_metric
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.stability import STABLE_TIME
 
 

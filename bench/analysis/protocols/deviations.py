@@ -19,9 +19,10 @@ from bench.analysis.result_files.suites import OTHER_SUITES, get_suite
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.pretrained_weights import DREAMSIM
-from bench.config.profile import Settings, load_profile, packaged_profiles
+from bench.config.profile import load_profile, packaged_profiles
 from bench.config.prompt import DIMENSION_PREFIX, Prompt
 from bench.config.protocol import Column, Protocol, VideoRequirements
+from bench.config.sections import Settings
 from bench.config.settings import CLIP_ENCODING, get_added_defaults, get_color_conversion, resolve_key_settings
 from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.planning.grid import Grid, metric_settings

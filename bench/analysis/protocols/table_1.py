@@ -6,8 +6,9 @@ from functools import cache
 from types import MappingProxyType
 from typing import NamedTuple
 
-from bench.config.profile import Settings, load_profile
+from bench.config.profile import load_profile
 from bench.config.protocol import Protocol, get_protocol
+from bench.config.sections import Settings
 
 TABLE_1 = ("mawe", "scuts", "clip")
 """The metrics of Table 1, in order."""

@@ -8,7 +8,7 @@ from enum import Enum, auto
 import numpy as np
 
 from bench._system.console import join_words, pluralize
-from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS, TIME_TO_FAILURE
+from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS
 from bench.analysis.ranking.mismatches import PairingKey, find_mismatched_models
 from bench.analysis.records.first_frames import list_rates
 from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
@@ -18,7 +18,7 @@ from generators.api import MethodInfo
 from metrics.decoding import END_UNKNOWN, UNEVEN_FPS_PREFIX
 from metrics.decoding.sources import IRREGULAR_STEPS, NON_SQUARE_PIXELS
 from metrics.failures.freezes import can_rule_out_freeze
-from metrics.failures.time_to_failure import read_checks
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks
 from metrics.packed_series import has_values, to_array
 
 APPEARANCE_SERIES = ("luma", "saturation", "contrast")

@@ -21,7 +21,7 @@ from bench.analysis.records.clip_counts import get_num_clips, have_similar_lengt
 from bench.analysis.result_files.suites import OTHER_SUITES, VBENCH, get_suite
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
 from bench.config.importing.file_versions import get_best_hash
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
 from bench.identity.comparison import list_mixed_files
 from bench.planning.common_format import nearly_equal

@@ -9,7 +9,6 @@ import math
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.records.common_duration import MIN_DURATION_RATIO, find_common_lengths
 from bench.analysis.records.sources import Sources
 from bench.config.catalog import REFERENCE_GROUPS
@@ -18,7 +17,7 @@ from bench.store.records import Record, StoredScore
 from bench.store.reviews import REVIEW_KINDS, WITHDRAWN, Answer, Review, identify_video, load_reviews
 from generators.api import MethodInfo
 from metrics.failures.rules import Failures
-from metrics.failures.time_to_failure import score_failures
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, score_failures
 
 REVIEWED_METRIC = "reviewed_time_to_failure"
 """The name of the reviewed time in `load` and in the CSV files."""

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from bench._compat.earlier_titles import list_earlier_labels, title_sweep_row
 from bench._system.console import abbreviate
 from bench._system.containers import group_by
-from bench.config.catalog import CLASS_KEY
+from bench.config.sections import CLASS_KEY
 from bench.store.findings.hidden_videos import MAX_NAMED, HiddenVideo, compare_formats, read_format
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, select_video_settings, settings_of_runs

@@ -116,7 +116,6 @@ def _compare_pooled_scores(
         new=None,
         videos=len(compared),
         test=PairedTest(None, None, None, None, prompts, exact=True),
-        p=None,
         smallest=None,
         obstacle="; ".join(dict.fromkeys(score.reason for _, score in scores if score.value is None)),
         margin=MarginTest(margin, limit, shown=False, prompts=None),

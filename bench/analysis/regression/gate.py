@@ -18,13 +18,7 @@ import pandas as pd
 from bench._system.console import abbreviate, join_words, split_commas
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, name_video
 from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes, substitute_formula
-from bench.analysis.metric_names import (
-    MAWE,
-    TIME_TO_FAILURE,
-    is_derived_formula,
-    is_survival_time,
-    is_time_to_failure,
-)
+from bench.analysis.metric_names import MAWE, is_derived_formula, is_survival_time, is_time_to_failure
 from bench.analysis.ranking.flags import find_static_flag
 from bench.analysis.records.common_duration import list_truncated_videos
 from bench.analysis.records.comparison_scores import add_derived_metrics
@@ -47,7 +41,7 @@ from bench.analysis.regression.formulas import (
     find_other_formula,
     list_row_formulas,
 )
-from bench.analysis.regression.metric_comparison import Change, Margin, MarginTest, MetricComparison, Verdict
+from bench.analysis.regression.metric_comparison import Change, Margin, MetricComparison
 from bench.analysis.regression.new_events import compare_model_events
 from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
 from bench.analysis.regression.overview import Overview, build_overview
@@ -62,20 +56,9 @@ from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
 from metrics.cards import metrics_for_question
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.motion.mawe_formulas import Formula
 from metrics.names import Titles, find_name, find_names
-
-__all__ = [
-    "Change",
-    "CompareOptions",
-    "Margin",
-    "MarginTest",
-    "MetricComparison",
-    "Verdict",
-    "VersionComparison",
-    "compare_versions",
-    "parse_margins",
-]
 
 MAX_NAMED_VIDEOS = 3
 

@@ -6,9 +6,9 @@ into a `Change`, the row of `VersionComparison.table` from which every output fo
 Example:
     >>> cuts = MetricInfo("scuts", "SCuts", "cuts", "lower", "1")
     >>> test = PairedTest(difference=2.0, low=1.0, high=3.0, p=0.001, n=12, exact=True, p_adjusted=0.004)
-    >>> comparison = MetricComparison(cuts, 0.5, 2.5, videos=12, test=test, p=0.004, smallest=1.4, verdict="worse")
-    >>> comparison.worse_by, comparison.to_row()[:5]
-    ('worse by 2, p = 0.004', ('scuts', 'worse', 0.5, 2.5, 2.0))
+    >>> comparison = MetricComparison(cuts, 0.5, 2.5, videos=12, test=test, smallest=1.4, verdict="worse")
+    >>> comparison.to_row()[:5]
+    ('scuts', 'worse', 0.5, 2.5, 2.0)
 """
 
 from dataclasses import dataclass, field
@@ -131,7 +131,6 @@ class MetricComparison:
         new: The mean of the new version, or None likewise.
         videos: The number of video pairs.
         test: The paired test of new minus old.
-        p: `test.p_holm`, which earlier releases offered here. The verdict follows `test.p_adjusted`.
         smallest: The minimum detectable difference at 80 % power, or None if there are too few prompts.
         missing: Descriptions of the scores that are missing on either side.
         obstacle: Why the scores are not comparable. Empty if they are.
@@ -150,7 +149,6 @@ class MetricComparison:
     new: float | None
     videos: int
     test: PairedTest
-    p: float | None
     smallest: float | None
     missing: tuple[str, ...] = ()
     obstacle: str = ""
@@ -179,14 +177,6 @@ class MetricComparison:
             reasons.append("scores are missing: none is defined on both sides")
         return tuple(reasons)
 
-    @property
-    def worse_by(self) -> str:
-        """The loss and its p-value in words. Empty unless the new version is significantly worse."""
-        p = self.p if self.test.p_adjusted is None else self.test.p_adjusted
-        if self.verdict != "worse" or self.loss is None or p is None:
-            return ""
-        return format_loss(self.loss, p)
-
     def to_row(self) -> Change:
         """Return the comparison as a table row."""
         test = self.test
@@ -202,7 +192,7 @@ class MetricComparison:
             low=test.low,
             high=test.high,
             p=test.p,
-            p_holm=self.p,
+            p_holm=test.p_holm,
             smallest=self.smallest,
             prompts=test.n,
             videos=self.videos,
@@ -227,4 +217,4 @@ class MetricComparison:
 def compare_counts(metric: MetricInfo, old: int, new: int, *, videos: int, prompts: int) -> MetricComparison:
     """Return a row with the numbers of old and new videos that show a fault. It has no test and no verdict yet."""
     test = PairedTest(new - old, None, None, None, prompts, exact=True)
-    return MetricComparison(metric, old, new, videos, test, p=None, smallest=None)
+    return MetricComparison(metric, old, new, videos, test, smallest=None)

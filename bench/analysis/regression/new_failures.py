@@ -9,7 +9,6 @@ from dataclasses import replace
 from itertools import chain
 
 from bench._system.console import join_words
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.records.time_to_failure import read_shared_checks
 from bench.analysis.regression import runs
 from bench.analysis.regression.metric_comparison import MetricComparison, compare_counts
@@ -18,7 +17,7 @@ from bench.analysis.results import Results
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.failures.rules import BROKEN, FAILURE_KINDS
-from metrics.failures.time_to_failure import read_checks
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks
 from metrics.stability import DEGRADATION
 
 COUNTED_KINDS = tuple(kind for kind in FAILURE_KINDS if kind not in (BROKEN, DEGRADATION))

@@ -10,7 +10,8 @@ import pandas as pd
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.formula_scores import with_formula_scores
 from bench.analysis.records.sources import Sources
-from bench.analysis.regression.gate import CompareOptions, Margin, choose_metrics
+from bench.analysis.regression.gate import CompareOptions, choose_metrics
+from bench.analysis.regression.metric_comparison import Margin
 from bench.analysis.regression.totals import find_totals, list_compared_titles
 from bench.analysis.results import Results
 from bench.analysis.sentences.formulas import explain_formulas

@@ -160,7 +160,6 @@ def _judge(measured: Measurement, margin: Margin | None, *, gains_count: bool) -
         new=measured.new_mean,
         videos=measured.scores.num_pairs,
         test=measured.test,
-        p=measured.test.p_holm,
         smallest=measured.estimate_detectable_difference(),
         margin=margin_test,
         failures=(failure,) if failure else (),

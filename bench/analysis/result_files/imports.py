@@ -20,7 +20,6 @@ from bench.analysis.result_files.saved_imports import FOLDER
 from bench.analysis.result_files.suites import OTHER_SUITES, get_suite
 from bench.analysis.result_files.video_matching import (
     ModelResults,
-    assign_results,
     index_by_name,
     match_videos,
 )
@@ -82,11 +81,6 @@ def is_measured(score: StoredScore | None) -> bool:
 def is_imported(score: StoredScore) -> bool:
     """Return whether a score has an imported value."""
     return score.value is not None and "imported" in score.settings
-
-
-def merge_results(run: ImportedResults, row: str, results: ResultsFile) -> ImportedResults:
-    """Merge one result file into a run. See `assign_results` for the arguments and the errors."""
-    return merge_files(run, match_files(run.records, assign_results(run.records, row, results)))
 
 
 def match_files(records: Sequence[Record], files: Sequence[ModelResults]) -> list[MatchedFile]:

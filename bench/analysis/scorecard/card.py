@@ -3,7 +3,6 @@
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
@@ -13,6 +12,7 @@ from bench.analysis.sentences.footnotes import ENCODING_SIGN, LEGEND, LOWER_BOUN
 from bench.analysis.temporal.paired_qualities import MIN_SECONDS
 from bench.store.records import Record
 from metrics.api import MetricInfo
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 MAX_NOTES = 3
 

@@ -8,7 +8,7 @@ import pandas as pd
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.breaks import merge_cuts
 from bench.analysis.dataframes.comparisons import count_fewest_prompts, has_too_few_prompts
-from bench.analysis.metric_names import GUARD_METRICS, TIME_TO_FAILURE
+from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.marks import Ranking, is_better_mean, rank_models, select_tests
 from bench.analysis.records.time_to_failure import to_scored_video
@@ -20,6 +20,7 @@ from bench.analysis.temporal.paired_qualities import describe_losses
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.failures.rules import jumps_at_switches
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 MAX_CHECKED_TIES = 4
 """This many of the models that share the first place are checked for a loss of contrast or sharpness."""

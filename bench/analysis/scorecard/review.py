@@ -11,7 +11,6 @@ import pandas as pd
 from bench._system.console import count_noun, pluralize
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.dataframes.summary import index_summaries
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.marks import mark_best
 from bench.analysis.ranking.rows import TableRow, ranked_methods
 from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
@@ -29,6 +28,7 @@ from bench.analysis.scorecard.verdict import judge_failures
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.temporal.stability import VideoStability, read_model_stability, read_record_stability
 from bench.analysis.temporal.windows import VIDEO
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 MAX_SECONDS_APART = 3.0
 """The review and the automatic checks agree on a failure if their times differ by at most this much."""

@@ -6,7 +6,7 @@ import pandas as pd
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts
-from bench.analysis.metric_names import GUARD_METRICS, TIME_TO_FAILURE
+from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.ranking.marks import Ranking, rank_models
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
@@ -16,6 +16,7 @@ from bench.analysis.sentences.outcomes import describe_video
 from bench.analysis.sentences.scope import describe_duration, describe_prompt_count
 from bench.analysis.temporal.paired_qualities import moves_clearly_more
 from metrics.api import MetricInfo
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 MAX_NAMED_LEADERS = 5
 

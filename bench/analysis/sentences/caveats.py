@@ -24,7 +24,7 @@ from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list,
 from bench.analysis.sentences.scope import describe_toys, uses_toy_network
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.identity.mixtures import describe_mixed_videos
 from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.planning.conversions.sentences import describe_converted_videos, describe_stretched_videos

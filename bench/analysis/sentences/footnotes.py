@@ -10,7 +10,7 @@ import pandas as pd
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts, name_test
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import TIME_TO_FAILURE, is_mawe, is_survival_time
+from bench.analysis.metric_names import is_mawe, is_survival_time
 from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
@@ -22,6 +22,7 @@ from bench.store.external_videos import may_be_outdated, outdated_reason
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.stability import STABLE_TIME
 
 OWN_START = "†"

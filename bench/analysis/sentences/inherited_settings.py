@@ -9,8 +9,7 @@ from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.setting_titles import shows_setting
 from bench.analysis.records.sources import Sources
-from bench.config.catalog import CLASS_KEY
-from bench.config.profile import Settings
+from bench.config.sections import CLASS_KEY, Settings
 from bench.planning.grid import FIRST_CHUNK
 from bench.planning.reuse.unkeyed_settings import IGNORED_SETTINGS
 from bench.store.records import Record

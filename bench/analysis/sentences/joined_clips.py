@@ -15,7 +15,7 @@ from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.sources import Sources
 from bench.analysis.sentences.names import format_range
 from bench.config.catalog import Catalog
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.config.settings import construct
 from bench.planning.grid import Grid
 from bench.store.records import Record

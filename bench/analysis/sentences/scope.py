@@ -9,7 +9,7 @@ from bench.analysis.results import Results
 from bench.analysis.sentences.names import format_model_list, format_range
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.inputs.prompt_lists import list_packaged_sets, read_prompts
 from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Record

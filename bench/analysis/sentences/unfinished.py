@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 
 from bench._system.console import count_noun, pluralize
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.sentences.names import format_model_list
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 
 def describe_unfinished(rows: Sequence[TableRow], results: Results) -> str:

@@ -341,14 +341,6 @@ def _holm_levels(p_values: Sequence[float | None]) -> Array:
     return levels
 
 
-def smallest_p(prompts: int, tests: int = 1) -> float:
-    """Return the smallest two-sided p-value that the sign-flip test can give, before correction.
-
-    This is 2 / 2^n for an exact test, and 1 / (m + 1) for m sampled patterns.
-    """
-    return min(1.0, 2.0 ** (1 - prompts)) if prompts <= EXACT_UP_TO else 1 / (_count_flips(tests) + 1)
-
-
 def fewest_prompts(tests: int) -> int:
     """Return the minimum number of prompts with which any of `tests` Holm-corrected tests can be significant."""
     return math.ceil(1 + math.log2(tests / SIGNIFICANCE_LEVEL))

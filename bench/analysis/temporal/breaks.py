@@ -18,7 +18,7 @@ from dataclasses import dataclass, replace
 from types import MappingProxyType
 from typing import get_args
 
-from bench._compat.drift_rules import GAUGES, find_drifts
+from bench._compat.drift_rules import find_drifts
 from bench.analysis.temporal.onset_breaks import (
     find_declared_onsets,
     find_degradation,
@@ -32,15 +32,12 @@ from metrics.continuity.opening import OPENING_SERIES
 from metrics.continuity.replay_matching import REPLAY_SERIES
 from metrics.failures.events import find_events, find_jumps_and_resets, list_checkable_events
 from metrics.failures.findings import ASSUMED_FPS, LOOP, RESET, Finding, Kind, SeriesByMetric
-from metrics.failures.jumps import CUT_DETECTORS, JUMP_UNIT
 from metrics.failures.motion import find_flagged_loop
 from metrics.failures.switches import NO_SWITCHES, Switches
 from metrics.features.rigid_motion import RIGID_SERIES
 from metrics.motion.local_change import LOCAL_CHANGE
 from metrics.stability import DEGRADATION, STAGNATION
 from metrics.stability.variants import ScoreLike
-
-__all__ = ["CUT_DETECTORS", "DRIFTS", "GAUGES", "JUMP_UNIT", "KINDS", "Break", "Kind", "breaks_of", "find_breaks"]
 
 KINDS: Mapping[Kind, str] = MappingProxyType(
     {

@@ -8,14 +8,13 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from statistics import fmean
 
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.stats.survival import RestrictedMean, SurvivalStep, estimate_survival, median_survival
 from bench.analysis.temporal.onset_breaks import find_declared_onsets
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import Score
 from metrics.failures.rules import BROKEN, find_degradation_metric
-from metrics.failures.time_to_failure import read_checks, read_uncounted_failures, score_video
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks, read_uncounted_failures, score_video
 from metrics.files import ScoredFile
 from metrics.stability import DEGRADATION, STAGNATION, reports_onset
 from metrics.stability.kinds import parse_kinds

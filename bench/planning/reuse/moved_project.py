@@ -11,7 +11,7 @@ from pathlib import Path, PurePath
 from typing import Any
 
 from bench.config.catalog import Catalog
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.identity.comparison import Fingerprints
 from bench.identity.plugin import Identity
 from bench.planning.grid import (

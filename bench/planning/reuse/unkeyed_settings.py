@@ -11,7 +11,7 @@ from typing import Any
 from baselines.adapters.program.installation import select_interpreter
 from bench._system.console import count_noun, escape_text
 from bench.config.adapter_settings import is_program
-from bench.config.profile import Settings
+from bench.config.sections import Settings
 from bench.config.settings import OFFLOAD, list_unkeyed_names
 from bench.errors import CorruptFileError
 from bench.planning.grid import Grid

@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.records.time_to_failure import to_scored_video
@@ -17,7 +16,7 @@ from bench.reporting.html.previews import Preview, Previews, choose_strip_frames
 from bench.store.records import Record
 from metrics.failures.rules import FAILURE_KINDS, SAME_EVENT_SECONDS, find_degradation_metric
 from metrics.failures.switches import Switches
-from metrics.failures.time_to_failure import read_checks
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks
 from metrics.stability import DEGRADATION
 from metrics.stability.persistence import find_degraded_spans
 

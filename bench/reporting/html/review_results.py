@@ -7,7 +7,6 @@ from bench._system.console import count_noun, to_one_line
 from bench.analysis.dataframes.comparisons import name_test, significant_pairs
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.failed_videos import CONTEXT_SECONDS
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.scorecard.card import ScorecardRow
 from bench.analysis.scorecard.review import COMBINATION_RULE, ComparedVideo, ReviewSummary
 from bench.analysis.sentences.outcomes import name_cause
@@ -15,6 +14,7 @@ from bench.reporting.html.previews import Preview, Previews
 from bench.reporting.tables.formatting import format_score
 from bench.store.records import Record
 from bench.store.reviews import REVIEW_KINDS
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 
 @dataclass(frozen=True)

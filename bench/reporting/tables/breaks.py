@@ -12,12 +12,12 @@ from bench.analysis.dataframes.breaks import explain_encoding_cuts
 from bench.analysis.model_events.pooling import find_seam_faults
 from bench.analysis.model_events.videos import Video
 from bench.analysis.sentences.model_events import name_fault
-from bench.analysis.temporal.breaks import DRIFTS, JUMP_UNIT, KINDS, Break
+from bench.analysis.temporal.breaks import DRIFTS, KINDS, Break
 from bench.analysis.temporal.stability import VideoStability
 from bench.reporting.terminal.screen import PIPE, Screen
 from metrics.api import Score, mean_or_none
 from metrics.cards import load_cards
-from metrics.failures.jumps import count_encoding_cuts
+from metrics.failures.jumps import JUMP_UNIT, count_encoding_cuts
 from metrics.files import ScoredFile
 from metrics.stability import DEGRADATION
 from metrics.stability.severity import CLEAR

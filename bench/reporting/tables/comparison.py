@@ -12,7 +12,8 @@ from xml.etree import ElementTree
 
 from bench._system.console import escape_text
 from bench.analysis.ranking.precision import choose_decimals, format_value, get_usual_decimals, widen_decimals
-from bench.analysis.regression.gate import Margin, VersionComparison
+from bench.analysis.regression.gate import VersionComparison
+from bench.analysis.regression.metric_comparison import Margin
 from bench.analysis.regression.power import PowerAnalysis
 from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS

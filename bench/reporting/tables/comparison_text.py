@@ -6,14 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import abbreviate, count_noun, join_words, pluralize
-from bench.analysis.metric_names import (
-    MAWE,
-    MAWE_APPENDIX,
-    MAWE_SCRIPT,
-    METRICS_WITH_MODE,
-    STABILITY_METRICS,
-    TIME_TO_FAILURE,
-)
+from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, MAWE_SCRIPT, METRICS_WITH_MODE, STABILITY_METRICS
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.sentences.formulas import explain_formula
@@ -22,6 +15,7 @@ from bench.analysis.stats.sample_size import format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.motion.mawe_formulas import APPENDIX, name_formula
 from metrics.stability import DEGRADATION
 

@@ -1,7 +1,6 @@
 """The LaTeX of a blind review: a table of its own, and the cells and the caption that other tables share."""
 
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.scorecard.card import NO_VALUE, ScorecardRow
 from bench.analysis.scorecard.review import COMBINATION_RULE, ReviewSummary
@@ -9,6 +8,7 @@ from bench.analysis.sentences.footnotes import LEGEND, LOWER_BOUND
 from bench.reporting.tables.formatting import format_model_name, format_score
 from bench.reporting.tables.tex_layout import TexRow, TexTable
 from bench.reporting.tables.tex_source import escape_latex
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 
 def build_review_tables(report: Report, main_label: str) -> list[TexTable]:

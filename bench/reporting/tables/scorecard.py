@@ -4,13 +4,13 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple
 
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import NO_VALUE, Scorecard, ScorecardRow
 from bench.analysis.sentences.footnotes import ENCODING_SIGN
 from bench.analysis.titles import with_display_title
 from bench.reporting.tables.formatting import format_header, format_score, is_bold
 from metrics.api import MetricInfo
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 FINDING_HEADER = "main finding"
 

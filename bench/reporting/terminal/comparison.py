@@ -4,7 +4,6 @@ from typing import Any
 
 from bench._system.console import count_noun
 from bench._system.shortening import shorten_titles
-from bench.analysis.metric_names import TIME_TO_FAILURE
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.scorecard.card import MAX_NOTES, format_seconds, write_legend
@@ -29,6 +28,7 @@ from bench.reporting.tables.comparison_text import (
 )
 from bench.reporting.terminal.scorecard import align_right, format_card
 from bench.reporting.terminal.screen import PIPE, Screen, Table
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 MAX_ROWS = 7
 """Maximum number of rows in the scorecard, besides its header, the MAWE that Table 1 ranks and any totals."""

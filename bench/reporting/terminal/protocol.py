@@ -16,7 +16,7 @@ from itertools import zip_longest
 from bench._system.console import count_noun, join_words
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.protocol.answer import ProtocolLead
-from bench.analysis.metric_names import STABILITY_METRICS, TIME_TO_FAILURE
+from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.sentences.caveats import list_skipped_checks
 from bench.analysis.sentences.footnotes import LEGEND, NOT_COMPARED
 from bench.analysis.temporal.derived_scores import source_metric
@@ -24,6 +24,7 @@ from bench.reporting.tables.protocol import Cell, Line, ProtocolLayout, lay_out_
 from bench.reporting.terminal.scorecard import RESERVED_LINES, align_right, format_card, format_scorecard
 from bench.reporting.terminal.screen import PIPE, Screen, Table
 from bench.reporting.terminal.table_1 import MARKS
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 HEADER_WIDTH = 8
 """The width to which headers are wrapped if the table is too wide for the screen."""

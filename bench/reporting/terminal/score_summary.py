@@ -7,7 +7,7 @@ from bench._system.console import print_output
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.report import build_run_report
-from bench.analysis.metric_names import TIME_TO_FAILURE, is_time_to_failure
+from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.records.common_duration import find_common_lengths
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.sentences.detector import advise_on_detector
@@ -27,6 +27,7 @@ from bench.store.files import encode_text
 from bench.store.records import Record
 from bench.store.store import Store
 from metrics.api import MetricInfo
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 VIDEO_TABLE = "scores-per-video.txt"
 """The file in the results folder that gets the per-video table if there are many videos."""

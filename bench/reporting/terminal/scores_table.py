@@ -13,7 +13,6 @@ from typing import Any
 
 from bench._system.console import join_words
 from bench._system.containers import group_by
-from bench._system.portability import make_relative
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken
 from bench.analysis.dataframes.summary import summarize_records
 from bench.analysis.metric_names import is_survival_time, is_time_to_failure
@@ -33,7 +32,6 @@ from bench.store.json_files import write_json
 from bench.store.records import Record, StoredScore, describe_status
 from metrics.api import MetricInfo
 from metrics.content import KINDS
-from metrics.failures.time_to_failure import read_checks
 from metrics.features.hub_models import HUB_PREFIX
 from metrics.flow import DIS_WARNING
 from metrics.registry import metric_entry_points
@@ -166,11 +164,7 @@ def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -
 
 
 def write_results(path: Path, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> None:
-    """Write the output of `score --json`, with the model summaries in `rows` and the records in `videos`.
-
-    For compatibility with release 0.1.0 (d6e5b39), the file also has `groups`, and each video has `job`, `values` and
-    `seconds`.
-    """
+    """Write the output of `score --json`, with the model summaries in `rows` and the records in `videos`."""
     metrics, records = add_time_to_failure(metrics, records)
     rows = summarize_models(records, metrics)
     skip_reasons = {name: score.reason for name, score in _find_skipped_scores(records).items()}
@@ -178,24 +172,10 @@ def write_results(path: Path, records: Sequence[Record], metrics: Sequence[Metri
         "format": RESULTS_FORMAT,
         "release": current_release(),
         "rows": rows,
-        "videos": [asdict(record) | _build_legacy_fields(record) for record in records],
-        "groups": [{**row, "method": row["title"]} for row in rows],
+        "videos": [asdict(record) for record in records],
         "lost": skip_reasons,
     }
     write_json(path, content)
-
-
-def _build_legacy_fields(record: Record) -> dict[str, Any]:
-    """Return a video's fields under the names that release 0.1.0 (d6e5b39) used."""
-    relative = make_relative(record.source) if record.source else ""
-    path = record.source if relative.startswith("..") else relative
-    job = {"path": path, "prompt": record.prompt.text, "method": record.title, "seed": str(record.seed)}
-    measured = [name for name, score in record.scores.items() if not read_checks(score)]
-    return {
-        "job": job,
-        "values": {name: score.value for name, score in record.scores.items()},
-        "seconds": {name: record.cost.get(f"{name}_seconds") or 0.0 for name in measured},
-    }
 
 
 def suggest_weightless_options(records: Sequence[Record], metrics: Collection[str] | None = None) -> list[str]:

@@ -376,7 +376,7 @@ def test_extra_columns_are_kept(here: Path) -> None:
         {"author": "", "cfg": ""},
     ]
     Path("m.jsonl").write_text('{"path": "a.mkv", "cfg": 7.5, "nested": {"a": [1]}}\n')
-    score("--manifest", "m.jsonl", "--extra", "keep")  # the syntax of earlier releases
+    score("--manifest", "m.jsonl")
     assert [record["extra"] for record in load_records()] == [{"cfg": "7.5", "nested": '{"a": [1]}'}]
 
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from metrics.appearance.exposure import Exposure
-from metrics.continuity.repetition import SinkCollapse, lag_distances, largest_return, norepeat
+from metrics.continuity.repetition import SinkCollapse, lag_distances, largest_return
 from metrics.decoding import probe
 from metrics.scoring import VideoScorer
 from metrics.vbench.flickering import Flickering
@@ -70,12 +70,3 @@ def test_repetition_by_lag(clip):
     np.testing.assert_allclose(actual, expected["rms_levels_by_lag"], atol=1e-6)
     _, lag = largest_return(actual.tolist(), len(frames))
     assert lag == expected["best_lag"]
-
-
-@pytest.mark.parametrize("clip", REPETITION)
-def test_norepeat_at_given_periods(clip):
-    for expected in REPETITION[clip]["norepeat"]:
-        actual = norepeat(read_clip(clip), expected["expected"], expected["radius"])
-        assert (actual.start, actual.length) == (expected["start"], expected["length"])
-        assert actual.l2 == pytest.approx(expected["mean_l2_unit_scale"], abs=1e-6)
-        assert actual.rms_levels == pytest.approx(expected["mean_rms_levels"], abs=1e-6)

@@ -9,7 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from bench.analysis.records.sources import Sources
-from bench.analysis.regression.gate import Margin, MarginTest, MetricComparison, Verdict, assemble_comparison
+from bench.analysis.regression.gate import assemble_comparison
+from bench.analysis.regression.metric_comparison import Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.regression.power import PowerAnalysis
 from bench.analysis.regression.runs import SIDES
 from bench.analysis.results import Results

@@ -6,7 +6,8 @@ import pandas as pd
 import pytest
 
 from bench import compare
-from bench.analysis.regression.gate import Change, VersionComparison
+from bench.analysis.regression.gate import VersionComparison
+from bench.analysis.regression.metric_comparison import Change
 from bench.reporting.tables.comparison import format_comparison_markdown
 from bench.reporting.tables.comparison_text import name_versions
 from bench.reporting.terminal.comparison import format_comparison_text

@@ -3,7 +3,8 @@
 import pandas as pd
 import pytest
 
-from bench.analysis.regression.gate import Change, VersionComparison
+from bench.analysis.regression.gate import VersionComparison
+from bench.analysis.regression.metric_comparison import Change
 from bench.analysis.temporal.stability import VideoStability
 from bench.reporting.tables.breaks import describe_slight_degradation
 from bench.reporting.tables.comparison import format_comparison_json

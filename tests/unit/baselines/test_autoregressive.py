@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from baselines.autoregressive import ChunkModel, autoregress
+from baselines.autoregressive import ChunkModel
 from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed
 
@@ -56,7 +56,7 @@ def test_frames_follow_without_gap_or_repeat(num_frames: int, conditioning_frame
     if num_frames <= conditioning_frames:
         return
     model = Recorder(num_frames, conditioning_frames)
-    chunks = list(autoregress(model, make_request(total), ramp_chunk()))
+    chunks = list(ChunkModel.generate(model, make_request(total), ramp_chunk()))
     levels = [int(frame[0, 0, 0]) for chunk in chunks for frame in chunk]
     assert levels == [t % 256 for t in range(16, total)]
     assert all(len(chunk) == num_frames - conditioning_frames for chunk in chunks[:-1])
@@ -67,20 +67,20 @@ def test_frames_follow_without_gap_or_repeat(num_frames: int, conditioning_frame
 )
 def test_chunk_counts_of_table_1(num_frames: int, conditioning_frames: int, calls: int) -> None:
     model = Recorder(num_frames, conditioning_frames)
-    assert sum(len(chunk) for chunk in autoregress(model, make_request(240), ramp_chunk())) == 224
+    assert sum(len(chunk) for chunk in ChunkModel.generate(model, make_request(240), ramp_chunk())) == 224
     assert len(model.calls) == calls
     assert model.begun == ["counting"]
 
 
 def test_model_is_not_loaded_if_no_frames_are_missing() -> None:
     model = Recorder()
-    assert list(autoregress(model, make_request(16), ramp_chunk())) == []
+    assert list(ChunkModel.generate(model, make_request(16), ramp_chunk())) == []
     assert model.begun == []
 
 
 def test_every_chunk_has_its_own_seed() -> None:
     model = Recorder()
-    list(autoregress(model, make_request(40), ramp_chunk()))
+    list(ChunkModel.generate(model, make_request(40), ramp_chunk()))
     assert [seed for _, seed in model.calls] == [chunk_seed(3, "counting", chunk) for chunk in range(1, 6)]
     seeds = [chunk_seed(s, p, c) for s in range(3) for p in ("a", "b", "a\n1") for c in range(12)]
     assert len(set(seeds)) == len(seeds)
@@ -91,7 +91,7 @@ def test_every_chunk_has_its_own_seed() -> None:
 def test_padding_once_or_every_chunk() -> None:
     once, every = (Recorder(width=16, pad=pad) for pad in ("once", "every_chunk"))
     for model in (once, every):
-        list(autoregress(model, make_request(30), ramp_chunk()))
+        list(ChunkModel.generate(model, make_request(30), ramp_chunk()))
     assert once.calls[0][0].shape == (1, 8, 16, 3)
     assert once.calls[0][0][:, :, :4].max() == every.calls[0][0][:, :, :4].max() == 0
     assert once.calls[1][0][:, :, :4].min() > 0
@@ -101,15 +101,15 @@ def test_padding_once_or_every_chunk() -> None:
 
 def test_errors_name_the_invalid_setting() -> None:
     with pytest.raises(ValueError, match="conditioning_frames"):
-        list(autoregress(Recorder(40, 17), make_request(240), ramp_chunk()))
+        list(ChunkModel.generate(Recorder(40, 17), make_request(240), ramp_chunk()))
     with pytest.raises(ValueError, match="num_frames"):
-        list(autoregress(Recorder(4, 4), make_request(240), ramp_chunk()))
+        list(ChunkModel.generate(Recorder(4, 4), make_request(240), ramp_chunk()))
     with pytest.raises(ValueError, match="pad"):
-        list(autoregress(Recorder(pad="never"), make_request(240), ramp_chunk()))
+        list(ChunkModel.generate(Recorder(pad="never"), make_request(240), ramp_chunk()))
     wrong_shape = Recorder()
     wrong_shape.begin = lambda prompt: lambda conditioning, seed: conditioning  # type: ignore[method-assign]
     with pytest.raises(ValueError, match="shape"):
-        list(autoregress(wrong_shape, make_request(240), ramp_chunk()))
+        list(ChunkModel.generate(wrong_shape, make_request(240), ramp_chunk()))
 
 
 def test_a_model_that_omits_its_conditioning_frames_is_told_so():

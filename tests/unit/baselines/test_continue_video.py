@@ -6,9 +6,10 @@ import numpy as np
 import pytest
 
 from baselines.autoregressive import ChunkModel, continue_video
-from baselines.padding import content_box, letterbox, zero_padding
+from baselines.padding import letterbox, zero_padding
 from generators.api import InitialChunk, Request, TextChange
 from generators.frames import resize
+from generators.native_format import content_box
 from generators.seeds import chunk_seed
 
 REQUEST = Request("rain", seed=3, num_frames=9, height=4, width=6, fps=8.0)

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
-from baselines.autoregressive import ChunkModel, autoregress
+from baselines.autoregressive import ChunkModel
 from generators.api import InitialChunk, Request
 from generators.conditioning import build_editor
 
@@ -86,37 +86,8 @@ def test_an_invalid_result_is_an_error(prepare, message):
         list(model.generate(REQUEST, make_start()))
 
 
-def test_the_default_does_not_hide_the_method_of_a_later_base_class():
-    class Helpers:
-        @staticmethod
-        def prepare_conditioning(image):
-            return image + 1
-
-    class Model(Constant, Helpers):
-        pass
-
-    assert Model().prepare_conditioning(1) == 2
-
-
 def test_a_model_without_an_override_copies_nothing():
     assert build_editor(Constant(), make_start(), 8, 8) is None
-
-
-@pytest.mark.parametrize(
-    ("attribute", "expected"),
-    [
-        (lambda clip, _start: clip + 1, 116),
-        (lambda frames: 1 / 0, 115),
-        (lambda frames, seed: 1 / 0, 115),
-        (lambda frames, start, stop: 1 / 0, 115),
-        (True, 115),
-    ],
-)
-def test_an_unrelated_attribute_of_the_same_name_is_not_called(attribute, expected):
-    inner = Constant()
-    model = SimpleNamespace(**vars(inner), begin=inner.begin, prepare_conditioning=attribute)
-    list(autoregress(model, REQUEST, make_start()))
-    assert get_levels(inner.seen[0])[-1] == expected
 
 
 @pytest.mark.parametrize(

@@ -1,12 +1,13 @@
 """The `PerFrame` and `PerPair` base classes for simple metrics."""
 
 from dataclasses import dataclass
+from functools import partial
 
 import numpy as np
 import pytest
 
 from metrics import MetricError, PerFrame, PerPair, metric, score_frames
-from metrics.aggregation.drift import DRIFTS, bind_window
+from metrics.aggregation.drift import DRIFTS, window_value
 from metrics.aggregation.pair_windows import align_window
 
 
@@ -43,7 +44,7 @@ def test_subclass_gets_series_windows_and_drift():
     assert score.series == {"value": [2.0 * level for level in levels]}
     assert score.value == metric.window(score.series, 0, 40) == 41
     assert [metric.window(score.series, start, start + 20) for start in (0, 20)] == [21, 61]
-    assert DRIFTS["start_end_15"].read(bind_window(metric, score.series), 40, 10.0) == 68
+    assert DRIFTS["start_end_15"].read(partial(window_value, metric, score.series), 40, 10.0) == 68
 
 
 @pytest.mark.parametrize("pieces", [1, 3, 35])

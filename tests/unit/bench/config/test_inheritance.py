@@ -70,21 +70,6 @@ def test_declared_defaults_rank_between_the_parents_section_and_the_own():
     assert [settings[name] for name in names] == ["float32", 30, 3, 12]
 
 
-@pytest.mark.parametrize(
-    ("body", "is_warned"),
-    [
-        ("def prepare_conditioning(self, frames, start): ...", False),
-        ("prepare_conditioning: bool = True", False),
-        ("def prepare_conditioning(self, frames): ...", True),
-        ("def prepare_conditioning(self, frames, first_chunk): ...", True),
-    ],
-)
-def test_a_prepare_conditioning_that_is_not_called_gets_a_warning(body, is_warned):
-    write_subclass("svd", body)
-    _, messages = resolve("mine")
-    assert ["(self, frames, start)" in message for message in messages] == [True] * is_warned
-
-
 def test_a_declared_table_is_merged_with_the_parents_section():
     write_subclass("svd", 'arguments: dict = field(default_factory=lambda: {"decode_chunk_size": 1})')
     expected = resolve("svd")[0]["arguments"] | {"decode_chunk_size": 1}

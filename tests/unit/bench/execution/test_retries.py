@@ -20,7 +20,7 @@ from bench.config.settings import cache_key_settings
 from bench.errors import ConfigError
 from bench.execution.methods import next_offload
 from bench.execution.worker import Worker
-from bench.failures.causes import is_out_of_memory
+from bench.failures.causes import find_cause
 from bench.planning.grid import Grid, plan
 from bench.planning.task import Task
 from bench.store.json_files import read_json
@@ -209,10 +209,10 @@ def test_the_first_chunk_is_tried_again_too(file: str, tmp_path: Path, monkeypat
 
 
 def test_out_of_memory_errors_are_recognized() -> None:
-    assert is_out_of_memory(torch.cuda.OutOfMemoryError())
-    assert is_out_of_memory(MemoryError())
-    assert not is_out_of_memory(RuntimeError("CUDA out of luck"))
-    assert not is_out_of_memory(None)
+    assert find_cause(torch.cuda.OutOfMemoryError()) == "out of memory"
+    assert find_cause(MemoryError()) == "out of memory"
+    assert find_cause(RuntimeError("CUDA out of luck")) != "out of memory"
+    assert find_cause(None) != "out of memory"
     assert next_offload({"offload": "model"}, "x") == {"offload": "sequential"}
     with pytest.raises(ConfigError, match="x has no `offload` setting"):
         next_offload({"offload": "a little"}, "x")

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from bench.analysis.human_eval.judgements import load_saved_judgements, save_judgements
+from bench.analysis.human_eval.judgements import load_saved_judgements
 from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
@@ -23,7 +23,7 @@ from bench.store.store import Store, find_latest_run
 from metrics.decoding import probe
 from metrics.decoding.sources import find_existing_spelling
 from metrics.errors import VideoError
-from tests.support.reports import make_report
+from tests.support.reports import make_report, save_judgements
 from tests.support.stores import PROMPTS, info, record, run
 
 LONG = "wan2.1_t2v_14b_480p_steps50_cfg5.0_shift3.0_solver-unipc_teacache_thr0."

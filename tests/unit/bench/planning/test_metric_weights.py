@@ -24,7 +24,6 @@ from metrics.continuity.seams import Seams
 from metrics.errors import WeightsError
 from metrics.features.flow_statistics import DisStatisticsPass, FlowStatisticsPass
 from metrics.flow.estimators import load_estimator
-from metrics.flow.raft import RELEASES, get_torchvision_weights
 from metrics.motion.stillness import Stillness
 from metrics.runtime import availability
 
@@ -141,12 +140,6 @@ def test_dis_without_torch_equals_dis_with_torch(size):
     np.testing.assert_allclose(found["motion_squared"], expected["motion_squared"], rtol=1e-14)
     for name in ("motion", "flow_change"):  # torch's square root is not correctly rounded on every CPU
         np.testing.assert_array_max_ulp(np.nan_to_num(found[name], nan=-1), np.nan_to_num(expected[name], nan=-1))
-
-
-@pytest.mark.parametrize("network", RELEASES)
-def test_raft_checkpoints_are_those_of_torchvision(network):
-    official = get_torchvision_weights(network)
-    assert (RELEASES[network].url, RELEASES[network].megabytes) == (official.url, round(official.meta["_file_size"], 1))
 
 
 @pytest.mark.parametrize("variables", [{}, {"XDG_CACHE_HOME": "/x"}, {"XDG_CACHE_HOME": "/x", "TORCH_HOME": "~/t"}])

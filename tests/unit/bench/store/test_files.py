@@ -215,11 +215,3 @@ def test_without_locks_temporary_files_are_removed_after_a_day(tmp_path, monkeyp
     os.utime(old, (0, 0))
     remove_leftovers(tmp_path)
     assert list(tmp_path.glob("*.tmp")) == [young]
-
-
-def test_the_deprecated_writer_keeps_the_file_extension(tmp_path):
-    with pytest.warns(Warning, match="atomic_write"):
-        from bench.store import replacing
-    with replacing(tmp_path / "a.png") as temporary:
-        temporary.write_text(temporary.suffix)
-    assert {file.name: file.read_text() for file in tmp_path.iterdir()} == {"a.png": ".png"}

@@ -1,10 +1,12 @@
 """Sensitivity, blind spots and undefined cases of the drift definitions."""
 
+from functools import partial
+
 import numpy as np
 import pytest
 from scipy.stats import theilslopes
 
-from metrics.aggregation.drift import DRIFTS, bind_window, first_and_last_5s, theil_sen, vde, vde_even
+from metrics.aggregation.drift import DRIFTS, theil_sen, vde, vde_even, window_value
 from metrics.alignment.clip import ClipScore
 from metrics.continuity.scuts import SceneCuts
 from metrics.continuity.seams import Seams
@@ -82,14 +84,14 @@ def test_time_based_drift_is_undefined_for_short_videos():
 
 def test_drift_is_computed_from_a_metric_series():
     series = {"cosine": [0.5] * 100 + [0.25] * 100}
-    result = DRIFTS["start_end_15"].read(bind_window(ClipScore(), series), 200, 10.0)
+    result = DRIFTS["start_end_15"].read(partial(window_value, ClipScore(), series), 200, 10.0)
     assert result == pytest.approx(25.0)
 
 
 @pytest.mark.parametrize("metric", [SceneCuts(), TransNetCuts()])
 @pytest.mark.parametrize("cut", [97, 98, 99, 100, 101, 102])
 def test_a_cut_near_an_edge_counts_in_one_segment(metric, cut):
-    window = bind_window(metric, {"cuts": [40.0, float(cut), 160.0]})
+    window = partial(window_value, metric, {"cuts": [40.0, float(cut), 160.0]})
     result = [window(0, 100), window(100, 200), window(200, 240)]
     assert sum(result) == window(0, 240) == 3
     if cut >= 100:
@@ -106,18 +108,18 @@ def test_cut_needs_a_shot_on_both_sides(probabilities, cuts):
 
 @pytest.mark.parametrize("metric", [SceneCuts(), TransNetCuts()])
 def test_cut_right_after_the_first_chunk_is_counted(metric):
-    assert bind_window(metric, {"cuts": [16.0, 120.0]})(16, 240) == 2
+    assert partial(window_value, metric, {"cuts": [16.0, 120.0]})(16, 240) == 2
 
 
 @pytest.mark.parametrize("metric", [SceneCuts(), TransNetCuts()])
 def test_cut_count_is_undefined_for_single_frame_windows(metric):
-    window = bind_window(metric, {"cuts": [float(i) for i in range(2, 60)]})
+    window = partial(window_value, metric, {"cuts": [float(i) for i in range(2, 60)]})
     assert window(20, 21) is None
     assert DRIFTS["helios_8_frames"].read(window, 240, 10.0) is None
 
 
 def test_seam_counts_in_the_window_where_its_chunk_starts():
-    window = bind_window(Seams(), {"seam": [16.0, 100.0], "contrast": [3.0, 5.0]})
+    window = partial(window_value, Seams(), {"seam": [16.0, 100.0], "contrast": [3.0, 5.0]})
     assert [window(0, 100), window(100, 200), window(200, 240)] == [3, 5, None]
     assert window(16, 240) == 4
 
@@ -126,12 +128,11 @@ def test_both_ends_are_read_from_the_series():
     cosine = [0.3] * 60 + [0.1] * 60
     metric = ClipScore()
     series = {"cosine": cosine}
-    window = bind_window(metric, series)
-    assert first_and_last_5s(window, 120, fps=8.0) == pytest.approx((30, 10))
-    assert first_and_last_5s(window, 70, fps=8.0) == pytest.approx(
-        (30, 25)
-    )  # the two 40-frame windows overlap by ten frames
-    assert first_and_last_5s(window, 39, fps=8.0) is None
+    window = partial(window_value, metric, series)
+    read = DRIFTS["first_last_5s"].read
+    assert read(window, 120, 8.0) == pytest.approx(30 - 10)
+    assert read(window, 70, 8.0) == pytest.approx(30 - 25)  # the two 40-frame windows overlap by ten frames
+    assert read(window, 39, 8.0) is None
 
 
 def test_theil_sen_ignores_an_outlier_and_undefined_points():

@@ -3,7 +3,6 @@
 import numpy as np
 import pytest
 
-from metrics._compat.exact_loops import detect_loop
 from metrics.continuity.seam_search import guess_boundaries
 from metrics.continuity.seams import Seams
 from metrics.features.cache import FeatureCache
@@ -108,10 +107,3 @@ def test_half_frozen_video_scores_fifty():
     assert half.value == 50.0
     assert "motion_floor" not in half.parts
     assert Stillness(flow="").window(half.series, 24, 49) == 100.0
-
-
-def test_repetition_needs_two_periods():
-    thumbnails = np.random.default_rng(0).integers(0, 256, (10, 4, 4, 3), dtype=np.uint8)
-    assert detect_loop(thumbnails)[1] is None
-    assert detect_loop(np.concatenate([thumbnails, thumbnails])) == (1.0, 10)
-    assert detect_loop(thumbnails[:1]) == (0.0, None)

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 import torch
-from torchvision.models.optical_flow import RAFT
+from torchvision.models.optical_flow import RAFT, Raft_Large_Weights, Raft_Small_Weights
 
 from metrics.errors import SettingError
 from metrics.flow import cpu_raft, estimators, raft
-from metrics.flow.raft import RAFT_MINI, RELEASES, build_raft, get_torchvision_weights, identify_custom_weights
+from metrics.flow.raft import RAFT_MINI, RELEASES, build_raft, identify_custom_weights
 from metrics.flow.raft_streaming import RaftFlow
 from tests.support.small_metrics import RAFT as TOY_RAFT
 
@@ -29,7 +29,11 @@ def test_the_toy_configuration_is_that_of_the_bundled_weights():
 
 @pytest.mark.parametrize("network", RELEASES)
 def test_the_listed_checkpoints_are_those_of_torchvision(network):
-    weights = get_torchvision_weights(network)
+    weights = {
+        "raft_large": Raft_Large_Weights.C_T_SKHT_V2,
+        "raft_small": Raft_Small_Weights.C_T_V2,
+        "raft_things": Raft_Large_Weights.C_T_V1,  # torchvision's port of the authors' raft-things.pth, as in VBench
+    }[network]
     assert RELEASES[network].url == weights.url
     assert weights.url.endswith(f"-{RELEASES[network].sha256_prefix}.pth")
     assert RELEASES[network].megabytes == round(weights.meta["_file_size"], 1)

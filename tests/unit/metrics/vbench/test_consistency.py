@@ -1,6 +1,7 @@
 """Subject and background consistency with toy models and precomputed features."""
 
 import json
+from functools import partial
 
 import numpy as np
 import pytest
@@ -9,7 +10,7 @@ from safetensors.torch import save_file
 from transformers import Dinov2Config, Dinov2ForImageClassification, Dinov2Model
 
 from generators.weights import resolve_weights
-from metrics.aggregation.drift import DRIFTS, bind_window
+from metrics.aggregation.drift import DRIFTS, window_value
 from metrics.errors import WeightsError
 from metrics.features.base import VideoFacts
 from metrics.features.dino import VisionTransformer, infer_architecture, interpolate_positions, load_dino
@@ -157,7 +158,7 @@ def make_constant_clip_series(num_frames, fps=10.0):
 @pytest.mark.parametrize("metric", [SubjectConsistencyLong(), BackgroundConsistencyLong()])
 @pytest.mark.parametrize("num_frames", [45, 200, 600])
 def test_constant_video_has_no_long_consistency_drift(metric, num_frames):
-    window = bind_window(metric, make_constant_clip_series(num_frames))
+    window = partial(window_value, metric, make_constant_clip_series(num_frames))
     result = {name: drift.read(window, num_frames, 10.0) for name, drift in DRIFTS.items()}
     assert {name: value for name, value in result.items() if value not in (None, pytest.approx(0))} == {}
     if num_frames == 600:

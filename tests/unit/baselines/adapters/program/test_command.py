@@ -13,8 +13,9 @@ import numpy as np
 import psutil
 import pytest
 
-from baselines.adapters.program.command import Command, fill_placeholders
-from baselines.model_output import read_output_frames
+from baselines.adapters.program.command import Command
+from baselines.adapters.program.placeholders import fill_placeholders
+from baselines.model_output import ProgramOutput
 from bench.config.catalog import find_plugins
 from generators.api import Frames, InitialChunk, Request, TextChange, TimedFrames
 from generators.video_files import write_clip
@@ -26,7 +27,7 @@ import argparse, sys
 sys.path.insert(0, {root!r})
 from pathlib import Path
 import numpy as np
-from baselines.model_output import read_output_frames
+from baselines.model_output import ProgramOutput
 from generators.video_files import write_clip
 parser = argparse.ArgumentParser()
 for name in ("prompt", "video", "out"):
@@ -37,7 +38,7 @@ parser.add_argument("--fps", type=float)
 a = parser.parse_args()
 print("prompt:", a.prompt, flush=True)
 if a.video:
-    given = np.stack(list(read_output_frames(Path(a.video))))
+    given = np.stack(list(ProgramOutput(Path(a.video)).frames()))
     assert given.shape[1:] == (a.height, a.width, 3), given.shape
     new = np.repeat(given[-1:] // 2, a.frames - len(given), axis=0)
     write_clip(Path(a.out), np.concatenate([given, new]), a.fps)
@@ -259,4 +260,4 @@ def test_placeholders_inside_a_prompt_are_not_expanded() -> None:
 def test_clips_are_written_losslessly(tmp_path: Path) -> None:
     noise = np.random.default_rng(0).integers(0, 256, (3, 16, 32, 3)).astype(np.uint8)
     write_clip(tmp_path / "a.mp4", noise, 7.5)
-    np.testing.assert_array_equal(np.stack(list(read_output_frames(tmp_path / "a.mp4"))), noise)
+    np.testing.assert_array_equal(np.stack(list(ProgramOutput(tmp_path / "a.mp4").frames())), noise)

@@ -14,7 +14,6 @@ from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.ranking.marks import rank_models
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
-from bench.analysis.stats.significance import smallest_p
 from bench.config.catalog import find_plugins
 from bench.studies.calibration.simulation import DISTRIBUTIONS
 from bench.validation.metrics_under_test import MEASUREMENTS
@@ -46,10 +45,6 @@ def test_models_without_shared_prompts_are_not_called_equal() -> None:
     scores = {"a": [*range(8)], "b": [*range(8)]}
     data = report_from_scores(scores, without=("b", range(8)))
     assert not find_row(data, "b").tied
-
-
-def test_differences_can_be_significant_among_very_many_pairs() -> None:
-    assert 1035 * smallest_p(50, 1035) < 0.05
 
 
 def test_the_note_states_the_holm_family_which_depends_on_the_selected_models() -> None:

@@ -12,12 +12,7 @@ from pathlib import Path
 import pytest
 
 from bench import load
-from bench.analysis.human_eval.judgements import (
-    JUDGEMENT_FORMAT,
-    fit_judgements,
-    load_saved_judgements,
-    save_judgements,
-)
+from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT, fit_judgements, load_saved_judgements
 from bench.analysis.human_eval.review_import import import_review
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
@@ -29,6 +24,7 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.write import build_data_tables
 from bench.store.reviews import REVIEW_FORMAT, read_review
 from bench.store.store import Store
+from tests.support.reports import save_judgements
 from tests.support.sample_run import NUM_FRAMES
 from tests.support.stable_runs import stability_run, stability_scores
 

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 from bench import compare
+from bench.analysis.regression.metric_comparison import format_loss
 from bench.analysis.regression.runs import why_incomparable
 from bench.config.prompt import Prompt
 from bench.store.records import StoredScore
@@ -100,10 +101,11 @@ def test_the_comparison_has_an_object_per_metric_and_lists_of_failures(tmp_path)
     worse, within_margin = comparison.metrics
     assert (worse.metric.name, worse.verdict, worse.videos, worse.test.n) == ("metric_0", "worse", 12, 12)
     assert worse.loss == pytest.approx(worse.new - worse.old)
-    assert worse.p == comparison.table["p_holm"][0]
+    assert worse.test.p_holm == comparison.table["p_holm"][0]
     assert (within_margin.margin.size, within_margin.margin.shown) == (5, True)
-    assert comparison.table["failures"].tolist() == [[worse.worse_by], []]
-    assert comparison.failures == {"metric_0": (worse.worse_by,)}
+    failure = format_loss(worse.loss, worse.test.p_adjusted)
+    assert comparison.table["failures"].tolist() == [[failure], []]
+    assert comparison.failures == {"metric_0": (failure,)}
 
 
 @pytest.mark.parametrize(("prompts", "interval"), [(2, ""), (4, "bootstrap"), (12, "sign-flip")])

@@ -8,7 +8,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from bench.analysis.stats.significance import EXACT_UP_TO, holm, paired_tests, prompts_needed, sign_flip_p, smallest_p
+from bench.analysis.stats.significance import (
+    EXACT_UP_TO,
+    holm,
+    paired_tests,
+    prompts_needed,
+    sign_flip_p,
+    sign_patterns,
+)
 
 finite = st.floats(-1e6, 1e6)
 
@@ -106,11 +113,14 @@ def test_required_prompts_depend_on_variance_and_the_smallest_p_value() -> None:
     assert prompts_needed(1.0, 2.0, 1) == math.ceil((1.96 * math.sqrt(5) + 0.8416 * 2) ** 2)
     assert prompts_needed(1.0, 1e-9, 1) == 6  # 2^(1-6) = 0.031 is the first p below 0.05
     assert prompts_needed(1.0, 1e-9, 36) == 11
-    assert smallest_p(6) < 0.05 < smallest_p(5)
     assert prompts_needed(0.0, 1.0, 1) is None
-    assert smallest_p(50) == 1 / 20_001  # flips are sampled, so their number bounds the smallest p-value
     (tie,) = paired_tests(np.array([[0.1, 0.2, -0.3]]), np.zeros((1, 3)), "abc")
     assert tie.difference == 0  # equal except for rounding in a sum
     assert prompts_needed(1.0, None, 1) is None
     test = paired_tests(np.array([[1.0, 4.0]]), np.array([[0.0, 1.0]]), ["a", "b"])[0]
     assert test.std == pytest.approx(math.sqrt(2))
+
+
+def test_the_number_of_sampled_flips_grows_with_the_family() -> None:
+    assert len(sign_patterns(50, 1)[0]) == 20_000
+    assert 1035 / (len(sign_patterns(50, 1035)[0]) + 1) < 0.05  # The smallest p-value survives Holm's correction.

@@ -12,13 +12,14 @@ from typing import Any
 import pytest
 import torch
 
+from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.processes import describe_exit
 from bench.config.catalog import find_plugins
 from bench.config.profile import RunSettings, load_profile
 from bench.config.prompt import Prompt
 from bench.errors import BenchError, ConfigError, StoreError, TransientStorageError
 from bench.execution.cost import describe_machine
-from bench.execution.executors.gpus import VISIBLE_DEVICES_VARIABLE, assign_gpus, check_gpu_index, visible_gpus
+from bench.execution.executors.gpus import assign_gpus, check_gpu_index, visible_gpus
 from bench.execution.executors.local_workers import choose_slots, describe_workers, worker_slots
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.planning.grid import Grid, empty_record, plan, run_info
