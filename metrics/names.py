@@ -11,7 +11,6 @@ Example:
 import re
 import unicodedata
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from types import MappingProxyType
 
 from metrics.api import MetricInfo
 from metrics.cards import load_cards
@@ -21,9 +20,7 @@ Titles = Collection[tuple[str, str]]
 """Pairs of a name and a title. A name may have several titles."""
 
 
-def find_name(
-    text: str, titles: Titles, aliases: Mapping[str, str] = MappingProxyType({}), *, error: type[Exception]
-) -> str:
+def find_name(text: str, titles: Titles, aliases: Titles = (), *, error: type[Exception]) -> str:
     """Return the name that `text` stands for. Unknown text is returned unchanged, and the caller reports it.
 
     An exact name always wins. Then come an exact title, an exact alias, and the same in any letter case.
@@ -31,7 +28,7 @@ def find_name(
     Args:
         text: What the user typed.
         titles: The names to choose from, with their titles.
-        aliases: Further spellings and their names, such as the title that a model had earlier.
+        aliases: Names with further spellings, such as the title that a model had earlier.
         error: The class of the exception that is raised if `text` is the title of several names.
     """
     names = list_matching_names(text, titles, aliases)
@@ -40,19 +37,23 @@ def find_name(
     return names[0] if names else text
 
 
-def list_matching_names(text: str, titles: Titles, aliases: Mapping[str, str] = MappingProxyType({})) -> list[str]:
+def list_matching_names(text: str, titles: Titles, aliases: Titles = ()) -> list[str]:
     """Return the names that `text` fits best, in alphabetical order. See `find_name` for the rules."""
     if not text:
         return []
     if any(text == name for name, _ in titles):
         return [text]
     current = [*titles, *((name, name) for name, _ in titles)]
-    others = [(name, alias) for alias, name in aliases.items()]
     for normalize in (_compose, _fold):
-        for spellings in (current, others):
+        for spellings in (current, aliases):
             if names := {name for name, spelling in spellings if normalize(spelling) == normalize(text)}:
                 return sorted(names)
     return []
+
+
+def pair_aliases(name_by_alias: Mapping[str, str]) -> list[tuple[str, str]]:
+    """Return a mapping from aliases to names in the form that `find_name` takes."""
+    return [(name, alias) for alias, name in name_by_alias.items()]
 
 
 def find_names(

@@ -23,7 +23,6 @@ from bench.config.catalog import ABLATED_MODEL, ABLATIONS_GROUP, Catalog, Plugin
 from bench.config.profile import Overrides, Profile, is_set_by_user, load_profile, merge_overrides
 from bench.config.sections import Settings
 from bench.config.settings import review_settings
-from bench.config.shared_titles import NameLookup
 from bench.config.subclass_review import review_subclass
 from bench.config.typed_names import find_metric_names, resolve_overrides
 from bench.errors import ConfigError
@@ -83,6 +82,7 @@ from bench.store.records import Record
 from bench.store.renaming import rename_in_run_info
 from bench.store.run_info import RunInfo, list_aliases
 from bench.store.store import Store, open_store
+from metrics.names import find_name, pair_aliases
 from metrics.reference.fidelity import NO_REFERENCE
 from metrics.registry import GROUPS
 
@@ -412,8 +412,7 @@ def with_fidelity(profile: Profile, catalog: Catalog, reference: str) -> Profile
 
 def find_reference_method(reference: str, titles: Mapping[str, str], aliases: Mapping[str, str]) -> str:
     """Return the name of the model whose name, title or alias is `reference`, or "" if `reference` is empty."""
-    first_owners = {spelling: name for name, title in reversed(list(titles.items())) for spelling in (name, title)}
-    name = NameLookup(titles.items(), aliases, defaults=first_owners).find(reference) if reference else ""
+    name = find_name(reference, titles.items(), pair_aliases(aliases), error=ConfigError)
     if reference and name not in titles:
         raise ConfigError(f"--reference {reference}: unknown model. Available: {', '.join(titles)}")
     return name

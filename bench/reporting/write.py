@@ -19,15 +19,13 @@ from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
-from bench.analysis.records.selection import list_original_titles
+from bench.analysis.records.selection import find_shown_model
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.records.training_runs import MAX_NAMED_RUNS
 from bench.analysis.scores import build_tidy_scores
 from bench.analysis.sentences.unfinished import advise_on_finishing
-from bench.config.shared_titles import NameLookup
 from bench.errors import ConfigError
-from bench.inputs.method_names import make_method_name
 from bench.reporting.export import bundle, data_files, parquet, vbench_files, workbook
 from bench.reporting.export.blind_archives import write_blind_archives
 from bench.reporting.export.csv_text import format_csv
@@ -223,14 +221,8 @@ def find_highlighted_model(report: Report, name: str) -> str:
     if not name:
         return ""
     shown = {row.method for row in report.rows}
-    aliases = {name: make_method_name(name), **report.results.sources.stored_titles}
-    aliases = {alias: method for alias, method in aliases.items() if method in shown}
     titles = [(row.method, row.title) for row in report.rows]
-    owners = {title: method for title, method in report.results.sources.stored_titles.items() if method in shown}
-    owners |= {row.title: row.method for row in report.rows} | {method: method for method in shown}
-    owner = owners.get(name) or owners.get(make_method_name(name))
-    originals = [(method, title) for method, title in list_original_titles(report.results.sources) if method in shown]
-    method = NameLookup(titles, aliases, {name: owner} if owner else {}, originals).find(name)
+    method = find_shown_model(name, titles, report.results.sources.stored_titles)
     if method in shown:
         return method
     available = ", ".join(row.title for row in report.rows)

@@ -303,6 +303,3 @@ def iter_batches(chunks: Iterable[Frames], size: int) -> Iterator[Frames]:
 def to_json_list(values: NDArray[Any]) -> list[float | None]:
     """Convert an array to a list of floats, with None in place of NaN and infinity."""
     return [float(value) if np.isfinite(value) else None for value in values]
-
-
-# The interface of release 0.1.0, which plugins may still use

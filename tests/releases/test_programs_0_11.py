@@ -76,15 +76,6 @@ def test_a_folder_for_weights_that_were_missing_keeps_the_finished_videos():
 
 
 @pytest.mark.slow
-def test_the_earlier_title_of_a_sweep_selects_its_model():
-    write({"model.py": define_method("mine", "level = 50", fields="negative: str | None = None")})
-    sweep = {"methods.plain.class": "mine", "methods.guided.class": "mine", "methods.guided.negative": "blur"}
-    scores = run("plain,guided", "model.py", set=sweep)
-    assert "plain (negative=None)" in set(scores["title"])
-    assert set(scores[scores["seed"] == 0].select_models("plain (negative=default)")["method"]) == {"plain"}
-
-
-@pytest.mark.slow
 def test_a_subclass_of_command_may_fix_a_setting():
     write({"model.py": SUBCLASS})
     assert get_means(run("mine", "model.py")).keys() == {"mine"}

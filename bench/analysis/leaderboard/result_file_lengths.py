@@ -18,11 +18,12 @@ SourcesByLength = Mapping[float | None, Sources]
 
 def select_in_all_lengths(by_length: SourcesByLength, methods: str) -> dict[float | None, Sources]:
     """Apply `--methods`, which may name a model that lacks a length. A length without any model is left out."""
-    titles = {record.title: record.method for sources in by_length.values() for record in sources.records}
+    records = [record for sources in by_length.values() for record in sources.records]
+    titles = dict.fromkeys((record.method, record.title) for record in records)
     selected = {}
     for position, (length, sources) in enumerate(by_length.items()):
         own = sources.info.methods
-        everyone = tuple(dict.fromkeys([*own, *titles.values()]))
+        everyone = tuple(dict.fromkeys([*own, *(method for method, _ in titles)]))
         with muted_messages() if position else nullcontext():
             chosen = replace(sources, info=replace(sources.info, methods=everyone), stored_titles=titles)
             chosen = chosen.with_models(methods)

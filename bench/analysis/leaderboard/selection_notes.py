@@ -30,7 +30,7 @@ def list_selection_notes(sources: Sources, methods: str) -> Iterator[str]:
 def _advise_on_published(sources: Sources, names: list[str], methods: str) -> str:
     """Say how to keep the published rows. `--methods` knows only those of the run's profile, and prefers its models."""
     stored = [record for _, record in sources.places.values()]
-    taken = {*sources.stored_titles, *list_aliases(sources.info)}
+    taken = {*(title for _, title in sources.stored_titles), *list_aliases(sources.info)}
     taken |= {name for record in stored for name in (record.method, record.title)}
     hidden = [name for name in names if name in taken]
     is_in_profile = any(run.get("published") for run in settings_of_runs(sources.info))

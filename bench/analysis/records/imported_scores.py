@@ -26,12 +26,12 @@ from bench.analysis.result_files.reader import ResultsFile, check_scale, load_re
 from bench.analysis.result_files.saved_imports import SavedResults, load_saved_results, save_results
 from bench.analysis.result_files.video_matching import ModelResults, assign_results, select_finished
 from bench.analysis.temporal.derived_scores import with_long_dynamics
-from bench.config.shared_titles import NameLookup
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
 from bench.store.records import Record
 from bench.store.run_info import list_aliases
 from bench.store.store import Store
+from metrics.names import find_name, list_matching_names
 
 
 class _Model(NamedTuple):
@@ -143,9 +143,11 @@ def _find_current_name(model: str, run: RunRecords) -> str:
     """Return the method that a name or a title refers to, also after it was renamed. Unknown text stays as it is."""
     aliases = list_aliases(run.info)
     titles = {(record.method, record.title) for record in run.records}
-    finished = {record.method for record in run.records if record.status == "ok" and record.title == model}
-    defaults = {model: finished.pop()} if len(finished) == 1 else {}
-    return aliases.get(make_method_name(model)) or (model and NameLookup(titles, defaults=defaults).find(model))
+    if successor := aliases.get(make_method_name(model)):
+        return successor
+    finished = {record.method for record in run.records if record.status == "ok"}  # Only these can get imports.
+    candidates = finished.intersection(list_matching_names(model, titles))
+    return candidates.pop() if len(candidates) == 1 else find_name(model, titles, error=ConfigError)
 
 
 def check_imports(arguments: Sequence[str], store: Store) -> None:

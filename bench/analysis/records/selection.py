@@ -1,7 +1,7 @@
 """Apply `--methods` and `--metrics`, which select, order and rename the models and columns of a table.
 
 Example:
-    >>> parse_selection("CLIP, mawe=Warp error", NameLookup([("mawe", "MAWE"), ("clip", "CLIP")]), "--metrics")
+    >>> parse_selection("CLIP, mawe=Warp error", [("mawe", "MAWE"), ("clip", "CLIP")], (), "--metrics")
     {'clip': '', 'mawe': 'Warp error'}
 """
 
@@ -13,47 +13,47 @@ from typing import Any
 from bench._system.console import normalize_nfc
 from bench.analysis.metric_names import MAWE, is_derived_formula
 from bench.analysis.records.results_folder import RunRecords
-from bench.analysis.titles import display_title, list_column_titles
+from bench.analysis.titles import list_column_titles
 from bench.config.prompt import Prompt
 from bench.config.protocol import Protocol
-from bench.config.shared_titles import NameLookup
 from bench.errors import ConfigError
+from bench.inputs.method_names import make_method_name
 from bench.store.cell_names import get_method
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, list_aliases, settings_of_runs
 from metrics.api import MetricInfo
 from metrics.motion.mawe_formulas import FORMULAS, get_formula_by_mode, name_formula
-from metrics.names import Titles, join_split_titles, list_formula_titles
+from metrics.names import Titles, find_name, join_split_titles, list_formula_titles, pair_aliases
 
 
-def parse_selection(text: str, lookup: NameLookup, option: str) -> dict[str, str]:
+def parse_selection(text: str, titles: Titles, aliases: Titles, option: str) -> dict[str, str]:
     """Parse a selection into an ordered mapping from names to new titles ("" keeps the current title).
 
     Args:
         text: Comma-separated names or titles, each optionally followed by "=TITLE". Quote a new title that has a comma.
-        lookup: The names to choose from.
+        titles, aliases: The names to choose from. See `metrics.names.find_name`.
         option: The command-line option, for error messages.
     """
-    known = dict.fromkeys([*(name for name, _ in lookup.titles), *lookup.aliases.values()])
+    known = dict.fromkeys(name for name, _ in (*titles, *aliases))
     new_titles = {}
-    for entry, (name, title) in _read_entries(text, lookup).items():
+    for entry, (name, title) in _read_entries(text, titles, aliases).items():
         if name not in known:
             raise ConfigError(f"{option} {entry}: unknown name. Available: {', '.join(known) or 'none'}")
         new_titles[name] = title
     return new_titles
 
 
-def _read_entries(text: str, lookup: NameLookup) -> dict[str, tuple[str, str]]:
+def _read_entries(text: str, titles: Titles, aliases: Titles) -> dict[str, tuple[str, str]]:
     """Return the name and the new title for each entry of a selection. The name may be unknown."""
-    spellings = [*lookup.titles, *((name, alias) for alias, name in lookup.aliases.items())]
+    spellings = [*titles, *aliases]
     known = {name for name, _ in spellings}
     entries = {}
     for entry in join_split_titles(_split_entries(text), spellings):
-        name = lookup.find(entry)
+        name = find_name(entry, titles, aliases, error=ConfigError)
         title = ""
         if name not in known:  # A known title may itself contain "=".
             typed, _, title = entry.partition("=")
-            name = lookup.find(typed.strip())
+            name = find_name(typed.strip(), titles, aliases, error=ConfigError)
         entries[entry] = name, title.strip()
     return entries
 
@@ -64,19 +64,19 @@ def _split_entries(text: str) -> list[str]:
     return [normalize_nfc(entry.strip()) for entry in entries if entry]
 
 
-def list_selected_names(text: str, titles: Titles, aliases: Mapping[str, str] | None = None) -> set[str]:
+def list_selected_names(text: str, titles: Titles) -> set[str]:
     """Return the names in a selection. Unknown entries are included, without their new titles."""
-    return {name for name, _ in _read_entries(text, NameLookup(titles, aliases or {})).values()}
+    return {name for name, _ in _read_entries(text, titles, ()).values()}
 
 
 def find_hidden_rows(runs: Sequence[RunRecords], text: str) -> set[str]:
     """Return the models in a selection that no run shows, but of which some run has hidden videos."""
     shown = {spelling for run in runs for pair in list_model_titles(run.info, run.records) for spelling in pair}
-    hidden = {(video.row, video.title, *video.earlier_titles) for run in runs for video in run.hidden}
+    hidden = {(video.row, video.title) for run in runs for video in run.hidden}
     rows = set()
     # Each row is looked up by itself. The folders are not merged yet, so `select_models` reports an ambiguous title.
-    for row, *titles in hidden:
-        spellings = [(row, spelling) for spelling in {row, *titles} - shown]
+    for row, title in hidden:
+        spellings = [(row, spelling) for spelling in {row, title} - shown]
         if spellings and row in list_selected_names(text, spellings):
             rows.add(row)
     return rows
@@ -88,30 +88,35 @@ def list_model_titles(info: RunInfo, records: Sequence[Record]) -> list[tuple[st
     return list(dict.fromkeys([*titles, *((record.method, record.title) for record in records)]))
 
 
-def list_original_titles(run: RunRecords) -> set[tuple[str, str]]:
-    """Return the name of each model with its title in its own results folder, which other models may share."""
-    return {(record.method, run.places[record.key][1].title) for record in run.records if record.key in run.places}
+def find_shown_model(text: str, titles: Titles, stored_titles: Titles) -> str:
+    """Return the model in `titles` that has this name or title, or whose name was made from it. See `find_name`."""
+    shown = {name for name, _ in titles}
+    stored = [(name, title) for name, title in stored_titles if name in shown]
+    name = find_name(text, titles, stored, error=ConfigError)
+    return name if name in shown else find_name(make_method_name(text), titles, error=ConfigError)
+
+
+def list_stored_titles(run: RunRecords) -> list[tuple[str, str]]:
+    """Return the name of each model with its title in the merged run, and with its title in its own results folder."""
+    titles = [(record.method, record.title) for record in run.records]
+    titles += [(record.method, run.places[record.key][1].title) for record in run.records if record.key in run.places]
+    return list(dict.fromkeys(titles))
 
 
 def select_models(
-    info: RunInfo,
-    records: Sequence[Record],
-    text: str,
-    aliases: Mapping[str, str] | None = None,
-    original_titles: Titles = (),
+    info: RunInfo, records: Sequence[Record], text: str, stored_titles: Titles = ()
 ) -> tuple[RunInfo, tuple[Record, ...]]:
     """Keep the models named by `--methods`. Published models are filtered only if it names some of them, too.
 
-    See `NameLookup` for `aliases` and `original_titles`.
+    A model can also be selected by one of its `stored_titles`.
     """
-    other_names = {name: name for name in _list_published_models(info)}
-    other_names |= list_aliases(info)
-    other_names |= aliases or {}
-    defaults = {record.title: record.method for record in records} | {name: name for name in info.methods}
-    lookup = NameLookup(list_model_titles(info, records), other_names, defaults, original_titles)
+    published = [(name, name) for name in _list_published_models(info)]
+    own_aliases = [*pair_aliases(list_aliases(info)), *stored_titles]
+    taken = {alias for _, alias in own_aliases}
+    aliases = [*((name, alias) for name, alias in published if alias not in taken), *own_aliases]
     titles = {}
     published_titles = {}
-    for name, title in parse_selection(text, lookup, "--methods").items():
+    for name, title in parse_selection(text, list_model_titles(info, records), aliases, "--methods").items():
         if name in info.methods:
             titles[name] = title
         else:
@@ -173,10 +178,6 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
     metrics = {metric.name: metric for metric in info.metrics}
     name_by_column_title = {column.title: name for name, column in columns.items()}
     titles = [*((name, name) for name in columns), *list_column_titles(info)]
-    # A name wins over a stored title, and a stored title over a displayed one. Among equals, the last metric wins.
-    defaults = {display_title(metric): metric.name for metric in info.metrics}
-    defaults = name_by_column_title | defaults | {metric.title: metric.name for metric in info.metrics}
-    defaults |= {name: name for name in (*columns, *metrics)}
     # A protocol's own name or title for a formula of MAWE selects the protocol's column and the stored metric.
     for published in FORMULAS:
         if own_name := name_by_column_title.get(name_formula("MAWE", published)):
@@ -186,13 +187,13 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
     for formula in formulas:
         if own_name := name_by_column_title.get(formula.title):
             titles = [(own_name if title == formula.title else name, title) for name, title in titles]
-            defaults[formula.title] = own_name
         if formula.name in columns:
             del metrics[formula.name]
 
+    column_aliases = [(name, column.title) for name, column in columns.items()]
     selected: dict[str, MetricInfo] = {}
     column_titles = {}
-    for name, title in parse_selection(text, NameLookup(titles, name_by_column_title, defaults), "--metrics").items():
+    for name, title in parse_selection(text, titles, column_aliases, "--metrics").items():
         metric_name = name if name in metrics else columns[name].metric
         if metric_name in metrics and metric_name not in selected:
             metric = metrics[metric_name]

@@ -7,7 +7,6 @@ from dataclasses import replace
 from itertools import combinations
 from typing import Any, NamedTuple
 
-from bench._compat.earlier_titles import list_earlier_labels, title_sweep_row
 from bench._system.console import abbreviate
 from bench._system.containers import group_by
 from bench.config.sections import CLASS_KEY
@@ -26,7 +25,6 @@ class RowDefinition(NamedTuple):
         settings: The settings that determine the videos.
         video_format: The length, resolution and frame rate of the videos.
         is_titled: Whether a report has already added labels to `title`, as in a bundle.
-        earlier_titles: The titles that earlier releases gave to a row of hidden videos.
         stored_name: The model's name in the stored records. The rows of a sweep share it.
     """
 
@@ -35,7 +33,6 @@ class RowDefinition(NamedTuple):
     settings: Mapping[str, Any]
     video_format: Mapping[str, float]
     is_titled: bool
-    earlier_titles: tuple[str, ...]
     stored_name: str
 
 
@@ -53,9 +50,8 @@ def define_rows(info: RunInfo, records: Sequence[Record], earlier: Sequence[Hidd
             method = str(settings.get(CLASS_KEY, stored.method))
             method_info = info.method_infos.get(stored.method)
             is_titled = method_info is not None and stored.title.startswith(f"{method_info.title} (")
-            earlier_titles = video.earlier_titles if video else ()
             definitions[row] = RowDefinition(
-                method, stored.title, settings, formats.get(row, {}), is_titled, earlier_titles, stored.method
+                method, stored.title, settings, formats.get(row, {}), is_titled, stored.method
             )
     return definitions
 
@@ -86,23 +82,6 @@ def add_settings_to_titles(records: Sequence[Record], rows: Mapping[str, RowDefi
     return tuple(
         replace(record, title=changed[record.method]) if record.method in changed else record for record in records
     )
-
-
-def list_earlier_titles(records: Sequence[Record], rows: Mapping[str, RowDefinition]) -> dict[str, str]:
-    """Return the name of each row by its title without settings, and by its titles in earlier releases.
-
-    A title that several rows had selects the last of them, as it did then.
-    """
-    names = {record.title: record.method for record in records}
-    for name, stored_title in {record.method: record.title for record in records if record.method in rows}.items():
-        row = rows[name]
-        siblings = {other_name: other for other_name, other in rows.items() if other.method == row.method}
-        settings = {pair for other in siblings.values() for pair in list_earlier_labels(row.settings, other.settings)}
-        labels = [*_label_format(row, siblings).values(), *(label for _, label in sorted(settings))]
-        names |= dict.fromkeys(row.earlier_titles, name)
-        for title in (row.title, stored_title, *row.earlier_titles):
-            names[title_sweep_row(title, labels)] = name
-    return names
 
 
 def _title_siblings(siblings: Mapping[str, RowDefinition], stored_titles: Mapping[str, str]) -> dict[str, str]:

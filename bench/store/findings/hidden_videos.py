@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from itertools import count
 from typing import Any, NamedTuple
 
-from bench._compat.earlier_titles import title_hidden_row
 from bench._compat.shared_folders import may_be_displaced
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, to_one_line
 from bench._system.portability import join_arguments
@@ -38,7 +37,6 @@ class HiddenVideo:
         row: The name of its model in a report of all runs. Other settings or another format get a row of their own.
         title: The title of that row.
         settings: The settings of its method, or None unless they are known and the row is not the model's own.
-        earlier_titles: The titles that earlier releases gave to that row.
         changed_settings: The names of the settings that differ from the model's current ones.
     """
 
@@ -47,7 +45,6 @@ class HiddenVideo:
     row: str
     title: str
     settings: Mapping[str, Any] | None = None
-    earlier_titles: tuple[str, ...] = ()
     changed_settings: tuple[str, ...] = ()
 
     @property
@@ -83,7 +80,6 @@ class _Row(NamedTuple):
 
     name: str
     title: str
-    earlier_titles: tuple[str, ...]
 
 
 def find_foreign_records(info: RunInfo, records: Sequence[Record]) -> dict[str, str]:
@@ -175,9 +171,7 @@ class _ModelHistory:
                 row = self._find_row(record, variant, video_set)
                 settings = video_set.settings if video_set else None
                 changed = tuple(name for name, _ in variant.settings)
-                hidden.append(
-                    HiddenVideo(record, difference, row.name, row.title, settings, row.earlier_titles, changed)
-                )
+                hidden.append(HiddenVideo(record, difference, row.name, row.title, settings, changed))
         return hidden[::-1]
 
     def _find_variant(self, record: Record) -> _Variant:
@@ -203,12 +197,9 @@ class _ModelHistory:
         own = video_set.settings if video_set and variant.settings else self._current.settings
         labels = [*variant.format_labels, *label_settings([own, self._current.settings])[0].values()]
         title = to_one_line(f"{record.title} ({abbreviate(labels, MAX_NAMED) or EARLIER_RUN})")
-        earlier_titles = title_hidden_row(record.title, variant.format_labels, own, self._current.settings)
-
-        taken_titles = {taken for row in self._rows.values() for taken in (row.title, *row.earlier_titles)}
-        number = name.rpartition("_")[2]
-        numbered = [f"{text} {number}" if text in taken_titles else text for text in (title, *earlier_titles)]
-        self._rows[key] = _Row(name, numbered[0], tuple(numbered[1:]))
+        if any(title == row.title for row in self._rows.values()):
+            title += f" {name.rpartition('_')[2]}"
+        self._rows[key] = _Row(name, title)
         return self._rows[key]
 
 

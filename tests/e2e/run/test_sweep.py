@@ -126,7 +126,6 @@ def test_checkpoints_with_one_file_name_get_a_row_and_a_title_each():
     expected = {f"Gray (checkpoint=step_{step}/model.pt)" for step in (500, 1000, 2000)}
     assert titles("out", all_runs=True) == expected
     assert set(load("out", methods="Gray (checkpoint=step_500/model.pt)").method) == {"gray_3"}
-    assert set(load("out", methods="Gray (checkpoint=model.pt)").method) == {"gray_2"}  # the title in 0.11.0
     assert call("report", "out", "--all-runs", "--bundle", "bundle.zip") == 0
     assert titles("bundle.zip") == expected
 

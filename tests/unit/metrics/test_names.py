@@ -1,6 +1,6 @@
 import pytest
 
-from metrics.names import find_name, find_names
+from metrics.names import find_name, find_names, pair_aliases
 
 TITLES = [
     ("svd", "SVD"),
@@ -32,7 +32,9 @@ def test_an_ambiguous_title_lists_the_names(text, names):
 
 def test_an_alias_yields_to_a_title_unless_only_the_alias_is_exact():
     aliases = {"Full": "first", "FULL": "second", "Earlier": "cafe"}
-    found = [find_name(text, TITLES, aliases, error=ValueError) for text in ("Full", "FULL", "fULL", "earlier")]
+    found = [
+        find_name(text, TITLES, pair_aliases(aliases), error=ValueError) for text in ("Full", "FULL", "fULL", "earlier")
+    ]
     assert found == ["full", "second", "full", "cafe"]
 
 

@@ -1,4 +1,4 @@
-"""A title that several models or metrics share selects what it selected in 0.21.0, with a warning."""
+"""A title that several models or metrics share is an error that lists their names."""
 
 import json
 from dataclasses import replace
@@ -30,16 +30,12 @@ from tests.support.tiny_grid import WALK
 
 pytestmark = pytest.mark.usefixtures("workdir")
 
-SELECTS_SECOND = "'Ours' is ambiguous. It selects second, but also fits first."
+AMBIGUOUS = "'Ours' is ambiguous. Use one of these names instead: first, second"
 
 
 def write_titled_run(change=lambda video: video, **titles):
     scores = {method: draw_scores(seed, num_prompts=2) for seed, method in enumerate(titles)}
     return write_protocol_run("out", scores, change=lambda video: change(replace(video, title=titles[video.method])))
-
-
-def read_warnings(capsys):
-    return [line for line in capsys.readouterr().err.splitlines() if "is ambiguous" in line]
 
 
 def select_by_option(text):
@@ -64,48 +60,34 @@ def select_in_compare(text):
 
 
 @pytest.mark.parametrize("select", [select_by_option, select_from_scores, select_by_highlight, select_in_compare])
-def test_a_stored_title_selects_the_last_model_and_only_this_title_warns(select, capsys):
+def test_a_shared_stored_title_is_refused(select):
     write_titled_run(first="Ours", second="Ours", base="Base")
-    assert select("Ours") == "second"
-    (warning,) = read_warnings(capsys)
-    assert SELECTS_SECOND in warning
+    with pytest.raises(ConfigError, match=AMBIGUOUS):
+        select("Ours")
     assert [select(text) for text in ("first", "Ours (first)", "SECOND")] == ["first", "first", "second"]
-    assert read_warnings(capsys) == []
 
 
 @pytest.mark.parametrize("select", [select_from_scores, select_by_highlight])
-def test_a_title_that_the_user_gives_twice_selects_the_last_model(select, capsys):
+def test_a_title_that_the_user_gives_twice_is_refused(select):
     write_titled_run(first="A", second="B")
-    assert select("Ours", "first=Ours,second=Ours") == "second"
-    (warning,) = read_warnings(capsys)
-    assert SELECTS_SECOND in warning
+    with pytest.raises(ConfigError, match=AMBIGUOUS):
+        select("Ours", "first=Ours,second=Ours")
     assert select("My Model", "first=my_model,second") == "first"
 
 
-def test_a_name_keeps_its_precedence_over_a_title_with_a_warning(capsys):
+def test_a_name_keeps_its_precedence_over_a_title():
     write_titled_run(first="second", second="Other", base="Base")
     assert select_in_compare("second") == "second"
-    assert len(read_warnings(capsys)) == 1
 
 
-def test_an_import_goes_to_the_only_finished_model_of_a_title():
-    def fail_first(video):
-        return replace(video, status="failed", scores={}) if video.method == "first" else video
-
-    store = write_titled_run(fail_first, first="Ours", second="Ours")
-    Path("scores.json").write_text(json.dumps({"imaging_quality": [0.5, []]}))
-    imported = gather([store], imports=["Ours=scores.json"]).imported
-    assert imported.means == {"second": {"imaging_quality": 0.5}}
-
-
-def test_the_reference_of_a_run_is_the_first_model(capsys):
+def test_the_reference_of_a_run_needs_a_unique_title():
     Path("mine.py").write_text(WALK.replace('title="Walk"', 'title="SVD"'))
     options = RunOptions(methods="walk,svd", plugins=["mine.py"], reference="SVD", prompts="1")
-    assert prepare_run(options).grid.reference == "walk"
-    assert len(read_warnings(capsys)) == 1
+    with pytest.raises(ConfigError, match="instead: svd, walk"):
+        prepare_run(options)
 
 
-def test_the_reference_of_stored_videos_is_the_first_model(capsys):
+def test_the_reference_of_stored_videos_needs_a_unique_title():
     frames = np.random.default_rng(0).integers(0, 256, (4, 16, 24, 3), np.uint8)
     options = {"metrics": "flickering", "out": "out", "executor": "serial", "cache": False}
     for divisor, folder in enumerate(("first", "second", "third"), 1):
@@ -114,9 +96,8 @@ def test_the_reference_of_stored_videos_is_the_first_model(capsys):
             video.write(frames // divisor)
     for folder in ("first", "second"):
         bench.score(folder, "a cat", title="Ours", **options)
-    bench.score("third", "a cat", reference="Ours", **options)
-    assert Store("out").info().reference == "first"
-    assert len(read_warnings(capsys)) == 1
+    with pytest.raises(ConfigError, match=AMBIGUOUS):
+        bench.score("third", "a cat", reference="Ours", **options)
 
 
 def list_selected_metrics(text, **titles):
@@ -125,12 +106,11 @@ def list_selected_metrics(text, **titles):
     return [metric.name for metric in select_metrics(run, None, text)[0].metrics]
 
 
-def test_a_stored_title_of_a_metric_wins_over_a_displayed_one_and_then_the_last_wins(capsys):
-    assert list_selected_metrics("Frozen frames=Mine", duplicates="Frozen frames") == ["duplicates"]
-    assert list_selected_metrics("Sharp", second="Sharp", first="Sharp") == ["first"]
-    assert len(read_warnings(capsys)) == 2
-    with pytest.raises(ConfigError, match="ambiguous"):  # No release has accepted another letter case.
-        list_selected_metrics("sharp", second="Sharp", first="Sharp")
+def test_a_title_of_two_metrics_is_refused():
+    with pytest.raises(ConfigError, match="instead: duplicates, stillness"):
+        list_selected_metrics("Frozen frames=Mine", duplicates="Frozen frames")
+    with pytest.raises(ConfigError, match="instead: first, second"):
+        list_selected_metrics("Sharp", second="Sharp", first="Sharp")
 
 
 @pytest.mark.parametrize("title", ["MAWE (script)", "MAWE (appendix)"])
@@ -141,11 +121,29 @@ def test_a_formula_of_mawe_selects_the_protocol_column_of_that_title(title):
 
 
 @pytest.mark.parametrize("profile", packaged_profiles())
-def test_no_column_of_a_packaged_protocol_is_ambiguous(profile, capsys):
+def test_no_column_of_a_packaged_protocol_is_ambiguous(profile):
     catalog = find_plugins()
     settings = load_profile(profile)
     metrics = [catalog.metrics[name].info for name in catalog.choose_metrics(settings.run.metrics)]
     protocol = get_protocol(settings)
     for column in (*metrics, *(protocol.columns.values() if protocol else ())):
-        select_metrics(replace(info("run", ["ours"]), metrics=tuple(metrics)), protocol, f'"{column.title}"')
-    assert read_warnings(capsys) == []
+        run = replace(info("run", ["ours"]), metrics=tuple(metrics))
+        selected, column_titles = select_metrics(run, protocol, f'"{column.title}"')
+        assert column_titles or len(selected.metrics) == 1
+
+
+def test_an_import_needs_a_unique_title():
+    store = write_titled_run(first="Ours", second="Ours")
+    Path("scores.json").write_text(json.dumps({"imaging_quality": [0.5, []]}))
+    with pytest.raises(ConfigError, match=AMBIGUOUS):
+        gather([store], imports=["Ours=scores.json"])
+
+
+def test_an_import_goes_to_the_only_finished_model_of_a_title():
+    def fail_first(video):
+        return replace(video, status="failed", scores={}) if video.method == "first" else video
+
+    store = write_titled_run(fail_first, first="Ours", second="Ours")
+    Path("scores.json").write_text(json.dumps({"imaging_quality": [0.5, []]}))
+    imported = gather([store], imports=["Ours=scores.json"]).imported
+    assert imported.means == {"second": {"imaging_quality": 0.5}}
