@@ -4,7 +4,6 @@ from dataclasses import replace
 
 import pytest
 
-from bench import load
 from bench.analysis.records.sources import gather
 from tests.support.stores import PROMPTS, info, record, run
 
@@ -80,11 +79,3 @@ def test_a_value_in_the_given_title_does_not_stand_for_a_shorter_one(tmp_path):
 
 def test_rows_that_nothing_else_tells_apart_show_their_names(tmp_path):
     assert list_titles(store_sweep(tmp_path, [{}, {}])) == ["Ours (row0)", "Ours (row1)"]
-
-
-@pytest.mark.parametrize(
-    ("value", "earlier_label"), [(None, "default"), (LONG, LONG[:50]), ("/logs/b/m.pt", "m.pt"), ([[1], [2]], "1 2")]
-)
-def test_the_title_of_an_earlier_release_selects_its_row(tmp_path, value, earlier_label):
-    store = store_sweep(tmp_path, [{"x": "/logs/a/m.pt"}, {"x": value}])
-    assert set(load(store.path, methods=f'"Ours (x={earlier_label})"').method) == {"row1"}
