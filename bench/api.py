@@ -378,7 +378,8 @@ def report(
 
         return write_result_file_report(str(profile), _to_strings(runs), out, options, names)
     with open_runs(_to_strings(runs), None if out is None else str(out)) as stores:
-        page = write_report(*stores, folder=Path(out) if runs and out is not None else None, options=options)
+        folder = Path(out) if runs and out is not None else None
+        page = write_report(*stores, folder=folder, options=options, inputs=_to_strings(runs))
         address = stores[0].upload_report(page)
         return address if "://" in address else Path(address)
 

@@ -20,7 +20,7 @@ import sys
 import sysconfig
 import threading
 import traceback
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from types import FrameType
@@ -80,6 +80,24 @@ class ConfigError(BenchError):
     """An argument, the profile or an input file is invalid."""
 
     exit_code = 2
+
+
+class ConflictError(ConfigError):
+    """A command would replace or hide something that it does not name. The command line prints each remedy in full.
+
+    Attributes:
+        problem: What is wrong, without advice.
+        remedies: By purpose, such as "To replace the scores": the options to change, and their new values.
+    """
+
+    def __init__(self, problem: str, remedies: Mapping[str, Mapping[str, str]] | None = None) -> None:
+        self.problem = problem
+        self.remedies = remedies or {}
+        advice = [
+            f"{purpose}, pass {' '.join(f'{option} {value}' for option, value in changes.items())}"
+            for purpose, changes in self.remedies.items()
+        ]
+        super().__init__(". ".join([problem, *advice]))
 
 
 class PluginError(BenchError):

@@ -332,12 +332,15 @@ def check_run_settings(
         earlier_sizes: the values that applied in the releases that did not store them yet.
 
     Raises:
-        ValueError: the settings differ from the stored ones. Only `steps` and `save_every` may change.
+        ValueError: the settings differ from the stored ones. Only `steps` and `save_every` may change. Also if
+            the folder's run.json is not that of a training.
     """
     folder.mkdir(parents=True, exist_ok=True)
     requested = {name: value for name, value in asdict(recipe).items() if name not in ("steps", "save_every")}
     requested |= {"sizes": sizes}
     file = folder / "run.json"
+    if is_file(file) and b'"sizes"' not in file.read_bytes():
+        raise ValueError(f"{file} belongs to another command, and would be overwritten. Choose another folder")
     if latest_checkpoint(folder) is not None and is_file(file):
         stored = json.loads(file.read_text(encoding="utf-8"))
         stored["sizes"] = {**(earlier_sizes or {}), **stored.get("sizes", {})}

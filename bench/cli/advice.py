@@ -6,6 +6,7 @@ from contextlib import contextmanager
 import click
 
 from bench._system.portability import join_arguments
+from bench.errors import ConflictError
 
 
 def format_command(**changes: str | Sequence[str]) -> str:
@@ -28,6 +29,16 @@ def format_command(**changes: str | Sequence[str]) -> str:
             else:
                 words += [parameter.opts[0], str(value)]
     return join_arguments(words)
+
+
+def format_remedies(error: ConflictError) -> str:
+    """Return the message of a conflict, with one command line for each remedy."""
+    names = {parameter.opts[0]: str(parameter.name) for parameter in click.get_current_context().command.params}
+    lines = [f"{error.problem}."]
+    for purpose, changes in error.remedies.items():
+        command = format_command(**{names[option]: value for option, value in changes.items()})
+        lines.append(f"{purpose}: {command}")
+    return "\n".join(lines)
 
 
 def format_retry_command() -> str:

@@ -97,7 +97,8 @@ def compare(
     from bench.reporting.tables import comparison as comparison_tables
     from bench.reporting.terminal.comparison import format_comparison_text
     from bench.reporting.terminal.screen import detect_screen
-    from bench.store.files import check_output, write_text
+    from bench.store.files import write_text
+    from bench.store.output_files import COMPARISON_JSON, COMPARISON_JUNIT, COMPARISON_MARKDOWN, check_output
 
     screen = detect_screen(details=details)
     margins = parse_margins(margin)
@@ -118,19 +119,19 @@ def compare(
         return
     is_gate = fail_if_worse or reference or bool(margins)
     files = (
-        ("--json", json_path, ".json", comparison_tables.format_comparison_json),
-        ("--junit", junit, ".xml", comparison_tables.format_comparison_junit),
-        ("--markdown", markdown, ".md", partial(comparison_tables.format_comparison_markdown, gate=is_gate)),
+        (COMPARISON_JSON, json_path, comparison_tables.format_comparison_json),
+        (COMPARISON_JUNIT, junit, comparison_tables.format_comparison_junit),
+        (COMPARISON_MARKDOWN, markdown, partial(comparison_tables.format_comparison_markdown, gate=is_gate)),
     )
-    for option, name, extension, _ in files:
+    for kind, name, _ in files:
         if name is not None and name != STANDARD_OUTPUT:
-            check_output(Path(name), option, extension, made=Path())
+            check_output(Path(name), kind)
     if reference:
         result = compare_videos(old, new, options)
     else:
         result = compare_versions(open_versions(old, new, named=options.named, all_runs=all_runs), options)
     used_stdout = False
-    for _, name, _, formatter in files:
+    for _, name, formatter in files:
         if name == STANDARD_OUTPUT:
             click.echo(formatter(result), nl=False)  # The formatter has escaped it.
             used_stdout = True

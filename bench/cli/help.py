@@ -11,7 +11,9 @@ import click
 from bench._system.portability import requote_example
 from bench._system.urls import check_local_arguments
 from bench._system.wrapping import wrap_for
+from bench.cli.advice import format_remedies
 from bench.cli.repeated_options import warn_of_repeated_options
+from bench.errors import ConfigError, ConflictError
 
 _UNBREAKABLE_HYPHEN = "\ue000"
 """A private-use character that stands for a hyphen while Click wraps a text."""
@@ -70,7 +72,10 @@ class Command(click.Command):
             from bench.cli.ranks import isolate_rank
 
             context.with_resource(isolate_rank(context))
-        return super().invoke(context)
+        try:
+            return super().invoke(context)
+        except ConflictError as error:
+            raise ConfigError(format_remedies(error)) from error
 
     def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """Write one section per heading. Options without a heading come first."""

@@ -189,7 +189,7 @@ def report(
         return
     with open_runs(runs, out) as stores:
         with closing(TerminalProgress(screen, quiet=quiet)) as progress:
-            page = write_report(*stores, folder=folder, options=options, progress=progress)
+            page = write_report(*stores, folder=folder, options=options, progress=progress, inputs=runs)
             address = stores[0].upload_report(page)
         archives = [name for name in (REVIEW_ARCHIVE, COMPARISON_ARCHIVE) if name in list_report_files(page.parent)]
         if archives:

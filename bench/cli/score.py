@@ -221,7 +221,7 @@ def score(
     from bench.planning.scoring_settings import parse_seams, scoring_folder
     from bench.reporting.terminal.plan_table import format_pairs
     from bench.reporting.terminal.screen import detect_screen
-    from bench.store.files import check_output
+    from bench.store.output_files import SCORES_JSON, check_output
 
     width, height = parse_resolution(size, "--size")
     score_options = ScoreOptions(
@@ -236,7 +236,8 @@ def score(
         **fold_run_settings(options),
     )
     if json_path is not None:
-        check_output(json_path, "--json", ".json", made=Path(score_options.out))
+        inputs = [*options["paths"], options["manifest"], options["prompts"], *options["imports"]]
+        check_output(json_path, SCORES_JSON, made=Path(score_options.out), inputs=inputs)
     display = (
         None
         if dry_run

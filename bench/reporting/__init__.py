@@ -6,6 +6,7 @@ the same records always give the same files.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -24,6 +25,7 @@ def write_report(
     options: ReportOptions | None = None,
     sources: Sources | None = None,
     progress: ReportProgress = SILENT,
+    inputs: Sequence[str] = (),
 ) -> Path:
     """Write a report and return the path of its `index.html`.
 
@@ -34,6 +36,7 @@ def write_report(
         options: Selects the models, metrics and extra files.
         sources: The contents of `stores`, if the caller has already loaded them.
         progress: Receives the summary as soon as it is known, and then the progress of the files.
+        inputs: The paths from which `stores` were opened. A bundle replaces none of them.
 
     Raises:
         ConfigError: An option names an unknown model, metric or drift definition, or the bundle path is invalid.
@@ -43,7 +46,7 @@ def write_report(
     from bench.analysis.records.sources import gather
     from bench.reporting.export.workbook import require_openpyxl
     from bench.reporting.write import write_report_files
-    from bench.store.files import check_output
+    from bench.store.output_files import BUNDLE, check_output
 
     options = options or ReportOptions()
     if options.drift and options.scale:
@@ -58,7 +61,7 @@ def write_report(
     if options.compact and options.bundle is None:
         raise ConfigError("--compact applies to a bundle. Add --bundle FILE.zip")
     if options.bundle is not None:
-        check_output(options.bundle, "--bundle", ".zip", made=folder)
+        check_output(options.bundle, BUNDLE, made=folder, inputs=inputs)
     try:
         sources = sources or gather(stores, options.methods, options.imports, all_runs=options.all_runs)
         sources.log_warnings()

@@ -25,11 +25,11 @@ from bench._system.portability import (
     retry_while_open,
     sync_to_disk,
 )
-from bench.errors import ConfigError, CorruptFileError, StoreError, TransientStorageError
+from bench.errors import CorruptFileError, StoreError, TransientStorageError
 from bench.store.file_locks import PATH_ERRNOS, PERMISSION_HINT, hold_lock, remove_unlocked
 from bench.store.retries import retry_transient, storage_error
 from generators.file_systems import FILE_SYNC_FAULTS, STORAGE_FAULTS, make_lock, skip_if_unsupported
-from generators.paths import exists, is_dir, is_file
+from generators.paths import exists
 
 WRITER_LOCK = ".lock"
 """Suffix of the lock file that the writer of a temporary file holds."""
@@ -146,34 +146,6 @@ def write_bytes(path: Path, content: bytes) -> None:
     """Write a file atomically."""
     with atomic_write(path) as temporary:
         temporary.write_bytes(content)
-
-
-def check_output(path: Path, option: str, ending: str, made: Path) -> None:
-    """Raise ConfigError unless the output file that an option names can be written. Nothing is left behind.
-
-    Args:
-        path: The output file.
-        option: The name of the option, for error messages.
-        ending: The required file extension. It prevents `--json *.mp4` from overwriting a video.
-        made: A folder that the command will create, and that therefore need not exist yet.
-    """
-    parent = path.absolute().parent
-    while not exists(parent) and parent in (made.absolute(), *made.absolute().parents):
-        parent = parent.parent
-    probe = _temporary_path(parent, path.name)
-    try:
-        if is_dir(path):
-            raise ConfigError(f"{option} {path}: this is a folder; specify a file")
-        if path.suffix != ending:
-            raise ConfigError(f"{option} {path}: the file name must end in {ending}")
-        if exists(path) and not is_file(path):
-            raise ConfigError(f"{option} {path}: this is a pipe or a device; specify a regular file")
-        probe.touch()
-        probe.unlink()
-    except OSError as cause:
-        raise ConfigError(
-            f"{option} {path}: cannot write this file ({cause.strerror}); choose a writable folder"
-        ) from cause
 
 
 @retry_transient

@@ -42,6 +42,12 @@ def is_taken(path: Path) -> bool:
     return is_symlink(path) or exists(path)
 
 
+def find_free_path(path: Path) -> Path:
+    """Return the first path such as `scores-2.json` that is not taken, as an alternative to `scores.json`."""
+    candidates = (path.with_name(f"{path.stem}-{number}{path.suffix}") for number in count(2))
+    return next(candidate for candidate in candidates if not is_taken(candidate))
+
+
 def find_digest(path: Path) -> str | None:
     """Return the SHA-256 of a regular file that the user may read. Return None for anything else, such as a link."""
     if is_symlink(path) or not is_file(path):

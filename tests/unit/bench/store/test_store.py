@@ -19,11 +19,11 @@ from fsspec.implementations.local import LocalFileSystem
 from bench.config.catalog import Catalog
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
-from bench.errors import ConfigError, CorruptFileError, StoreError
+from bench.errors import CorruptFileError, StoreError
 from bench.planning.grid import Grid
 from bench.planning.task import update_records
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.files import atomic_write, check_output, file_digest
+from bench.store.files import atomic_write, file_digest
 from bench.store.folder import LOCAL_FOLDER_PREFIX, ObjectStorage, _object_state
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
@@ -180,35 +180,6 @@ def test_folder_in_place_of_a_file_is_not_removed(tmp_path: Path) -> None:
     with pytest.raises(StoreError, match="videos: cannot be written"), atomic_write(tmp_path / "videos") as temporary:
         temporary.write_text("new")
     assert [path.name for path in tmp_path.iterdir()] == ["videos"]
-
-
-@pytest.mark.parametrize(
-    ("name", "words"),
-    [
-        ("videos", "this is a folder"),
-        (".", "this is a folder"),
-        ("/", "this is a folder"),
-        ("pipe.json", "a pipe or a device"),
-        ("none/a.json", "No such file or directory"),
-        ("file.json/a.json", "Not a directory"),
-        ("a" * 300 + ".json", "File name too long"),
-        ("a.mp4", "must end in .json"),
-    ],
-)
-def test_invalid_file_name_is_rejected_and_leaves_nothing(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, words: str
-) -> None:
-    monkeypatch.chdir(tmp_path)
-    Path("videos").mkdir()
-    Path("file.json").write_text("mine")
-    os.mkfifo("pipe.json")
-    before = sorted(tmp_path.rglob("*"))
-    with pytest.raises(ConfigError, match=f"--json {name}: .*{words}"):
-        check_output(Path(name), "--json", ".json", made=Path("results/mine"))
-    for name in ("file.json", "new.json", "results/mine/all.json", "results/all.json"):
-        check_output(Path(name), "--json", ".json", made=Path("results/mine"))
-    assert sorted(tmp_path.rglob("*")) == before
-    assert Path("file.json").read_text() == "mine"
 
 
 def test_orphaned_temporary_files_are_removed(store: Store) -> None:

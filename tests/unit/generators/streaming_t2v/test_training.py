@@ -369,6 +369,13 @@ def test_interruption_while_saving_loses_nothing(
     assert steps == [1, 2, 3, 4]
 
 
+def test_the_run_file_of_a_results_folder_is_not_overwritten(tmp_path: Path) -> None:
+    (tmp_path / "run.json").write_text('{"schema": 1}')
+    with pytest.raises(ValueError, match="belongs to another command"):
+        run(tmp_path)
+    assert (tmp_path / "run.json").read_text() == '{"schema": 1}'
+
+
 @pytest.mark.slow
 def test_resuming_with_different_settings_is_rejected(tmp_path: Path, runs: Path) -> None:
     shutil.copytree(runs / "stopped", tmp_path, dirs_exist_ok=True)
