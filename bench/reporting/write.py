@@ -61,9 +61,6 @@ from bench.store.files import path_exists
 from bench.store.findings.hidden_videos import describe_hidden_videos
 from bench.store.records import Record
 
-WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}
-"""The CSV file that each sheet of the workbook repeats, by sheet name."""
-
 
 def write_report_files(sources: Sources, path: Path, options: ReportOptions, progress: ReportProgress) -> Path:
     """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`.
@@ -114,17 +111,19 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
             progress.show_empty_curves(empty_curves)
             paper_files = list_paper_files({*folder.written}.difference(empty_curves))
 
-            def render(video_links: Mapping[str, str]) -> str:
+            def render(shown: Report, video_links: Mapping[str, str]) -> str:
                 return render_page(
-                    for_page, figures, videos.previews, videos.sample, video_links, paper_files, videos.review
+                    shown, figures, videos.previews, videos.sample, video_links, paper_files, videos.review
                 )
 
-            folder.write_text("index.html", render(build_video_links(sources, path)))
+            folder.write_text("index.html", render(for_page, build_video_links(sources, path)))
             folder.remove_stale_files(encode_options(options))
         if options.bundle is not None:
+            if for_page.review is not None:
+                for_page = replace(for_page, review=bundle.anonymize_summary(for_page.review, sources))
             with muted_messages():  # The first page has logged the same messages.
-                page = None if options.compact else render(video_links={})
-            bundle.write_bundle(sources, folder, page, options.bundle)
+                page = None if options.compact else render(for_page, video_links={})
+            bundle.write_bundle(sources, folder, tables, page, options.bundle)
     return path / "index.html"
 
 
@@ -201,9 +200,8 @@ def _write_tables(
     with folder.replacing(parquet.PARQUET_FILE) as temporary:
         parquet.write_parquet(report.with_whole_videos, temporary)
     if options.xlsx:
-        sheets = {sheet: tables[name] for sheet, name in WORKBOOK_SHEETS.items()}
         with folder.replacing(workbook.WORKBOOK_FILE) as temporary:
-            workbook.write_workbook(sheets, temporary)
+            workbook.write_workbook(tables, temporary)
 
 
 def log_rejected_characters(texts: Mapping[str, str]) -> None:

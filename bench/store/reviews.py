@@ -35,6 +35,8 @@ REVIEW_FORMAT = "longvideo-bench review 1"
 _FORMAT_FIELD = re.compile(r'"format"\s*:\s*"longvideo-bench review ')
 """Identifies an export of any version, even one that is cut off."""
 
+_ALIAS = re.compile(r"reviewer [0-9a-f]{8}")
+
 _CONVERTED_VIDEO = re.compile(r"(?P<alias>[0-9a-f]{32})@(?P<fps>[0-9]+\.[0-9]{6})")
 """The result of `name_converted_video`."""
 
@@ -209,8 +211,35 @@ def load_reviews(folders: Iterable[Path]) -> list[Review]:
     Raises:
         StoreError: A file is corrupt, or a later release wrote it.
     """
-    paths = [path for folder in folders for path in list_visible(folder / REVIEW_FOLDER, "*.json")]
-    return merge_reviews(map(_read_stored_review, paths))
+    stored = [list(map(_read_stored_review, list_visible(folder / REVIEW_FOLDER, "*.json"))) for folder in folders]
+    named = [review for reviews in stored for review in reviews if not _ALIAS.fullmatch(review.reviewer)]
+    shared: list[Review] = []
+    for reviews in stored:
+        shared += [_resolve_alias(review, named + shared) for review in reviews if _ALIAS.fullmatch(review.reviewer)]
+    return merge_reviews(shared + named)
+
+
+def anonymize_reviews(reviews: Iterable[Review]) -> dict[str, Review]:
+    """Return the reviews for a bundle by their reviewer's name: with aliases, and without comments.
+
+    An alias is a hash of the answers. It confirms no guess of a name, and differs between the people of two bundles.
+    """
+    shared = {}
+    for number, review in enumerate(reviews):
+        answers = tuple(replace(answer, comment="") for answer in review.answers)
+        digest = hashlib.sha256(msgspec.json.encode([number, answers])).hexdigest()
+        shared[review.reviewer] = Review(f"reviewer {digest[:8]}", answers)
+    return shared
+
+
+def _resolve_alias(review: Review, others: Iterable[Review]) -> Review:
+    """Give a bundle's review the name of another copy of it, which has the same answers at the same times."""
+    marks = {(answer.video, answer.time): (answer.kind, answer.frame) for answer in review.answers}
+    for other in others:
+        common = [answer for answer in other.answers if (answer.video, answer.time) in marks]
+        if common and all(marks[answer.video, answer.time] == (answer.kind, answer.frame) for answer in common):
+            return replace(review, reviewer=other.reviewer)
+    return review
 
 
 def _read_stored_review(path: Path) -> Review:

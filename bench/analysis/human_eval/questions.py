@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 
 from bench._system.console import abbreviate, escape_text
 from bench._system.containers import group_by
-from bench.analysis.human_eval.exports import PERSON, Answer
+from bench.analysis.human_eval.exports import PERSON, ROUND_COLUMN, Answer
 from bench.inputs.tables.columns import normalize_column_name
 
 MIN_REPEATED_PAIRS = 2
@@ -18,8 +18,7 @@ MIN_REPEATED_PAIRS = 2
 MIN_FRACTION = 0.8
 """The fraction of a person's repeated pairs that must have each question equally often. A few rows may be repeats."""
 
-_ROUND_COLUMN = re.compile(r"(round|repeat|repetition|trial|session|batch|day|date)(id|index|no|number)?")
-"""The normalized names of columns that tell repetitions of one question apart."""
+_PERIOD_COLUMN = re.compile(r"(batch|day|date)(id|index|no|number)?")
 
 _DATE = re.compile(r"\d{4}-\d\d-\d\d")
 
@@ -43,7 +42,8 @@ def describe_pooled_questions(answers: Iterable[Answer], columns: Iterable[str])
 
 def _list_questions(repeated_pairs: Sequence[Sequence[Answer]], column: str) -> list[str]:
     """Return the values of a column if they look like questions, and otherwise an empty list."""
-    if _ROUND_COLUMN.fullmatch(normalize_column_name(column)):
+    name = normalize_column_name(column)
+    if ROUND_COLUMN.fullmatch(name) or _PERIOD_COLUMN.fullmatch(name):
         return []
     filled_pairs = [rows for rows in repeated_pairs if all(column in row.cells for row in rows)]
     counts = [Counter(row.cells[column] for row in rows) for rows in filled_pairs]

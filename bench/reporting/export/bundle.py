@@ -3,6 +3,7 @@
 A bundle is a results folder without the full-size videos. It holds the page, figures, previews, tables, `run.json`, the
 records and people's answers. `bundle.json` lists the SHA-256 of every file. The page works wherever the bundle is
 unpacked, and `report` reads a bundle like a folder. Paths of external videos and plugins are reduced to file names.
+The user's own columns and people's comments stay local, and people get aliases.
 
 A compact bundle is small enough to attach to a message. It keeps only the text files and contact sheets of the report,
 and rounds the series of each score.
@@ -12,21 +13,23 @@ import hashlib
 import io
 import json
 import zipfile
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
+import pandas as pd
 from PIL import Image
 
-from bench._system.console import escape_text, join_words, log_message
-from bench.analysis.human_eval.export_versions import ORIGINS, list_file_names
-from bench.analysis.human_eval.exports import Export
-from bench.analysis.human_eval.judgements import list_own_columns, read_saved_exports
+from bench.analysis.dataframes.videos import EXTRA_PREFIX
+from bench.analysis.human_eval.judgements import load_exports
+from bench.analysis.human_eval.shared_answers import anonymize_exports
 from bench.analysis.records.reviews import read_stored_reviews
 from bench.analysis.records.sources import Sources
-from bench.inputs.manifest import MANIFEST_SCHEMA
+from bench.analysis.scorecard.review import ReviewSummary
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
+from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.redact_paths import PathRedactor, create_redactor
+from bench.reporting.export.workbook import FIXED_TIMESTAMP, WORKBOOK_FILE, write_workbook
 from bench.reporting.figures.contact_sheets import is_contact_sheet
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.failures import PUBLIC_URL
@@ -36,6 +39,7 @@ from bench.store.files import encode_text
 from bench.store.json_files import nan_to_none
 from bench.store.mounts import atomic_seekable_write
 from bench.store.records import Record
+from bench.store.reviews import anonymize_reviews
 from bench.store.run_info import RunInfo
 
 REDIRECT_PAGE = """<!doctype html>
@@ -45,23 +49,24 @@ REDIRECT_PAGE = """<!doctype html>
 """
 """The top-level `index.html` of a bundle, which redirects to the report."""
 
-FIXED_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
-"""Modification time of every ZIP entry, so that the same report gives the same bytes."""
-
 COMPACT_DIGITS = 6
 """The significant digits of a series in a compact bundle. Unrounded, the records of Table 1 alone take 26 MB."""
 
-KNOWN_COLUMNS = ("id", "tags", PUBLIC_URL, NONFINITE_MARK[0])
-"""The names in `Record.extra` that the benchmark itself uses, besides those of `MANIFEST_SCHEMA`."""
+SHARED_COLUMNS = ("id", "tags", PUBLIC_URL, NONFINITE_MARK[0])
+"""The only names in `Record.extra` that a bundle contains."""
 
 
-def write_bundle(sources: Sources, report: ReportFolder, page: str | None, target: Path) -> None:
+def write_bundle(
+    sources: Sources, report: ReportFolder, tables: Mapping[str, pd.DataFrame], page: str | None, target: Path
+) -> None:
     """Write a bundle.
 
     Args:
         sources: The runs in the report. Several results folders are merged into one.
         report: The report's folder. Only the files that this report wrote are included, except the blind archives.
-        page: The HTML page, rendered without links to the full-size videos, or None for a compact bundle.
+        tables: The DataFrames of the report's CSV files, by file name.
+        page: The HTML page, without links to the full-size videos and after `anonymize_summary`. None for a compact
+            bundle.
         target: The ZIP file to write.
 
     Raises:
@@ -69,59 +74,53 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str | None, targe
     """
     redactor = create_redactor(sources)
     is_compact = page is None
-    files = _collect_summary(report, redactor) if page is None else _collect_report(report, page, redactor)
-    files["run.json"] = encode_json(redactor.redact_run_info(sources.info))
+    files = _collect_summary(report, redactor) if page is None else _collect_report(report, tables, page, redactor)
+    info = replace(sources.info, columns=tuple(name for name in sources.info.columns if name in SHARED_COLUMNS))
+    files["run.json"] = encode_json(redactor.redact_run_info(info))
     for record in sources.records:
-        shared = redactor.redact_record(round_series(record, COMPACT_DIGITS) if is_compact else record)
+        shared = replace(record, extra={name: text for name, text in record.extra.items() if name in SHARED_COLUMNS})
+        shared = redactor.redact_record(round_series(shared, COMPACT_DIGITS) if is_compact else shared)
         files[f"cells/{record.cell_name}.json"] = encode_json(shared, compact=is_compact)
-    exports = read_saved_exports(sources)
-    for path, export in exports.items():
-        export.pop(ORIGINS, None)  # The hashes would confirm a guess of a local path.
-        files[f"judgements/{path.name}"] = json.dumps(export, indent=1).encode()
-    for review in read_stored_reviews(sources):
+    for name, content in anonymize_exports(load_exports(sources)).items():
+        files[f"judgements/{name}"] = json.dumps(content, indent=1).encode()
+    for review in anonymize_reviews(read_stored_reviews(sources)).values():
         files[review.file_name] = review.to_json().encode()
     write_zip(files, sources.info.name, target)
-    _warn_of_own_columns(sources.records, [Export(path, content) for path, content in exports.items()])
 
 
-def _warn_of_own_columns(records: Sequence[Record], exports: Sequence[Export]) -> None:
-    """Name the columns of the user's tables that a bundle contains, because they may hold personal data."""
-    sentences = []
-    if copied := [name for record in records for name in record.extra if _is_own_column(name, record)]:
-        sentences.append(
-            f"From the prompt list or manifest: {_quote_names(copied)}. To omit a column, delete it there and repeat "
-            "each `run` or `score` command, which computes nothing again."
-        )
-    if tables := {export: columns for export in exports if (columns := list_own_columns(export))}:
-        sentences.append(
-            f"From the answers in {list_file_names(tables)}: "
-            f"{_quote_names(name for columns in tables.values() for name in columns)}. To omit a column, copy each "
-            "table without it, pass the original (or its stored file in judgements/) to `judge --remove`, and import "
-            "the copy. Replace people's names with aliases instead of deleting them."
-        )
-    if sentences:
-        log_message(
-            f"warning: the bundle contains your own columns, which may hold personal data. {' '.join(sentences)} "
-            "Then write the bundle again."
-        )
+def anonymize_summary(summary: ReviewSummary, sources: Sources) -> ReviewSummary:
+    """Return the result of a blind review for a bundle's page: with the bundle's aliases, and without comments."""
+    reviews = anonymize_reviews(read_stored_reviews(sources))
+    compared = []
+    for item in summary.compared:
+        answers = {reviews[name].reviewer: replace(answer, comment="") for name, answer in item.video.answers.items()}
+        compared.append(replace(item, video=replace(item.video, answers=dict(sorted(answers.items())))))
+    return replace(summary, compared=tuple(compared))
 
 
-def _is_own_column(name: str, record: Record) -> bool:
-    """Return whether a copied column tells more than the video's path, model, prompt and settings."""
-    if name in KNOWN_COLUMNS or record.extra[name] in ("", record.prompt.text):
-        return False
-    return MANIFEST_SCHEMA.match_loose(name) in ("", "prompt")
-
-
-def _quote_names(names: Iterable[str]) -> str:
-    return escape_text(join_words([f"`{name}`" for name in dict.fromkeys(names)]))
-
-
-def _collect_report(report: ReportFolder, page: str, redactor: PathRedactor) -> dict[str, bytes]:
+def _collect_report(
+    report: ReportFolder, tables: Mapping[str, pd.DataFrame], page: str, redactor: PathRedactor
+) -> dict[str, bytes]:
+    rewritten = _format_shared_tables(tables, has_workbook=WORKBOOK_FILE in report.written)
     files = {"report/index.html": encode_text(redactor.redact_text(page))}
     for name in sorted(report.written - {"index.html", REVIEW_ARCHIVE, COMPARISON_ARCHIVE}):
-        files[f"report/{name}"] = redactor.redact_file(name, (report.path / name).read_bytes())
+        files[f"report/{name}"] = redactor.redact_file(name, rewritten.get(name) or (report.path / name).read_bytes())
     files["index.html"] = REDIRECT_PAGE.encode()
+    return files
+
+
+def _format_shared_tables(tables: Mapping[str, pd.DataFrame], *, has_workbook: bool) -> dict[str, bytes]:
+    """Return the files of the report that have columns of the user's own, without these columns."""
+    listed = {EXTRA_PREFIX + name for name in SHARED_COLUMNS}
+    shared = {}
+    for name, table in tables.items():
+        if own := [column for column in table if str(column).startswith(EXTRA_PREFIX) and column not in listed]:
+            shared[name] = table.drop(columns=own)
+    files = {name: encode_text(format_csv(table)) for name, table in shared.items()}
+    if shared and has_workbook:
+        content = io.BytesIO()
+        write_workbook({**tables, **shared}, content)
+        files[WORKBOOK_FILE] = content.getvalue()
     return files
 
 

@@ -6,16 +6,21 @@ import zipfile
 from collections.abc import Mapping
 from datetime import datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 import pandas as pd
 
 from bench.errors import ConfigError
-from bench.reporting.export.bundle import FIXED_TIMESTAMP
 from bench.reporting.export.csv_text import FORMULA_PREFIXES, strip_control_characters
 
 WORKBOOK_FILE = "tables.xlsx"
 """File name of the workbook in the report's folder."""
+
+SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}
+"""The CSV file that each sheet repeats, by sheet name."""
+
+FIXED_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
+"""Modification time of every ZIP entry, so that the same report gives the same bytes."""
 
 MAX_CELL_LENGTH = 32_767
 """Maximum number of characters in an Excel cell. Longer strings are truncated."""
@@ -32,13 +37,14 @@ def require_openpyxl() -> None:
         raise ConfigError('--xlsx needs openpyxl. Install it with: pip install "longvideo-bench[xlsx]"') from cause
 
 
-def write_workbook(sheets: Mapping[str, pd.DataFrame], path: Path) -> None:
-    """Write one sheet per table, with a frozen header row. The same tables give the same bytes."""
+def write_workbook(tables: Mapping[str, pd.DataFrame], path: Path | BinaryIO) -> None:
+    """Write the tables of `SHEETS`, given by file name, with frozen header rows. Equal tables give equal bytes."""
     from openpyxl import Workbook
     from openpyxl.writer.excel import ExcelWriter
 
     book = Workbook(write_only=True)
-    for title, table in sheets.items():
+    for title, name in SHEETS.items():
+        table = tables[name]
         sheet = book.create_sheet(title)
         sheet.freeze_panes = "A2"
         sheet.append([_create_cell(sheet, header) for header in table.columns])

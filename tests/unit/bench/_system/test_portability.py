@@ -160,7 +160,7 @@ def test_a_results_folder_from_windows_names_its_videos_and_bundles_no_folder(fo
     assert Path(sources.records[0].source).name == "fox.mp4"
     assert next(sources.changed(sources.records)).startswith(source.replace("\\", "/") + ": the video was moved")
 
-    write_bundle(sources, ReportFolder(tmp_path / "report"), json.dumps(source), tmp_path / "run.zip")
+    write_bundle(sources, ReportFolder(tmp_path / "report"), {}, json.dumps(source), tmp_path / "run.zip")
     with zipfile.ZipFile(tmp_path / "run.zip") as bundle:
         text = "".join(bundle.read(name).decode() for name in bundle.namelist())
     assert '"source": "fox.mp4"' in text

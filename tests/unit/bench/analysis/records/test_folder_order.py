@@ -139,9 +139,10 @@ def test_the_numbered_keys_of_earlier_releases_keep_their_meaning(judged, fields
 
 
 def test_a_bundle_of_two_versions_keeps_their_answers_and_merges_with_their_folders():
-    write_judgements("early/judgements/0123.json", [(f"mine-p{number}", f"mine-p{number}-2") for number in range(5)])
+    pairs = [(f"mine-p{number}", f"mine-p{number}-2") for number in range(5)]
+    write_judgements("early/judgements/0123456789abcdef.json", pairs)
     sources = open_folders("late", "early")
-    write_bundle(sources, ReportFolder(Path("page")), "", Path("both.zip"))
+    write_bundle(sources, ReportFolder(Path("page")), {}, "", Path("both.zip"))
     shutil.unpack_archive("both.zip", "both")
     judgements, _ = load_saved_judgements(open_folders("both"))
     assert {judgement.second.key for judgement in judgements} == {record.key for record in sources.records[:5]}

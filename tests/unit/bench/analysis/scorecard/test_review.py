@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
+import zipfile
 from dataclasses import replace
 
 import pandas as pd
@@ -24,7 +25,7 @@ from bench.reporting.html.review import SHORTCUTS_AND_HINTS, choose_review_sampl
 from bench.reporting.tables.latex import format_stability_latex
 from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
-from bench.store.reviews import REVIEW_FORMAT, REVIEW_KINDS, read_review
+from bench.store.reviews import REVIEW_FORMAT, REVIEW_KINDS, anonymize_reviews, load_reviews, read_review, save_review
 from bench.store.store import Store
 from tests.support.reports import make_sources
 from tests.support.sample_run import FPS, NUM_FRAMES, write_video
@@ -298,6 +299,24 @@ def test_a_plain_judge_uses_the_folder_of_a_plain_report(study, workdir, monkeyp
     assert [path.parent.name for path in workdir.glob("results/*/reviews")] == ["judged"]
 
 
+def test_an_alias_stands_for_one_reviewer_in_all_folders(tmp_path):
+    def share(name, *exports):
+        reviews = [read_review(write_export(tmp_path / "r.json", *export, minute=at)) for *export, at in exports]
+        for review in reviews:
+            save_review(review, tmp_path / f"{name} local")
+        for review in anonymize_reviews(reviews).values():
+            save_review(review, tmp_path / name)
+
+    def count_reviewers(*names):
+        return len(load_reviews(tmp_path / name for name in names))
+
+    share("early", ({"alpha-p0": 2.0}, "bob", 1))
+    share("late", ({"alpha-p0": 2.0}, "ann", 2), ({"alpha-p0": 2.0, "beta-p0": None}, "bob", 1))
+    share("other lab", ({"alpha-p0": 2.0}, "cy", 3))
+    assert count_reviewers("late") == count_reviewers("early", "late") == count_reviewers("early", "late local") == 2
+    assert count_reviewers("late", "other lab") == 3
+
+
 def test_a_corrupt_stored_review_is_reported(study):
     review = study.add({"alpha-p0": None})
     (study.folder / review.file_name).write_text("{")
@@ -339,6 +358,10 @@ def test_the_review_of_a_large_report_reaches_every_output_and_a_bundle(tmp_path
     assert REVIEWED_METRIC in set(pd.read_csv(page.parent / "comparisons.csv")["metric"])
 
     write_report(store, options=ReportOptions(bundle=tmp_path / "run.zip"))
+    with zipfile.ZipFile(tmp_path / "run.zip") as bundle:
+        content = b"".join(name.encode() + bundle.read(name) for name in bundle.namelist())
+    (stored,) = store.path.glob("reviews/*.json")
+    assert [text for text in ("[31m", "img src=x", stored.stem) if text.encode() in content] == []
     scores = load(tmp_path / "run.zip", store.path)
     reviewed = scores[scores["metric"] == REVIEWED_METRIC]
     assert reviewed[["value", "cause", "reviewers"]].to_numpy().tolist() == [[1.5, "loop", 1]] * 2
