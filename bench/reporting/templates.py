@@ -1,9 +1,4 @@
-r"""Jinja environments for the templates in `page/`, and the report's Markdown files.
-
-Example:
-    >>> escape_markdown("a_b | c")
-    'a\\_b \\| c'
-"""
+"""Jinja environments for the templates in `page/`, and the report's Markdown files."""
 
 from functools import cache
 from typing import Any
@@ -11,7 +6,7 @@ from typing import Any
 from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from markupsafe import Markup
 
-from bench._system.console import escape_text, to_one_line
+from bench._system.console import to_one_line
 from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS
 from bench.analysis.dataframes.summary import index_summaries
 from bench.analysis.hardware import UNKNOWN_HARDWARE
@@ -21,23 +16,20 @@ from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.findings import REFERENCE_TITLES
 from bench.analysis.sentences.costs import describe_startup_costs
-from bench.analysis.sentences.footnotes import ENCODING_SIGN
 from bench.analysis.sentences.formulas import explain_formulas, explain_mawe_column, with_formula
 from bench.analysis.sentences.names import format_p_value
+from bench.analysis.sentences.signs import ENCODING_SIGN
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
 from bench.analysis.titles import display_unit, with_display_title
+from bench.reporting.renderers.markdown import escape_markdown
 from bench.reporting.tables import formatting
 from bench.reporting.tables.first_seconds import build_first_seconds_table
 from bench.reporting.tables.latex import list_main_caveats
 from bench.reporting.tables.table_1_text import add_table_1_answer
 from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS
 from metrics.api import MetricInfo
-
-_MARKDOWN_ESCAPES = str.maketrans(
-    {"&": "&amp;", "<": "&lt;", ">": "&gt;"} | {char: f"\\{char}" for char in "\\|*_`[]$~"}
-)
 
 
 class Markdown(Markup):
@@ -91,11 +83,6 @@ def load_markdown_template(name: str) -> Template:
     environment = create_environment(autoescape=True, keep_trailing_newline=True, finalize=_to_markdown)
     environment.filters |= {"note": format_markdown_note, "code": _format_code}
     return environment.get_template(name)
-
-
-def escape_markdown(text: str) -> str:
-    """Escape untrusted text so that Markdown displays it literally, on one line."""
-    return escape_text(" ".join(text.splitlines())).translate(_MARKDOWN_ESCAPES)
 
 
 def format_markdown_note(note: str) -> Markdown:

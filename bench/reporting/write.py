@@ -47,13 +47,13 @@ from bench.reporting.html.previews import Previews, write_previews
 from bench.reporting.html.review import ReviewSample, choose_review_sample, list_review_keys
 from bench.reporting.paper_files import list_empty_curves, list_paper_files
 from bench.reporting.progress import ReportProgress
+from bench.reporting.renderers.tex_characters import find_rejected_characters
 from bench.reporting.saved_options import encode_options
 from bench.reporting.tables import latex, protocol
 from bench.reporting.tables.display import arrange_for_display, arrange_for_figures
 from bench.reporting.tables.formatting import TABLE_1_FILE
 from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_table
 from bench.reporting.tables.table_1_files import build_table_1_files
-from bench.reporting.tables.tex_characters import find_rejected_characters
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
 from bench.store.external_videos import describe_inaccessible

@@ -23,7 +23,7 @@ from bench.analysis.records.sources import gather
 from bench.errors import BenchError, ConfigError
 from bench.reporting.export.data_files import tabulate_summaries
 from bench.reporting.figures.style import report_style
-from bench.reporting.tables.tex_source import escape_latex
+from bench.reporting.renderers.tex_source import escape_latex
 from bench.store.bundles import is_bundle, open_records
 from bench.studies.mini_figures import save_figure
 

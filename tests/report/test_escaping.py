@@ -19,9 +19,9 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
 from bench.reporting.export.csv_text import format_csv, strip_control_characters
-from bench.reporting.tables.tex_characters import SYMBOLS, find_rejected_characters
-from bench.reporting.tables.tex_source import PREAMBLE, escape_latex
-from bench.reporting.templates import escape_markdown
+from bench.reporting.renderers.markdown import escape_markdown
+from bench.reporting.renderers.tex_characters import SYMBOLS, find_rejected_characters
+from bench.reporting.renderers.tex_source import PREAMBLE, escape_latex
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.support.reports import report_from_scores

@@ -24,11 +24,11 @@ from bench.analysis.stats.intervals import Summary
 from bench.config.protocol import packaged_protocols
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.data_files import tabulate_video_scores
-from bench.reporting.html.page import format_inline_code
+from bench.reporting.renderers.html import format_inline_code
+from bench.reporting.renderers.tex_layout import TexTable
+from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
 from bench.reporting.tables import protocol
 from bench.reporting.tables.latex import format_costs_latex, format_results_latex, format_scores_latex
-from bench.reporting.tables.tex_layout import TexTable
-from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
 from bench.reporting.templates import format_results_markdown
 from bench.store.store import Store
 from metrics.api import MetricInfo

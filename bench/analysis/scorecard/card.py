@@ -8,7 +8,7 @@ from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.scorecard.findings import Finding, list_findings, name_counted_event, select_for_table_1
 from bench.analysis.scorecard.motion import compare_motion, compare_with_others
-from bench.analysis.sentences.footnotes import ENCODING_SIGN, LEGEND, LOWER_BOUND
+from bench.analysis.sentences.signs import ENCODING_SIGN, LEGEND, LOWER_BOUND
 from bench.analysis.temporal.paired_qualities import MIN_SECONDS
 from bench.store.records import Record
 from metrics.api import MetricInfo

@@ -15,6 +15,7 @@ from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
+from bench.analysis.sentences.signs import LEGEND, LOWER_BOUND, NOT_COMPARED, OWN_START
 from bench.analysis.stats.intervals import ENOUGH_CLUSTERS, MIN_CLUSTERS
 from bench.analysis.temporal.windows import column_metric, column_reading
 from bench.analysis.titles import display_title
@@ -25,31 +26,7 @@ from metrics.api import MetricInfo
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.stability import STABLE_TIME
 
-OWN_START = "†"
-"""Marks a model that generates its own first frames."""
-
-UNRANKED_SIGN = "‡"
-"""Marks a model of Table 1 that is not ranked."""
-
-NOT_COMPARED = "≠"
-"""Marks a score that cannot be compared with the scores of the other models."""
-
-LOWER_BOUND = "≥"
-"""Marks a mean time that includes videos which end before they fail."""
-
-ENCODING_SIGN = "¶"
-"""Marks a mean of SCuts that mostly counts cuts from the encoding."""
-
 ENCODING_CUTS = "come from the encoding (keyframes or repeated frames)"
-
-LEGEND = {
-    OWN_START: f"{OWN_START} Generates its own first frames.",
-    UNRANKED_SIGN: f"{UNRANKED_SIGN} Not ranked.",
-    NOT_COMPARED: f"{NOT_COMPARED} Not compared with the other models.",
-    LOWER_BOUND: f"{LOWER_BOUND}: some videos end before failing.",
-    ENCODING_SIGN: f"{ENCODING_SIGN} Most cuts {ENCODING_CUTS}.",
-}
-"""The explanation of each sign, for every table and figure."""
 
 OUTLIERS = "A few videos dominate the mean"
 """The reason for a median. See `bench.analysis.stats.intervals.Summary.is_skewed`."""

@@ -24,8 +24,8 @@ from bench._system.console import escape_text
 from bench._system.containers import list_strings
 from bench._system.portability import parse_stored_path
 from bench.analysis.records.sources import Sources
-from bench.reporting.tables.tex_source import escape_latex
-from bench.reporting.templates import escape_markdown
+from bench.reporting.renderers.markdown import escape_markdown
+from bench.reporting.renderers.tex_source import escape_latex
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 from generators.supervision.redaction import map_texts

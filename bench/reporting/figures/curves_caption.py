@@ -9,13 +9,13 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.caveats import warn_of_unknown_words
-from bench.analysis.sentences.footnotes import LEGEND, OWN_START
 from bench.analysis.sentences.formulas import cite_formulas, find_column_formula, with_formula
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
+from bench.analysis.sentences.signs import LEGEND, OWN_START
 from bench.analysis.sentences.unfinished import describe_unfinished
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
+from bench.reporting.renderers.tex_source import escape_latex
 from bench.reporting.tables.legend import explain_unranked
-from bench.reporting.tables.tex_source import escape_latex
 from metrics.api import MetricInfo
 from metrics.motion.mawe_formulas import APPENDIX
 

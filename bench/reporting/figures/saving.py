@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.tex_source import escape_latex
+from bench.reporting.renderers.tex_source import escape_latex
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure

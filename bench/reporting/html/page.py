@@ -1,6 +1,5 @@
 """Render the report's HTML page, a single file that opens from disk and links to the figures and previews beside it."""
 
-import re
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
 from functools import partial
@@ -8,13 +7,11 @@ from importlib import resources
 from typing import Literal
 
 import pandas as pd
-from markupsafe import Markup, escape
 
 from bench._system.console import count_noun, pluralize
 from bench.analysis.dataframes.breaks import summarize_break_kinds
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.human_eval.agreement import summarize_judgements
-from bench.analysis.inline_code import split_code
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
@@ -37,6 +34,7 @@ from bench.reporting.html.review import ReviewSample, describe_comparison_form, 
 from bench.reporting.html.review_results import describe_review_results
 from bench.reporting.html.scorecard import describe_scorecard
 from bench.reporting.html.table_1 import describe_table_1, keep_failures, omit_repeated_figures
+from bench.reporting.renderers.html import format_inline_code, keep_together, to_html
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
 from bench.reporting.tables.display import find_shared_flags, name_formulas, split_columns
@@ -80,6 +78,7 @@ TEMPLATE_HELPERS: dict[str, object] = {
     "is_time_to_failure": is_time_to_failure,
     "name_first_failure": name_first_failure,
     "pluralize": pluralize,
+    "to_html": to_html,
     "first_seconds_caption": FIRST_SECONDS_CAPTION,
     "kinds": KINDS,
     "max_lines": MAX_LINES,
@@ -261,24 +260,6 @@ def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFig
         else:
             sections["more"].append(figure)
     return sections
-
-
-def format_inline_code(sentence: str) -> Markup:
-    """Escape a sentence for HTML, and wrap its backtick spans in `<code>` elements."""
-    pieces = []
-    for text, is_code in split_code(sentence):
-        pieces.append(Markup("<code>{}</code>").format(text) if is_code else escape(text))
-    return Markup("").join(pieces)
-
-
-def keep_together(text: str) -> str:
-    r"""Prevent line breaks between a number and its sign or unit, and before the arrow of a column header.
-
-    Example:
-        >>> keep_together("2 stagnate after 4.5 s, MAWE ↓").split(" ")
-        ['2', 'stagnate', 'after', '4.5\xa0s,', 'MAWE\xa0↓']
-    """
-    return re.sub(r"(?<=\d) (?=(?:s|prompts?)\b)|(?<=[≥†‡]) | (?=[↑↓])", "\N{NO-BREAK SPACE}", text)
 
 
 def _format_timestamp(time: str) -> str:

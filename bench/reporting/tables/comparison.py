@@ -15,8 +15,9 @@ from bench.analysis.ranking.precision import choose_decimals, format_value, get_
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.regression.metric_comparison import Margin
 from bench.analysis.regression.power import PowerAnalysis
-from bench.analysis.sentences.footnotes import LOWER_BOUND
+from bench.analysis.sentences.signs import LOWER_BOUND
 from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS
+from bench.reporting.renderers.markdown import escape_markdown
 from bench.reporting.tables.comparison_text import (
     apply_formula_titles,
     describe_further_totals,
@@ -26,8 +27,8 @@ from bench.reporting.tables.comparison_text import (
     list_comparison_notes,
     summarize_comparison,
 )
-from bench.reporting.tables.formatting import ARROWS, format_header
-from bench.reporting.templates import escape_markdown
+from bench.reporting.tables.formatting import format_header
+from bench.reporting.tables.table import ARROWS
 from bench.reporting.terminal.scorecard import format_card
 from bench.reporting.terminal.screen import PIPE, Screen
 from metrics.api import MetricInfo

@@ -11,17 +11,10 @@ from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import Block, TableRow
-from bench.analysis.sentences.footnotes import ENCODING_SIGN, LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
+from bench.analysis.sentences.signs import ENCODING_SIGN, LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
 from bench.analysis.stats.intervals import Summary
+from bench.reporting.tables.table import ARROWS
 from metrics.api import MetricInfo
-
-ARROWS = {"lower": "↓", "higher": "↑", "neither": ""}
-
-FEWER_VIDEOS = "§"
-"""Marks a mean that leaves out some of the model's videos, in a table that has no room for the count."""
-
-HAS_MEDIAN = "ᵐ"
-"""Marks a mean that a few videos dominate, in a table whose caption gives the median."""
 
 TABLE_1_FILE = "mawe-scuts-clip.tex"
 """The file with the three metrics of Table 1. `table1.tex` has all metrics."""

@@ -25,9 +25,6 @@ from bench.analysis.records.results_folder import STORED_LABELS
 from bench.analysis.sentences.caveats import warn_about_scores
 from bench.analysis.sentences.costs import describe_startup_costs
 from bench.analysis.sentences.footnotes import (
-    ENCODING_SIGN,
-    LEGEND,
-    NOT_COMPARED,
     Note,
     NoteKind,
     explain_excused_degradation,
@@ -38,8 +35,11 @@ from bench.analysis.sentences.footnotes import (
 from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations, explain_mawe_column
 from bench.analysis.sentences.joined_clips import describe_joined_clips
 from bench.analysis.sentences.scope import describe_toys
+from bench.analysis.sentences.signs import ENCODING_SIGN, LEGEND, NOT_COMPARED
 from bench.analysis.sentences.unfinished import describe_unfinished
 from bench.analysis.temporal.windows import column_metric
+from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable
+from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
 from bench.reporting.tables.display import (
     arrange_for_display,
     arrange_for_paper,
@@ -65,8 +65,6 @@ from bench.reporting.tables.formatting import (
 )
 from bench.reporting.tables.legend import explain_unranked
 from bench.reporting.tables.review import build_review_tables
-from bench.reporting.tables.tex_layout import SmallPrint, TexRow, TexTable
-from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
 from metrics.api import MetricInfo
 from metrics.stability import ONSET_METRICS
 

@@ -6,16 +6,8 @@ from bench._system.console import join_words
 from bench._system.containers import group_by
 from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.sentences.footnotes import (
-    ENCODING_SIGN,
-    LEGEND,
-    LOWER_BOUND,
-    MEDIAN_NOTE,
-    NOT_COMPARED,
-    OUTLIERS,
-    OWN_START,
-    UNRANKED_SIGN,
-)
+from bench.analysis.sentences.footnotes import MEDIAN_NOTE, OUTLIERS
+from bench.analysis.sentences.signs import ENCODING_SIGN, LEGEND, LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
 from bench.reporting.tables.formatting import format_score, format_unranked_sign, list_medians
 from metrics.api import MetricInfo
 
@@ -92,7 +84,7 @@ def explain_signs(
         LOWER_BOUND: any(cell.bound for cell in cells),
     }
     legend = LEGEND | BRIEF_LEGEND if brief else LEGEND
-    sentences = [sentence for sign, sentence in legend.items() if occurs[sign]]
+    sentences = [sentence for sign, sentence in legend.items() if occurs.get(sign)]
     if medians := list_medians(rows, columns):
         meaning = "Outliers dominate" if brief else f"{OUTLIERS}; {medians}"
         sentences.append(f"{median_sign} {meaning}." if median_sign else MEDIAN_NOTE)

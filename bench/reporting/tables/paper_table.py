@@ -12,26 +12,22 @@ from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import NO_VALUE, write_legend
 from bench.analysis.sentences.caveats import list_skipped_checks, warn_of_unknown_words, warn_of_unreadable_prompts
 from bench.analysis.sentences.detector import find_detector_accuracies
-from bench.analysis.sentences.footnotes import (
+from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations
+from bench.analysis.sentences.outcomes import count_first_failures
+from bench.analysis.sentences.scope import describe_prompt_count
+from bench.analysis.sentences.signs import (
     ENCODING_SIGN,
+    FEWER_VIDEOS,
+    HAS_MEDIAN,
     LEGEND,
     LOWER_BOUND,
     OWN_START,
     UNRANKED_SIGN,
 )
-from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations
-from bench.analysis.sentences.outcomes import count_first_failures
-from bench.analysis.sentences.scope import describe_prompt_count
+from bench.reporting.renderers.tex_layout import TexRow, TexTable
+from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
 from bench.reporting.tables.display import arrange_for_paper, label_toy_models, select_scored_columns
-from bench.reporting.tables.formatting import (
-    ARROWS,
-    BLOCK_TITLES,
-    FEWER_VIDEOS,
-    HAS_MEDIAN,
-    FormattedScore,
-    format_counted_name,
-    format_score,
-)
+from bench.reporting.tables.formatting import BLOCK_TITLES, FormattedScore, format_counted_name, format_score
 from bench.reporting.tables.latex import (
     explain_bold,
     format_main_caveats,
@@ -43,8 +39,7 @@ from bench.reporting.tables.latex import (
 )
 from bench.reporting.tables.legend import explain_signs
 from bench.reporting.tables.review import describe_review, format_mean_time
-from bench.reporting.tables.tex_layout import TexRow, TexTable
-from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
+from bench.reporting.tables.table import ARROWS
 from metrics.api import MetricInfo
 from metrics.motion.motion_amplitude import MotionAmplitude
 from metrics.vbench.dynamic_degree import DynamicDegree

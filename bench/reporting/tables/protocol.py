@@ -24,16 +24,17 @@ from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings
 from bench.analysis.metric_names import MAWE
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.scorecard.card import NO_VALUE
-from bench.analysis.sentences.footnotes import LEGEND, NOT_COMPARED
 from bench.analysis.sentences.names import format_model_list
 from bench.analysis.sentences.scope import describe_shortening
+from bench.analysis.sentences.signs import LEGEND, NOT_COMPARED
 from bench.analysis.sentences.unfinished import describe_unfinished
 from bench.config.protocol import Column
-from bench.reporting.tables.formatting import ARROWS, add_count_label
+from bench.reporting.renderers.tex_layout import TexRow, TexTable
+from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
+from bench.reporting.tables.formatting import add_count_label
 from bench.reporting.tables.latex import format_main_caveats
 from bench.reporting.tables.legend import explain_unranked
-from bench.reporting.tables.tex_layout import TexRow, TexTable
-from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
+from bench.reporting.tables.table import ARROWS
 from bench.reporting.templates import load_markdown_template
 from metrics.motion.mawe_formulas import get_formula_by_mode
 from metrics.vbench.totals import LONG, QUALITY

@@ -4,10 +4,10 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.scorecard.card import NO_VALUE, ScorecardRow
 from bench.analysis.scorecard.review import COMBINATION_RULE, ReviewSummary
-from bench.analysis.sentences.footnotes import LEGEND, LOWER_BOUND
+from bench.analysis.sentences.signs import LEGEND, LOWER_BOUND
+from bench.reporting.renderers.tex_layout import TexRow, TexTable
+from bench.reporting.renderers.tex_source import escape_latex
 from bench.reporting.tables.formatting import format_model_name, format_score
-from bench.reporting.tables.tex_layout import TexRow, TexTable
-from bench.reporting.tables.tex_source import escape_latex
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 

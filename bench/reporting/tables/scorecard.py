@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import NO_VALUE, Scorecard, ScorecardRow
-from bench.analysis.sentences.footnotes import ENCODING_SIGN
+from bench.analysis.sentences.signs import ENCODING_SIGN
 from bench.analysis.titles import with_display_title
 from bench.reporting.tables.formatting import format_header, format_score, is_bold
 from metrics.api import MetricInfo

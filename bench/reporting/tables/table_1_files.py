@@ -13,11 +13,13 @@ from bench.analysis.sentences.footnotes import explain_intervals, shows_heavy_ta
 from bench.analysis.sentences.formulas import cite_formulas, find_column_formula
 from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
+from bench.analysis.sentences.signs import HAS_MEDIAN
 from bench.reporting.export.csv_text import format_csv
+from bench.reporting.renderers.tex_layout import TexRow, TexTable
+from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
 from bench.reporting.tables.display import label_toy_models
 from bench.reporting.tables.formatting import (
     BLOCK_TITLES,
-    HAS_MEDIAN,
     TABLE_1_CSV_FILE,
     TABLE_1_FILE,
     TABLE_1_MARKDOWN_FILE,
@@ -36,8 +38,6 @@ from bench.reporting.tables.paper_table import (
 )
 from bench.reporting.tables.protocol import LATEX_MARKS
 from bench.reporting.tables.table_1_text import list_means, split_header
-from bench.reporting.tables.tex_layout import TexRow, TexTable
-from bench.reporting.tables.tex_source import escape_latex, render_tex_tables
 from bench.reporting.templates import Markdown, load_markdown_template
 from metrics.api import MetricInfo
 

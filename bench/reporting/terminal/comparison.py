@@ -7,7 +7,7 @@ from bench._system.shortening import shorten_titles
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.scorecard.card import MAX_NOTES, format_seconds, write_legend
-from bench.analysis.sentences.footnotes import LOWER_BOUND
+from bench.analysis.sentences.signs import LOWER_BOUND
 from bench.analysis.temporal.paired_qualities import MOTION
 from bench.reporting.tables.comparison import (
     COLUMN_HEADERS,

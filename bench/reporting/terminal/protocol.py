@@ -18,7 +18,7 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.protocol.answer import ProtocolLead
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.sentences.caveats import list_skipped_checks
-from bench.analysis.sentences.footnotes import LEGEND, NOT_COMPARED
+from bench.analysis.sentences.signs import LEGEND, NOT_COMPARED
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.reporting.tables.protocol import Cell, Line, ProtocolLayout, lay_out_protocol
 from bench.reporting.terminal.scorecard import RESERVED_LINES, align_right, format_card, format_scorecard

@@ -8,7 +8,7 @@ from rich.cells import cell_len
 from bench._system.console import count_noun
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.scorecard.findings import OMISSION_SIGN
-from bench.analysis.sentences.footnotes import ENCODING_SIGN
+from bench.analysis.sentences.signs import ENCODING_SIGN
 from bench.reporting.tables.formatting import add_count_label
 from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard, without_signs
 from bench.reporting.terminal.screen import Screen, Table, shorten

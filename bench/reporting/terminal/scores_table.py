@@ -19,8 +19,8 @@ from bench.analysis.metric_names import is_survival_time, is_time_to_failure
 from bench.analysis.ranking.precision import choose_decimals, format_significant, format_value, is_identical
 from bench.analysis.records.common_duration import with_capped_times
 from bench.analysis.records.time_to_failure import add_time_to_failure
-from bench.analysis.sentences.footnotes import LOWER_BOUND
 from bench.analysis.sentences.outcomes import count_first_failures, name_first_failure
+from bench.analysis.sentences.signs import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.temporal.stability import read_record_stability
 from bench.analysis.titles import display_title

@@ -18,8 +18,8 @@ from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
 from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, NO_VALUE, ScorecardRow
 from bench.analysis.scorecard.findings import NOT_RANKED, OMISSION_SIGN, REFERENCE_TITLES, explain_main_cause
-from bench.analysis.sentences.footnotes import ENCODING_SIGN, LEGEND
 from bench.analysis.sentences.names import format_ordinal
+from bench.analysis.sentences.signs import ENCODING_SIGN, LEGEND
 from bench.analysis.titles import display_title, with_display_title
 from bench.reporting.tables.display import arrange_for_display, name_formulas, select_scored_columns, split_columns
 from bench.reporting.tables.first_seconds import build_first_seconds_table

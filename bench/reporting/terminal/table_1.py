@@ -12,7 +12,7 @@ from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.scorecard.notes import describe_baseline_wins
-from bench.analysis.sentences.footnotes import OWN_START
+from bench.analysis.sentences.signs import OWN_START
 from bench.reporting.tables.drift import DRIFT_HEADER, draw_blocks, format_drift, scale_curves
 from bench.reporting.tables.formatting import format_score, format_unranked_sign
 from bench.reporting.tables.legend import explain_marks, explain_signs

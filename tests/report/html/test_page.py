@@ -24,7 +24,7 @@ from bench.reporting.figures.contact_sheets import MARGIN, TEXT_WIDTH
 from bench.reporting.figures.style import can_draw, create_figure, escape_label
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import STRIP_GAP, STRIP_HEIGHT, Previews, choose_strip_frames
-from bench.reporting.tables.tex_source import escape_latex
+from bench.reporting.renderers.tex_source import escape_latex
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.support.reports import make_report

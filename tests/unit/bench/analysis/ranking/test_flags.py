@@ -10,7 +10,7 @@ import pytest
 
 from bench.analysis.dataframes.breaks import summarize_break_kinds
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.sentences.footnotes import NOT_COMPARED
+from bench.analysis.sentences.signs import NOT_COMPARED
 from bench.config.prompt import Prompt
 from bench.planning.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE
 from bench.reporting.export.csv_text import format_csv

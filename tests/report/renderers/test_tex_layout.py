@@ -10,7 +10,7 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile, packaged_profiles
-from bench.reporting.tables.tex_layout import SmallPrint, TexTable, fit_to_page
+from bench.reporting.renderers.tex_layout import SmallPrint, TexTable, fit_to_page
 from bench.reporting.write import build_text_files
 from tests.support.scored_runs import BUILT_IN_METRICS, write_scored_run
 

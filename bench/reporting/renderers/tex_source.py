@@ -16,10 +16,20 @@ from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 
 from bench._system.console import escape_text, normalize_nfc, to_one_line
-from bench.analysis.sentences.footnotes import ENCODING_SIGN, LOWER_BOUND, NOT_COMPARED, OWN_START, UNRANKED_SIGN
-from bench.reporting.tables.formatting import FEWER_VIDEOS, HAS_MEDIAN
-from bench.reporting.tables.tex_characters import SYMBOLS
-from bench.reporting.tables.tex_layout import SmallPrint, TexRow, TexTable, fit_to_page, fits_one_column, is_tall
+from bench.analysis.sentences.signs import (
+    ENCODING_SIGN,
+    FEWER_VIDEOS,
+    HAS_MEDIAN,
+    IMPORTED,
+    LOWER_BOUND,
+    NOT_COMPARED,
+    OWN_START,
+    SHARED_LEAD,
+    SIGNIFICANT,
+    UNRANKED_SIGN,
+)
+from bench.reporting.renderers.tex_characters import SYMBOLS
+from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable, fit_to_page, fits_one_column, is_tall
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
 
@@ -45,6 +55,9 @@ _LATEX_ESCAPES = str.maketrans(
         "–": "--",
         "…": r"\ldots{}",
         "×": r"$\times$",
+        SHARED_LEAD: r"$^\approx$",
+        SIGNIFICANT: r"$^\star$",
+        IMPORTED: r"\textsuperscript{i}",
         OWN_START: r"\textdagger{}",
         UNRANKED_SIGN: r"\textdaggerdbl{}",
         LOWER_BOUND: r"$\geq$",
@@ -78,7 +91,7 @@ def _write_table(table: TexTable) -> Iterator[str]:
         environment, font, gap = "table*", r"\footnotesize", "5pt"
     else:
         environment, font, gap = "table*", r"\small", "5pt"
-    alignments = "l" + "r" * len(table.headers)
+    alignments = "l" + (table.alignments or "r" * len(table.headers))
     for note in table.notes:
         yield f"% {to_one_line(note)}"
     yield rf"\begin{{{environment}}}"
@@ -124,10 +137,10 @@ def _list_header_rows(table: TexTable) -> list[TexRow]:
     anchor = "b" if table.units else "t"
     headers = [_stack(header.split("\n"), anchor) for header in table.headers]
     if not table.units:
-        return [["Method", *headers]]
+        return [[escape_latex(table.first_header), *headers]]
     units = [_stack(unit.split("\n"), "t") for unit in table.units]
     small_units = [rf"{{\scriptsize {unit}}}" for unit in units]
-    return [["Method", *headers], ["", *small_units]]
+    return [[escape_latex(table.first_header), *headers], ["", *small_units]]
 
 
 def _stack(lines: Sequence[str], anchor: str) -> str:

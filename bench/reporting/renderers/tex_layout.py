@@ -67,6 +67,8 @@ class TexTable:
         repeats_last_column: Whether every part of a split table ends with the last column.
         repeated_caption: The sentences of the caption that every part of a split table needs, as LaTeX source.
         keeps_layout: Whether the table is only scaled, because programs read it.
+        first_header: The header of the first column, as plain text.
+        alignments: "l" or "r" for each of `headers`. Empty if all are aligned right.
     """
 
     caption: str
@@ -80,6 +82,8 @@ class TexTable:
     repeats_last_column: bool = False
     repeated_caption: str = ""
     keeps_layout: bool = False
+    first_header: str = "Method"
+    alignments: str = ""
 
 
 def fit_to_page(table: TexTable) -> list[TexTable]:
@@ -148,12 +152,14 @@ def _select_columns(table: TexTable, columns: Sequence[int]) -> TexTable:
                 selected.append(SmallPrint(cells) if isinstance(row, SmallPrint) else cells)
         groups.append((title, selected))
     units = [table.units[column] for column in columns] if table.units else []
-    return replace(table, headers=[table.headers[column] for column in columns], units=units, groups=groups)
+    headers = [table.headers[column] for column in columns]
+    alignments = "".join(table.alignments[column : column + 1] for column in columns)
+    return replace(table, headers=headers, units=units, groups=groups, alignments=alignments)
 
 
 def _estimate_width(table: TexTable, gap: float) -> float:
     """Return the approximate width of a table in digits."""
-    widths = [[_measure(header) for header in ("Method", *table.headers)]]
+    widths = [[_measure(header) for header in (table.first_header, *table.headers)]]
     if table.units:
         widths.append([UNIT_SCALE * _measure(unit) for unit in ("", *table.units)])
     for _, rows in table.groups:

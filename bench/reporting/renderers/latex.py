@@ -1,0 +1,80 @@
+r"""Print tables as LaTeX. The caption is for the paper's readers, and the comments above it are for its author.
+
+Intervals and other details follow their row in small print:
+
+    Ours       \textbf{52.34}   0.25
+               [51.00, 53.00]   [0.10, 0.40]
+               median 40.10
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import zip_longest
+
+from bench.analysis.sentences.signs import LEGEND, LOWER_BOUND
+from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable
+from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
+from bench.reporting.tables.table import Cell, Column, Row, Table
+
+MARKS = {"best": r"\textbf{{{}}}", "second": r"\underline{{{}}}", "": "{}"}
+
+
+def to_latex(tables: Sequence[Table]) -> str:
+    """Return the source of some tables. One that is too wide for a page is split."""
+    return render_tex_tables([_convert(table) for table in tables])
+
+
+def _convert(table: Table) -> TexTable:
+    names, *columns = table.columns
+    groups = []
+    for heading, rows in table.groups.items():
+        groups.append((heading, [line for row in rows for line in _list_lines(row, table.columns)]))
+
+    caption = [table.caption or f"{table.title}.", table.answer, *(note.caption for note in table.notes)]
+    marks = table.explain_marks(MARKS["best"], MARKS["second"])
+    return TexTable(
+        caption=_join_sentences(caption),
+        headers=[column.header for column in columns],
+        groups=groups,
+        notes=[note.text for note in table.notes if note.text != note.caption],
+        label=table.name,
+        units=[column.unit for column in columns] if any(column.unit for column in columns) else (),
+        is_plain=True,
+        legend=f"{marks} {' '.join(map(_format_legend, table.legend))}".strip(),
+        repeated_caption=_join_sentences([note.caption for note in table.notes if note.is_warning]),
+        first_header=names.header,
+        alignments="".join("l" if column.is_text else "r" for column in columns),
+    )
+
+
+def _join_sentences(sentences: Sequence[str]) -> str:
+    return " ".join(_typeset(sentence.replace("`", "")) for sentence in dict.fromkeys(sentences) if sentence)
+
+
+def _format_legend(sentence: str) -> str:
+    """Escape a sentence, and keep a sign on the line of its explanation."""
+    sign, _, explanation = sentence.partition(" ")
+    return f"{escape_latex(sign)}~{_typeset(explanation)}" if sign in LEGEND else _typeset(sentence)
+
+
+def _typeset(text: str) -> str:
+    """Escape a text, with a minus sign instead of the hyphen before a number."""
+    return escape_latex(re.sub(r"(?<![^\s\[])-(?=\d)", "−", text))
+
+
+def _list_lines(row: Row, columns: Sequence[Column]) -> Iterator[TexRow]:
+    yield list(map(_format_cell, row.cells, columns))
+
+    details = zip_longest(*(cell.details for cell in row.cells), fillvalue="")
+    for texts in ([cell.interval for cell in row.cells], *details):
+        if any(texts):
+            yield SmallPrint(rf"{{\tiny {_typeset(text)}}}" if text else "" for text in texts)
+
+
+def _format_cell(cell: Cell, column: Column) -> str:
+    if column.is_text:
+        return MARKS[cell.mark].format(escape_latex(f"{cell.text} {cell.signs}".rstrip()))
+
+    bound = rf"{escape_latex(LOWER_BOUND)}\," if cell.is_lower_bound else ""
+    signs = rf"\rlap{{{escape_latex(cell.signs)}}}" if cell.signs else ""  # It takes no width, so the digits align.
+    return bound + MARKS[cell.mark].format(_typeset(cell.text)) + signs
