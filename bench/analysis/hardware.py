@@ -2,7 +2,7 @@
 
 import re
 
-from bench.store.records import LOADING_IN_TIMES, Record
+from bench.store.records import OUTDATED_TIMES, Record
 
 UNKNOWN_HARDWARE = "unknown hardware"
 """The label for videos whose hardware was not recorded."""
@@ -11,18 +11,17 @@ UNKNOWN_HARDWARE = "unknown hardware"
 def includes_loading(record: Record) -> bool:
     """Return whether a video's times include loading the weights.
 
-    Only the first video of a process can be affected. An external program does not report its loading time, and early
-    releases did not subtract it.
+    Only the first video of a process can be affected. An external program does not report its loading time.
     """
     cost = record.cost
     is_first_of_process = bool(cost.get("cold"))
     is_external_program = "peak_rss_mb" in cost and cost["peak_rss_mb"] is None  # Its memory cannot be measured.
-    was_not_subtracted = record.release.startswith(LOADING_IN_TIMES) and bool(cost.get("loading_seconds"))
+    was_not_subtracted = OUTDATED_TIMES in record.outdated and bool(cost.get("loading_seconds"))
     return is_first_of_process and (is_external_program or was_not_subtracted)
 
 
 def hardware_name(record: Record) -> str:
-    """Return the name of the GPU or CPU that generated a video. Earlier releases recorded only the host for a CPU.
+    """Return the name of the GPU or CPU that generated a video. If a record names no CPU, return its host.
 
     The device "cuda" is only a request. It counts if the worker also found a GPU's name or driver.
 

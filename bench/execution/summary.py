@@ -13,7 +13,6 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import NamedTuple
 
-from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, pluralize
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import join_arguments
@@ -336,7 +335,6 @@ def add_folder_notes(summary: RunSummary, store: Store) -> RunSummary:
     hidden = find_hidden_videos(store, info, listed)
     return replace(
         summary,
-        warnings=(*summary.warnings, *describe_mixed_weights(info, listed)),
         hidden_note=describe_hidden_videos(hidden, ["report", str(store)]) if hidden else "",
         mixed_videos=tuple(find_mixed_videos(store)),
     )

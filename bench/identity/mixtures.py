@@ -16,6 +16,8 @@ def describe_mixed_videos(records: Iterable[Record], *, advise: bool = True) -> 
     for record in records:
         if record.fingerprints:
             versions[record.method, record.title].append(record.fingerprints)
+        if record.status == "ok":
+            versions[record.method, record.title].append({"its toy weights": record.earlier_weights or "current"})
     warnings = []
     for (_, title), fingerprints in versions.items():
         if names := list_mixed_files(fingerprints):

@@ -30,7 +30,7 @@ from bench.store.cell import Cell, ExternalVideo
 from bench.store.cell_names import get_method
 from bench.store.external_videos import describe_inaccessible
 from bench.store.moves import translate
-from bench.store.run_info import generated_methods
+from bench.store.run_info import OWN_PROMPTS, generated_methods
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, read_frames
 from metrics.decoding.headers import read_header, starts_transparent
@@ -116,7 +116,7 @@ def plan_external(
     metrics, flow_note = without_unrequested_flow(metric_settings(catalog, profile), profile, options, store)
     grid = Grid(
         profile=profile,
-        prompt_set=identify_known_list(prompt.texts for prompt in prompts.values()) or "of the videos",
+        prompt_set=identify_known_list(prompt.texts for prompt in prompts.values()) or OWN_PROMPTS,
         prompts=tuple(prompts.values()),
         seeds=tuple(sorted({assignment.seed for assignment in assignments})),
         methods={name: {} for name in names.titles},

@@ -2,12 +2,12 @@
 
 from typing import NamedTuple
 
-from bench._compat.own_first_frames import revert_shared_start
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.config.sections import Settings
 from bench.config.settings import drop_added_defaults
 from bench.planning.grid import Grid, first_chunk_class, run_name
+from bench.planning.reuse.earlier_keys.own_first_frames import revert_shared_start
 
 
 class PlannedRun(NamedTuple):

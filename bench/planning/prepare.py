@@ -15,7 +15,6 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
-from bench._compat.earlier_presets import keep_inherited_settings, list_earlier_groups, plan_with_inheritance
 from bench._system.console import log_message, muted_messages, split_commas
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import quote_argument
@@ -63,6 +62,11 @@ from bench.planning.prompt_selection import note_default_prompts
 from bench.planning.readiness import describe_load_problems
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
+from bench.planning.reuse.earlier_keys.presets import (
+    keep_inherited_settings,
+    list_earlier_groups,
+    plan_with_inheritance,
+)
 from bench.planning.reuse.neighbors import advise_joining_table, advise_matching_folder, note_reusable_run
 from bench.planning.reuse.repair import Repair
 from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored, refuse_report_files

@@ -21,8 +21,9 @@ from bench.errors import StoreError, raise_if_transient
 from bench.store.external_videos import HashedFiles, has_stored_size, hash_video, size_on_disk, stat_fingerprint
 from bench.store.files import atomic_write, find_file, read_bytes
 from bench.store.folder import FileStamp, Folder
+from bench.store.migrations.upgrade import read_upgraded_record
 from bench.store.own_files import is_taken, set_aside, warn_of_renames
-from bench.store.records import Record, read_record
+from bench.store.records import Record
 from bench.store.retries import retry_transient
 from generators.paths import is_file
 from metrics.decoding import READER_VERSION
@@ -81,7 +82,7 @@ class Index:
         entry = self._content.outlines.get(name)
         if entry is None or entry[0] != state:
             files.fetch(name)
-            entry = self._content.outlines[name] = state, read_record(files.path / name, series=False)
+            entry = self._content.outlines[name] = state, read_upgraded_record(files.path / name, series=False)
             self._num_reads += 1
         return entry[1]
 

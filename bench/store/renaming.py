@@ -9,8 +9,8 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
-from bench._compat.former_models import recover_former_models
 from bench.store.cell_names import format_cell_name, get_key, get_method
+from bench.store.migrations.former_models import recover_former_models
 from bench.store.records import Record
 from bench.store.run_info import FormerModel, RunInfo, external_method_info
 from bench.store.store import Store

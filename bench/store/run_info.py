@@ -27,6 +27,9 @@ from metrics.api import MetricInfo
 EXTERNAL = "given"
 """The `MethodInfo.group` of models whose videos are external."""
 
+OWN_PROMPTS = "the videos' own prompts"
+"""The `RunInfo.prompt_set` of external videos, unless their prompts are a known list."""
+
 SCHEMA = 1
 """The version of the results folder's layout. It is part of every cache key and is stored in run.json."""
 
@@ -197,11 +200,12 @@ def get_run_color_conversion(info: RunInfo) -> str:
 
 def settings_of_runs(info: RunInfo) -> list[Settings]:
     """Return the settings of each run in `info`. A combined report or bundle stores them under each run's name."""
-    nested = _list_nested_settings(info) if info.merged_runs else []
+    nested = list_nested_settings(info) if info.merged_runs else []
     return nested or [info.settings]
 
 
-def _list_nested_settings(info: RunInfo) -> list[Settings]:
+def list_nested_settings(info: RunInfo) -> list[Settings]:
+    """Return the entries of `info.settings` that are the settings of a whole run."""
     return [part for part in info.settings.values() if isinstance(part, Mapping) and {"methods", "metrics"} & {*part}]
 
 
@@ -397,7 +401,7 @@ def _reject_mixed_methods(old: RunInfo, new: RunInfo) -> None:
 
 
 def read_info(path: Path) -> RunInfo:
-    """Read and validate run.json. Duplicate cells are dropped."""
+    """Read and validate run.json without upgrading it. Duplicate cells are dropped."""
     raw = read_json(path)
     if type(raw.get("schema")) is not int or raw["schema"] < 1:
         raise schema_error(path, f"`schema` is {raw.get('schema')!r}")
@@ -405,8 +409,6 @@ def read_info(path: Path) -> RunInfo:
     raw["method_infos"] = raw.pop(METHOD_INFOS, raw.get("method_infos", {}))
     raw["settings"] = redact_settings(raw.get("settings"))  # Earlier releases stored secrets.
     info = parse_as(raw, RunInfo, path)
-    if "merged_runs" not in raw and " + " in info.name and _list_nested_settings(info):
-        info = replace(info, merged_runs=tuple(info.name.split(" + ")))  # Bundles up to 0.7.0 only joined the names.
     return replace(
         info,
         cells=tuple(dict.fromkeys(info.cells)),

@@ -16,8 +16,6 @@ from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
 
-from bench._compat.earlier_scores import EarlierScores, holds_earlier_scores
-from bench._compat.shared_folders import restore_displaced_scores
 from bench._system.console import escape_text, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import parse_stored_path
@@ -46,16 +44,20 @@ from bench.store.files import (
 from bench.store.first_chunks import FirstChunks
 from bench.store.folder import Folder, ObjectStorage
 from bench.store.index import INDEX_FILE, Index
+from bench.store.migrations.score_folders import EarlierScores, holds_earlier_scores
+from bench.store.migrations.shared_folders import restore_displaced_scores
+from bench.store.migrations.stored_run import StoredRun
+from bench.store.migrations.upgrade import complete_record, read_upgraded_info, read_upgraded_record
 from bench.store.own_files import is_taken, set_aside_stored, warn_of_renames, write_outputs
 from bench.store.record_merging import has_new_video, merge_records
 from bench.store.record_secrets import RecordRedactor
-from bench.store.records import Record, read_record, write_record
+from bench.store.records import Record, write_record
 from bench.store.relocation import Relocation
 from bench.store.remote_report import RemoteReport
-from bench.store.run_info import RunInfo, external_methods, read_info, read_secrets, write_info
+from bench.store.run_info import RunInfo, external_methods, read_secrets, write_info
 from bench.store.scored_files import ScoredFiles
 from generators.api import Frames, InitialChunk
-from generators.paths import is_file
+from generators.paths import exists, is_dir, is_file
 from generators.supervision.redaction import find_secrets
 from metrics.decoding import ColorConversion, read_frames
 from metrics.decoding.sources import absolute_path, find_existing_spelling
@@ -67,7 +69,7 @@ class Store:
 
     `find` and `records` return complete records. `find_without_series` and `records_without_series` are faster, because
     they omit per-frame values. Methods that return lists of records pack their series; see `metrics.packed_series`.
-    All return the current paths of external videos; see `bench.store.relocation`.
+    All return upgraded records, with the current paths of external videos; see `migrations` and `relocation`.
 
     Methods raise CorruptFileError for a file that is certainly corrupt and must be regenerated. They raise StoreError
     if a file could not be read or written, in which case the file may still be valid.
@@ -188,12 +190,18 @@ class Store:
 
         self._files.update("run.json", rewrite)
         vars(self).pop("relocation", None)  # The move is stored, and must not apply to new records.
+        vars(self).pop("_stored_run", None)
         return damage
 
     def _holds_foreign_info(self) -> bool:
         """Return whether run.json is another program's, because it is invalid in a folder that never held a run."""
         is_unused = is_taken(self.path / "run.json") and not self._files.list_names("cells/")
         return is_unused and not (self.exists() and self.info_or_none())  # Another command may have just started.
+
+    def redact(self, records: Iterable[Record]) -> list[Record]:
+        """Return records without the secrets of this process, and without any that run.json still contains."""
+        self.redactor.add({**find_secrets(), **read_secrets(self.path / "run.json")})
+        return [self.redactor.redact(record) for record in records]
 
     def _redact_earlier_records(self) -> None:
         """Remove the secrets of an earlier release's run.json from the records, while that file still names them."""
@@ -206,7 +214,8 @@ class Store:
     def _save_moved_records(self) -> None:
         """Store the new paths of moved videos."""
         for record in self.records_without_series() if self.relocation.earlier else ():
-            if record != self._index.find_without_series(self._files, _file_name(record, ".json")):
+            stored = self._index.find_without_series(self._files, _file_name(record, ".json"))
+            if stored is not None and stored != self.relocation.update_record(stored):
                 self._rewrite_record(record)
 
     def _rewrite_record(self, record: Record) -> None:
@@ -223,10 +232,20 @@ class Store:
 
     def info(self) -> RunInfo:
         """Return the content of run.json."""
+        info = restore_displaced_scores(self._read_info(), self._files, self._index)
+        return self.relocation.update_info(info) if external_methods(info.method_infos) else info
+
+    def _read_info(self) -> RunInfo:
         self._files.fetch_latest("run.json")
         with self._files.naming_addresses():
-            info = restore_displaced_scores(read_info(self.path / "run.json"), self._files, self._index)
-        return self.relocation.update_info(info) if external_methods(info.method_infos) else info
+            return read_upgraded_info(self.path / "run.json")
+
+    @cached_property
+    def _stored_run(self) -> StoredRun | None:
+        """The description from which old records are completed, or None if run.json is missing or corrupt."""
+        with suppress(CorruptFileError):
+            return StoredRun(self._read_info())
+        return None
 
     def info_or_none(self) -> RunInfo | None:
         """Return the content of run.json, or None if it is missing or corrupt."""
@@ -240,13 +259,18 @@ class Store:
     def read_record(self, path: Path) -> Record:
         """Read one of this folder's records. Raise CorruptFileError if it is corrupt."""
         with self._files.naming_addresses():
-            record = read_record(path)
-        return self.relocation.update_record(record) if record.source else record
+            record = read_upgraded_record(path)
+        return self._complete(record)
 
     def _read_without_series(self, name: str) -> Record | None:
         with self._files.naming_addresses():
             record = self._index.find_without_series(self._files, name)
-        return self.relocation.update_record(record) if record and record.source else record
+        return record and self._complete(record)
+
+    def _complete(self, record: Record) -> Record:
+        if self._stored_run is not None:
+            record = complete_record(record, self._stored_run)
+        return self.relocation.update_record(record) if record.source else record
 
     def records(self) -> list[Record]:
         """Return the records that run.json lists, in order. Raise CorruptFileError if one is corrupt."""
@@ -584,6 +608,16 @@ def open_store(location: str, records: bool = True) -> Store:
         return Store(location, ObjectStorage(location, records))
     folder = find_existing_spelling(Path(location))
     return Store(folder, EarlierScores(folder) if records and holds_earlier_scores(folder) else None)
+
+
+def read_record_file(path: Path) -> Record:
+    """Read the scores of a record without opening its folder. It may lack what only `Store.read_record` fills in."""
+    return read_upgraded_record(path)
+
+
+def is_results_folder(path: Path) -> bool:
+    """Return whether `open_store` finds results in a local folder."""
+    return is_dir(path) and (exists(path / "run.json") or holds_earlier_scores(path))
 
 
 def find_latest_run(results: Path) -> Path:

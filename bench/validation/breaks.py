@@ -81,10 +81,10 @@ _load_metrics = cache(create_metrics)
 """Creates the metrics once per process."""
 
 
-def detect_toy_breaks(frames: Frames, prompt: str, seams: Sequence[int] = (), *, legacy: bool = False) -> list[Break]:
+def detect_toy_breaks(frames: Frames, prompt: str, seams: Sequence[int] = ()) -> list[Break]:
     """Return the breaks in a toy video [T, 64, 64, 3], without those of `degradation`.
 
-    An empty `prompt` skips the slow, model-based metrics. For `legacy`, see `find_breaks`.
+    An empty `prompt` skips the slow, model-based metrics.
     """
     available = _load_metrics()
     metrics: dict[str, Metric] = {"stillness": Stillness(flow="")} | {
@@ -94,7 +94,7 @@ def detect_toy_breaks(frames: Frames, prompt: str, seams: Sequence[int] = (), *,
     metrics |= {"clip": available["clip"], "subject_consistency": available["subject"]} if prompt else {}
     scorer = VideoScorer(metrics, prompt, FPS)
     scorer.update(frames)
-    return find_breaks(scorer.compute(seams), FPS, seams, legacy=legacy)
+    return find_breaks(scorer.compute(seams), FPS, seams)
 
 
 def measure_real_clip(path: Path, number: int) -> Rows:

@@ -6,12 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from bench._compat.corrected_settings import CORRECTIONS, NORM_CORRECTIONS, SAME_FRAMES, revert_corrections
-from bench._compat.earlier_videos import earlier_cell, find_earlier_folder
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
 from bench.planning.planned_run import default_folder
+from bench.planning.reuse.earlier_keys.corrected_settings import (
+    CORRECTIONS,
+    NORM_CORRECTIONS,
+    SAME_FRAMES,
+    revert_corrections,
+)
+from bench.planning.reuse.earlier_keys.videos import earlier_cell, find_earlier_folder
 from bench.planning.reuse.stored_videos import adopt_stored_videos
 from bench.store.store import Store
 from tests.support.releases import write_run

@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from bench._compat.retrained_weights import describe_mixed_weights
+from bench.identity.mixtures import describe_mixed_videos
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.store.records import write_record
 from bench.store.store import Store
 from bench.studies import ablations, paper_curves
 from tests.support.commands import call
@@ -77,9 +78,13 @@ def test_a_repeated_run_keeps_the_videos_of_the_earlier_weights(release, profile
 def test_a_row_that_mixes_two_versions_of_the_weights_is_reported(method, releases, num_warnings):
     work = prepare_run(RunOptions(methods=method, prompts="1"))
     write_run(Path("out"), work.grid, work.catalog, "0.9.0")
-    info, (record,) = Store("out").info(), Store("out").records()
-    records = [replace(record, release=release) for release in releases]
-    assert len(list(describe_mixed_weights(info, records))) == num_warnings
+    store = Store("out")
+    (record,) = store.records()
+    records = []
+    for release in releases:
+        write_record(store.record_path(record), replace(record, release=release, earlier_weights=""))
+        records += store.records()
+    assert len(describe_mixed_videos(records)) == num_warnings
 
 
 @pytest.mark.slow

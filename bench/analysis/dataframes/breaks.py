@@ -10,7 +10,6 @@ from dataclasses import astuple, fields, replace
 
 import pandas as pd
 
-from bench._compat.drift_rules import is_legacy_record
 from bench._system.console import count_noun
 from bench.analysis.temporal.breaks import LASTING_KINDS, Break, find_breaks, to_breaks
 from bench.analysis.temporal.onset_breaks import find_stagnation
@@ -52,8 +51,7 @@ def _breaks_after_first_chunk(record: Record, shared: int, metrics: Sequence[Met
     if record.broken:
         label = f"broken ({BROKEN_KINDS[record.broken]})"
         return [Break(0, 0.0 if fps else None, "broken", 1.0, "content", 1.0, "video", label)]
-    legacy = is_legacy_record(record)
-    found = find_breaks(record.scores, fps, record.seams, Switches.of(record), legacy=legacy, metrics=metrics)
+    found = find_breaks(record.scores, fps, record.seams, Switches.of(record), metrics=metrics)
     if not any(event.kind == "stagnation" for event in found):
         # The report also counts videos as stagnating that are static from the start, or that end in a freeze.
         found += to_breaks([*find_stagnation(record.scores.get(STAGNATION), from_start=True)], fps)

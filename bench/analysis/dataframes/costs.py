@@ -9,7 +9,7 @@ import pandas as pd
 
 from bench.analysis.dataframes.latency import prompt_latency, simulate_playback
 from bench.analysis.hardware import UNKNOWN_HARDWARE, hardware_name
-from bench.store.records import UNNAMED_RELEASES, Record
+from bench.store.records import OUTDATED_PEAKS, Record
 
 GENERATION_COSTS = {
     "seconds_per_frame": "s / frame",
@@ -43,24 +43,26 @@ TIME_COSTS = ["generation_seconds", "seconds_per_frame", "seconds_to_first_chunk
 """Costs that can include loading the weights if a video was a cold start."""
 
 
-def summarize_costs(finished: pd.DataFrame) -> tuple[str, dict[str, float | None]]:
+def summarize_costs(finished: pd.DataFrame, records: Sequence[Record]) -> tuple[str, dict[str, float | None]]:
     """Return the hardware that generated most of a model's videos, and the costs of those videos.
 
-    Times exclude cold starts unless there are no other videos. Scoring time is averaged over all hardware. Peak memory
-    from early releases is ignored, because it covered the whole process.
+    Times exclude cold starts unless there are no other videos. Scoring time is averaged over all hardware. A peak
+    memory that covers the whole process is ignored.
 
     Args:
         finished: The model's finished videos, as rows of the `videos` DataFrame.
+        records: Their records, in the same order.
     """
     names = finished["hardware"].to_numpy(object)
     counts = Counter(names[names != UNKNOWN_HARDWARE])
     hardware = max(counts, key=counts.__getitem__, default=UNKNOWN_HARDWARE)
     on_hardware = names == hardware
     is_warm = on_hardware & ~finished["cold"].to_numpy(bool)
+    has_own_peaks = np.array([OUTDATED_PEAKS not in record.outdated for record in records], bool)
     selections = {
         **dict.fromkeys(COSTS, on_hardware),
         **dict.fromkeys(TIME_COSTS, is_warm if is_warm.any() else on_hardware),
-        **dict.fromkeys(PEAK_COSTS, on_hardware & ~finished["release"].isin(UNNAMED_RELEASES).to_numpy(bool)),
+        **dict.fromkeys(PEAK_COSTS, on_hardware & has_own_peaks),
         "metric_seconds": np.ones(len(names), bool),
     }
     costs: dict[str, float | None] = dict.fromkeys(COSTS)

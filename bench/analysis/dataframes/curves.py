@@ -19,8 +19,7 @@ from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.config.catalog import find_plugins, is_trusted_plugin
 from bench.config.importing.scopes import use_modules_of
 from bench.errors import ConfigError
-from bench.store.records import read_record
-from bench.store.store import Store
+from bench.store.store import Store, read_record_file
 from metrics.api import MetricInfo
 from metrics.curves import align_curves, compute_curve, plot_curves
 from metrics.errors import SettingError
@@ -100,7 +99,7 @@ def _compute_curves(rows: pd.DataFrame, metric_class: type[Any]) -> list[pd.Data
 
 def _read_curves(rows: pd.DataFrame, metric_class: type[Any]) -> Iterator[pd.DataFrame]:
     info: MetricInfo = metric_class.info
-    _, records, _ = with_common_variant([], [read_record(Path(path)) for path in rows["record"]])
+    _, records, _ = with_common_variant([], [read_record_file(Path(path)) for path in rows["record"]])
     for record, video in zip(records, rows[[*VIDEO_COLUMNS]].to_dict("records"), strict=True):
         score = fail_if_broken(add_formula_score(record, info.name)).scores.get(info.name)
         if score is None or not score.series:

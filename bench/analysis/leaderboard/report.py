@@ -13,7 +13,6 @@ from dataclasses import replace
 
 import pandas as pd
 
-from bench._compat.retrained_weights import describe_mixed_weights
 from bench._system.console import log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.breaks import describe_detector_agreement, describe_encoding_cuts
@@ -233,7 +232,7 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
         report = replace(report, duration_note=common.note, uncut_results=uncut_results)
 
     outdated = tuple(describe_outdated_scores(results.records))
-    warnings = (*describe_mixed_weights(sources.info, sources.records), *(note.full_text for note in outdated))
+    warnings = tuple(note.full_text for note in outdated)
     warnings = (*describe_clip_gaps(find_clip_gaps(sources, protocol)), *warnings)
     if protocol is not None:
         table = protocol_table(protocol, whole_results, report.rows, column_titles, all_results)

@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from bench.config.profile import load_profile
 from bench.config.protocol import Protocol, get_protocol
-from bench.config.sections import Settings
 
 TABLE_1 = ("mawe", "scuts", "clip")
 """The metrics of Table 1, in order."""
@@ -30,24 +29,6 @@ class PublishedRow(NamedTuple):
 def find_published_row(method: str) -> PublishedRow:
     """Return the row whose title matches a method name, or an empty row if the method is not in Table 1."""
     return _load_table_1().get(_normalize_name(method), PublishedRow())
-
-
-def upgrade_table_1(settings: Settings) -> Settings:
-    """Return a run's stored settings with both MAWE columns, if the run has the `table1` protocol of 0.6.0 or earlier.
-
-    Those releases put the script's formula beside Table 1's values. Their scores contain both formulas.
-    """
-    if "table" not in settings:  # A bundle of several runs has their settings under their names.
-        return {name: upgrade_table_1(run) if isinstance(run, Mapping) else run for name, run in settings.items()}
-    stored = settings["table"]
-    if not isinstance(stored, Mapping) or set(stored.get("columns", ())) != set(TABLE_1):
-        return settings
-    current = load_profile("table1")
-    if stored.get("title") != current.table["title"]:
-        return settings
-    corrections = {key: current.table[key] for key in ("columns", "unknown", "notes")}
-    published = [*settings.get("published", ()), *current.published[1:]]
-    return {**settings, "table": {**stored, **corrections}, "published": published}
 
 
 @cache

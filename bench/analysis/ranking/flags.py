@@ -12,7 +12,7 @@ from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNES
 from bench.analysis.ranking.mismatches import PairingKey, find_mismatched_models
 from bench.analysis.records.first_frames import list_rates
 from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
-from bench.store.records import UNNAMED_RELEASES, Record
+from bench.store.records import OUTDATED_DEFAULTS, Record
 from bench.store.run_info import EXTERNAL
 from generators.api import MethodInfo
 from metrics.decoding import END_UNKNOWN, UNEVEN_FPS_PREFIX
@@ -176,11 +176,9 @@ def _find_record_flag(record: Record, prefix: str) -> str:
     return next((flag for flag in record.flags if flag.startswith(prefix)), "")
 
 
-def _get_unnamed_release(record: Record) -> str:
-    """Return the first release if it generated the video, and otherwise ""."""
-    if not record.source and record.release == UNNAMED_RELEASES[0]:
-        return record.release
-    return ""
+def _get_outdated_release(record: Record) -> str:
+    """Return the release that generated a video if its defaults are outdated, and otherwise ""."""
+    return record.release if not record.source and OUTDATED_DEFAULTS in record.outdated else ""
 
 
 def _list_truncating_metrics(record: Record) -> str:
@@ -198,7 +196,7 @@ DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
     FlagKind.IRREGULAR_STEPS: lambda record: _find_record_flag(record, IRREGULAR_STEPS),
     FlagKind.NON_SQUARE_PIXELS: lambda record: _find_record_flag(record, NON_SQUARE_PIXELS),
     FlagKind.OFFLOADED: lambda record: record.memory,
-    FlagKind.OLD_RELEASE: _get_unnamed_release,
+    FlagKind.OLD_RELEASE: _get_outdated_release,
     FlagKind.PROMPT_TRUNCATED: _list_truncating_metrics,
 }
 """Flags that apply to single videos, each with a function that returns its detail, or a false value if it is absent."""

@@ -216,7 +216,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
         paper = find_published_row(name)
         block = find_block(method)
         method_title = method.title if method else name
-        hardware, cost = summarize_costs(finished)
+        hardware, cost = summarize_costs(finished, finished_records)
         is_generated = any(not record.source for record in finished_records)
         rows.append(
             TableRow(

@@ -1,4 +1,4 @@
-"""Read the records of one results folder, and adapt those of earlier releases.
+"""Read the records of one results folder.
 
 A folder contributes every model that it has for the prompts, seeds and video length of its latest `run`. Its other
 videos are hidden unless they are requested; see `bench.store.findings.hidden_videos`.
@@ -10,13 +10,8 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import NamedTuple
 
-from bench._compat.imported_suites import with_proven_suites
-from bench._compat.independent_calls import with_independent_calls
-from bench._compat.moviegen_format import with_moviegen_format
-from bench._compat.native_formats import with_stated_formats
 from bench._system.console import escape_surrogates, pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.protocols.table_1 import upgrade_table_1
 from bench.analysis.records.setting_titles import RowDefinition, define_rows
 from bench.analysis.result_files.imports import name_suites
 from bench.analysis.result_files.video_matching import ModelResults
@@ -27,15 +22,8 @@ from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.findings.hidden_videos import HiddenVideo, find_foreign_records, find_hidden_videos
 from bench.store.records import Record
 from bench.store.renaming import restore_former_models
-from bench.store.run_info import FormerModel, RunInfo, external_method_info, generated_methods, read_secrets
+from bench.store.run_info import OWN_PROMPTS, FormerModel, RunInfo, external_method_info, generated_methods
 from bench.store.store import Store, with_current_prompt_ids
-from generators.supervision.redaction import find_secrets
-
-STORED_LABELS = {"of the videos": "the videos' own prompts"}
-"""Display text for prompt set labels stored in run.json."""
-
-FORMERLY_RANKED_METRICS = frozenset({"collapse"})
-"""Diagnostic metrics that the run.json of earlier releases lists as ranking metrics."""
 
 
 @dataclass(frozen=True)
@@ -126,17 +114,13 @@ def _select_records(store: Store, info: RunInfo, all_runs: bool, hidden_rows: Co
 
 
 def _clean_records(records: Sequence[Record], store: Store, info: RunInfo) -> tuple[Sequence[Record], Sequence[str]]:
-    """Return upgraded records without local paths, secrets and outdated scores, and notes on those scores."""
-    upgraded = [_without_local_paths(_upgrade_record(record, info.profile)) for record in records]
-    store.redactor.add({**find_secrets(), **read_secrets(store.path / "run.json")})  # Earlier releases stored them.
-    redacted = [store.redactor.redact(record) for record in upgraded]
-    completed = with_independent_calls(with_stated_formats(redacted, info), info)
-    return drop_outdated_scores(completed, info.reference)
+    """Return the records without local paths, secrets and outdated scores, and notes on those scores."""
+    return drop_outdated_scores(store.redact(map(_without_local_paths, records)), info.reference)
 
 
 def _describe_run(stored: RunInfo, selection: _Selection, shown: Sequence[Record]) -> RunInfo:
     """Return the description of a run with the models, prompts and metrics of the shown records."""
-    listed = _add_unlisted_records(_upgrade_run_info(stored), selection.unlisted)
+    listed = _add_unlisted_records(stored, selection.unlisted)
     own_cells = tuple(cell for cell in listed.cells if get_key(cell) not in selection.foreign)
     complete = _add_hidden_videos(replace(listed, cells=own_cells), selection.included)
     methods_with_cells = {get_method(cell) for cell in complete.cells}
@@ -212,24 +196,6 @@ def _without_empty_columns(info: RunInfo, records: Sequence[Record]) -> RunInfo:
     return replace(info, metrics=tuple(metric for metric in info.metrics if metric.name not in empty))
 
 
-def _upgrade_run_info(info: RunInfo) -> RunInfo:
-    """Apply `FORMERLY_RANKED_METRICS` and `STORED_LABELS` to the description of a run."""
-    info = replace(info, settings=with_moviegen_format(upgrade_table_1(info.settings)))
-    metrics = []
-    for metric in info.metrics:
-        metrics.append(replace(metric, better="neither") if metric.name in FORMERLY_RANKED_METRICS else metric)
-    return replace(info, prompt_set=STORED_LABELS.get(info.prompt_set, info.prompt_set), metrics=tuple(metrics))
-
-
-def _upgrade_record(record: Record, profile: str) -> Record:
-    """Adapt a record of an earlier release, whose title may have line breaks and whose scores may name no profile."""
-    scores = dict(record.scores)
-    for name, score in record.scores.items():
-        if not score.profile:
-            scores[name] = replace(score, profile=profile)
-    return with_proven_suites(replace(record, title=to_one_line(record.title), scores=scores))
-
-
 def _without_local_paths(record: Record) -> Record:
     """Return a record whose fingerprints have the same names on every machine."""
     scores = {
@@ -246,7 +212,7 @@ def _with_current_prompts(info: RunInfo, records: Sequence[Record]) -> RunInfo:
     """Keep only the prompts that external videos currently use. Later commands may have corrected the list."""
     used = {record.prompt.text_hash for record in records}
     prompts = tuple(prompt for prompt in info.prompts if prompt.text_hash in used)
-    label = identify_known_list(prompt.texts for prompt in prompts) or STORED_LABELS["of the videos"]
+    label = identify_known_list(prompt.texts for prompt in prompts) or OWN_PROMPTS
     return replace(info, prompts=prompts, prompt_set=label)
 
 

@@ -6,7 +6,6 @@ from fnmatch import fnmatch
 from pathlib import Path
 from typing import NamedTuple
 
-from bench._compat.earlier_scores import holds_earlier_scores
 from bench._system.console import abbreviate, escape_text, log_message, muted_messages, to_one_line
 from bench._system.containers import group_by
 from bench.analysis.result_files.arguments import (
@@ -21,7 +20,8 @@ from bench.analysis.result_files.arguments import (
 )
 from bench.errors import ConfigError
 from bench.inputs.method_names import disambiguate_folders
-from generators.paths import exists, is_dir
+from bench.store.store import is_results_folder
+from generators.paths import is_dir
 
 SECONDS = "{seconds}"
 """The placeholder in a path that stands for each length of `--seconds`."""
@@ -113,7 +113,7 @@ def _match_folders(arguments: Sequence[str], lengths: Sequence[float | None]) ->
         matches = [
             (length, path) for length in lengths for path in match_paths(expand_home(_fill_in(argument, length)))
         ]
-        if "://" in argument or any(_is_results_folder(path) for _, path in matches):
+        if "://" in argument or any(is_results_folder(path) for _, path in matches):
             raise ConfigError(
                 "--profile builds a table from result files alone, and reads no results folder. Remove the folders, or "
                 "remove --profile to use the protocol that they were scored with"
@@ -125,10 +125,6 @@ def _match_folders(arguments: Sequence[str], lengths: Sequence[float | None]) ->
             )
         entries += [(length, _remove_length(path, Path(argument), length), path) for length, path in matches]
     return entries
-
-
-def _is_results_folder(path: Path) -> bool:
-    return is_dir(path) and (exists(path / "run.json") or holds_earlier_scores(path))
 
 
 def _remove_length(folder: Path, pattern: Path, length: float | None) -> Path:

@@ -7,7 +7,7 @@ A change that a later prompt requests is not a break.
 
 Example: a video that freezes after its twentieth frame.
     >>> series = {"difference": [5.0] * 20 + [0.0] * 20, "frozen": [0.0] * 20 + [1.0] * 20}
-    >>> [found.kind for found in breaks_of({"stillness": series}, fps=10.0)]
+    >>> [found.kind for found in find_breaks({"stillness": StoredScore(50.0, series=series)}, fps=10.0)]
     ['freeze']
 """
 
@@ -18,7 +18,6 @@ from dataclasses import dataclass, replace
 from types import MappingProxyType
 from typing import get_args
 
-from bench._compat.drift_rules import find_drifts
 from bench.analysis.temporal.onset_breaks import (
     find_declared_onsets,
     find_degradation,
@@ -30,8 +29,8 @@ from bench.store.records import StoredScore
 from metrics.api import MetricInfo, OnsetKind
 from metrics.continuity.opening import OPENING_SERIES
 from metrics.continuity.replay_matching import REPLAY_SERIES
-from metrics.failures.events import find_events, find_jumps_and_resets, list_checkable_events
-from metrics.failures.findings import ASSUMED_FPS, LOOP, RESET, Finding, Kind, SeriesByMetric
+from metrics.failures.events import find_events, list_checkable_events
+from metrics.failures.findings import LOOP, RESET, Finding, Kind, SeriesByMetric
 from metrics.failures.motion import find_flagged_loop
 from metrics.failures.switches import NO_SWITCHES, Switches
 from metrics.features.rigid_motion import RIGID_SERIES
@@ -60,7 +59,7 @@ KINDS: Mapping[Kind, str] = MappingProxyType(
         "moving_still": "a still image that only pans or zooms",
     }
 )
-"""A description of each kind of break. Only plugins and the rules of `breaks_of` find the kind "text"."""
+"""A description of each kind of break. Only plugins find the kind "text"."""
 
 
 @dataclass(frozen=True)
@@ -105,7 +104,6 @@ def find_breaks(
     seams: Sequence[int] = (),
     switches: Switches = NO_SWITCHES,
     *,
-    legacy: bool = True,
     metrics: Sequence[MetricInfo] = (),
 ) -> list[Break]:
     """Return the breaks of a video, the most certain first.
@@ -115,16 +113,12 @@ def find_breaks(
         fps: The frame rate, or 0 if it is unknown.
         seams: The declared first frames of chunks.
         switches: The prompt switches. Requested cuts are not breaks, and neither is a new subject after a switch.
-        legacy: Whether to find drifts as in `breaks_of` if there is no `degradation` score. Pass False for new videos.
         metrics: The descriptions of the metrics. Needed only for plugins that declare an onset.
     """
     series = {name: score.series for name, score in scores.items()}
     onsets_by_kind = find_declared_onsets(scores, metrics)
     onsets = [finding for findings in onsets_by_kind.values() for finding in findings]
     onsets += find_flagged_loop(scores.get("stillness"))
-    if legacy and not has_degradation(scores):
-        breaks = [*breaks_of(series, fps, seams, switches), *to_breaks(onsets, fps)]
-        return sorted(breaks, key=lambda event: (-event.certainty, event.frame))
     findings = find_events(series, fps, seams, switches)
     if has_degradation(scores):
         findings += find_degradation(scores[DEGRADATION])
@@ -138,32 +132,13 @@ def find_breaks(
     return to_breaks(findings, fps)
 
 
-def breaks_of(
-    series: SeriesByMetric, fps: float, seams: Sequence[int] = (), switches: Switches = NO_SWITCHES
-) -> list[Break]:
-    """Return the breaks of a record that an earlier release stored without `degradation`, the most certain first.
-
-    Drifts are found by the rules of release 0.2.0, up to the first prompt switch. Prefer `find_breaks`.
-
-    Args:
-        series: The stored series by metric and name.
-        fps: The frame rate, or 0 if it is unknown.
-        seams: The declared first frames of chunks.
-        switches: The prompt switches.
-    """
-    jumps = find_jumps_and_resets(series, fps or ASSUMED_FPS, seams)
-    early_jumps = sorted(jump.frame for jump in jumps if not switches.frames or jump.frame < switches.frames[0])
-    drifts = find_drifts(_slice_first_prompt(series, switches), fps, early_jumps)
-    return to_breaks([*find_events(series, fps, seams, switches), *drifts], fps)
-
-
 def checkable_kinds(scores: Mapping[str, ScoreLike]) -> frozenset[Kind]:
     """Return which of resets, loops, reversals and moving stills the scores of a video can show."""
     return list_checkable_events({name: score.series for name, score in scores.items()})
 
 
 def drop_newer_series(scores: Mapping[str, StoredScore]) -> dict[str, StoredScore]:
-    """Return the scores without the series that release 0.6.0 lacked, to judge old and new videos by the same rules."""
+    """Return the scores without the series that not all stored videos have, to judge all by the same rules."""
     reduced = dict(scores)
     for metric, newer in (("collapse", OPENING_SERIES), ("stillness", (*REPLAY_SERIES, *RIGID_SERIES, LOCAL_CHANGE))):
         if metric in scores:

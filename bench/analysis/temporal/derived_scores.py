@@ -7,7 +7,6 @@ from statistics import fmean
 
 import numpy as np
 
-from bench._compat.drift_rules import is_legacy_record
 from bench.analysis.metric_names import EXPOSURE, STILLNESS
 from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, drop_series, find_breaks
 from bench.analysis.temporal.onset_breaks import has_degradation
@@ -131,19 +130,17 @@ def with_breaks(records: Sequence[Record], mixed_metrics: Collection[str]) -> li
 
 @dataclass(frozen=True)
 class _BreakRules:
-    """The rules for counting breaks in videos that different releases scored. No video gets more checks than another.
+    """The rules for counting breaks in videos that have different series. No video gets more checks than another.
 
     Attributes:
         metrics: The metrics whose series are searched.
         ignores_newer_series: Whether only some videos can be checked for resets, loops, reversals or moving stills.
         ignored_stillness_series: The series of `STILLNESS` that some videos lack.
-        uses_legacy_drifts: Whether some video needs the rules in `bench._compat.drift_rules`.
     """
 
     metrics: tuple[str, ...]
     ignores_newer_series: bool
     ignored_stillness_series: list[str]
-    uses_legacy_drifts: bool
 
 
 def _find_shared_rules(records: Sequence[Record], mixed_metrics: Collection[str]) -> _BreakRules:
@@ -157,7 +154,6 @@ def _find_shared_rules(records: Sequence[Record], mixed_metrics: Collection[str]
         metrics=_list_shared_break_metrics(finished),
         ignores_newer_series=len(set(map(checkable_kinds, finished))) > 1,
         ignored_stillness_series=unshared_series,
-        uses_legacy_drifts=any(map(is_legacy_record, records)),
     )
 
 
@@ -171,7 +167,7 @@ def _add_break_count(record: Record, rules: _BreakRules) -> Record:
     if rules.ignored_stillness_series:
         scores[STILLNESS] = drop_series(scores[STILLNESS], rules.ignored_stillness_series)
     switches = Switches.of(record)
-    breaks = find_breaks(scores, stated_rate(record), record.seams, switches, legacy=rules.uses_legacy_drifts)
+    breaks = find_breaks(scores, stated_rate(record), record.seams, switches)
     kinds = dict(Counter[str](event.kind for event in breaks))
     count = StoredScore(float(len(breaks)), kinds, version=BREAKS.version, profile=scores[EXPOSURE].profile)
     return replace(record, scores={**record.scores, BREAKS.name: count})

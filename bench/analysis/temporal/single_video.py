@@ -65,4 +65,4 @@ def score_and_find_breaks(
     color_conversion = find_profile_color_conversion(profile)
     scored = score_file(video, metrics, prompt, seams, num_frames, color_conversion=color_conversion)
     rate = 0.0 if isinstance(scored.probe.fps, AssumedFps) else scored.probe.fps
-    return scored, find_breaks(scored.scores, rate, seams, legacy=False)
+    return scored, find_breaks(scored.scores, rate, seams)

@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from baselines.adapters.program.command import Command
-from bench._compat.native_formats import with_stated_formats
 from bench._system.console import escape_text, join_words
 from bench.config.catalog import Catalog
 from bench.config.protocol import get_protocol
@@ -50,9 +49,8 @@ def with_native_formats(grid: Grid, catalog: Catalog, store: Store) -> tuple[Gri
     conversions = group_by_conversion(_list_planned_conversions(grid))
     notes = [_advise(conversion, titles, grid) for conversion, titles in conversions.items()]
     notes += _describe_uncropped_models(grid)
-    if (info := store.info_or_none()) is not None:
-        kept = [record for record in stored if record.key in keys or record.method not in grid.methods]
-        notes += describe_stretched_videos(with_stated_formats(kept, info))
+    kept = [record for record in stored if record.key in keys or record.method not in grid.methods]
+    notes += describe_stretched_videos(kept)
     return grid, [escape_text(note) for note in (*notes, *color_notes)]
 
 

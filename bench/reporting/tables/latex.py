@@ -21,7 +21,6 @@ from bench.analysis.metric_names import GUARD_METRICS, STABILITY_METRICS
 from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.analysis.ranking.marks import rank_models
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.results_folder import STORED_LABELS
 from bench.analysis.sentences.caveats import warn_about_scores
 from bench.analysis.sentences.costs import describe_startup_costs
 from bench.analysis.sentences.footnotes import (
@@ -65,6 +64,7 @@ from bench.reporting.tables.formatting import (
 )
 from bench.reporting.tables.legend import explain_unranked
 from bench.reporting.tables.review import build_review_tables
+from bench.store.run_info import OWN_PROMPTS
 from metrics.api import MetricInfo
 from metrics.stability import ONSET_METRICS
 
@@ -354,7 +354,7 @@ def _describe_prompts(report: Report) -> str:
     phrase = count_noun(num_prompts, "prompt")
     if _models_differ_in_prompts(report):
         phrase += " in total"
-    if report.info.prompt_set not in STORED_LABELS.values():
+    if report.info.prompt_set != OWN_PROMPTS:
         phrase += f" from {escape_latex(report.info.prompt_set)}"
     num_seeds = len(report.results.seeds)
     if num_seeds > 1:

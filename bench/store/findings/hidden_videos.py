@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from itertools import count
 from typing import Any, NamedTuple
 
-from bench._compat.shared_folders import may_be_displaced
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, to_one_line
 from bench._system.portability import join_arguments
 from bench.store.external_videos import video_may_exist
+from bench.store.migrations.shared_folders import may_be_displaced
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, VideoSet, generated_methods, list_video_sets
 from bench.store.setting_labels import find_differing_settings, label_settings

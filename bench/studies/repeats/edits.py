@@ -96,7 +96,7 @@ def score_chunks(chunks: Iterable[Frames], fps: float) -> dict[str, Score]:
 
 def find_alarms(chunks: Iterable[Frames], fps: float) -> list[Break]:
     """Return a video's breaks of the kinds in `KINDS`."""
-    return [event for event in find_breaks(score_chunks(chunks, fps), fps, legacy=False) if event.kind in KINDS]
+    return [event for event in find_breaks(score_chunks(chunks, fps), fps) if event.kind in KINDS]
 
 
 def measure_edits(labels: Sequence[Label], folder: Path) -> pd.DataFrame:

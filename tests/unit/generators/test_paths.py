@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from bench._compat.earlier_scores import holds_earlier_scores
 from bench.analysis.result_files.saved_imports import load_saved_results
 from bench.errors import StoreError
 from bench.inputs.folders import discover_videos
 from bench.monitoring.step_log import StepLog
 from bench.reporting.folder import ReportFolder
+from bench.store.migrations.score_folders import holds_earlier_scores
 from generators import paths
 from generators.training import latest_checkpoint
 from generators.weights.download import _is_linked_by_user

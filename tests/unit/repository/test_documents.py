@@ -141,5 +141,5 @@ def test_changelog_and_citation_state_the_current_version() -> None:
 
 def test_the_map_of_the_tests_has_every_package_of_the_harness() -> None:
     text = (REPOSITORY / "tests/README.md").read_text(encoding="utf-8")
-    packages = {file.parent.name for file in REPOSITORY.glob("bench/*/__init__.py")} - {"_compat"}
+    packages = {file.parent.name for file in REPOSITORY.glob("bench/*/__init__.py")}
     assert [name for name in packages if f"`bench/{name}`" not in text] == []

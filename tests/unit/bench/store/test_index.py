@@ -37,7 +37,7 @@ def read(monkeypatch: pytest.MonkeyPatch) -> list[str]:
         names.append(path.stem)
         return read_record(path, series=series)
 
-    monkeypatch.setattr(index, "read_record", noted)
+    monkeypatch.setattr(index, "read_upgraded_record", noted)
     return names
 
 
@@ -80,7 +80,7 @@ def test_all_files_are_read_if_the_index_is_invalid(folder: Path, read: list[str
 
 @pytest.mark.parametrize("setting", [2**70, "/clips/\udc80.mp4"])
 def test_values_that_the_index_cannot_encode_are_harmless(tmp_path: Path, read: list[str], setting: object) -> None:
-    score = StoredScore(1.0, version="1", settings={"seed": setting})
+    score = StoredScore(1.0, version="1", settings={"seed": setting}, profile="mini")
     store = run(tmp_path / "run", info("a", ["svd"], prompts=PROMPTS[:1]), {"svd": 4.0}, scores={"wobble": score})
     for _ in range(2):
         store = Store(store.path)

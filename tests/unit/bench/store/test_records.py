@@ -57,8 +57,6 @@ def test_a_record_round_trips_unchanged(path: Path) -> None:
     for score in before["scores"].values():
         score |= {"traceback": "", "text": "", "stated_fps": 0.0, "profile": "", "reference": "", "switches": ""}
         score |= {"fingerprints": {}, "cause": ""}
-    scuts = before["scores"]["scuts"]  # the detector's version is also stored in the settings
-    scuts["settings"]["scenedetect-headless"] = scuts["parts"]["scenedetect"]
     assert {name: after[name] for name in before} == before
 
 

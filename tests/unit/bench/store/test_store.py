@@ -35,7 +35,7 @@ pytestmark = pytest.mark.usefixtures("no_retry_delays")
 
 PROMPT = Prompt("p001", "a red circle", ("colour",))
 CELL = Cell("k1", "still", PROMPT, 0, "s1")
-SCORE = StoredScore(1.5, {"pairs": 3}, {"w": [1.0, None]}, "1", "", {"size": 128})
+SCORE = StoredScore(1.5, {"pairs": 3}, {"w": [1.0, None]}, "1", "", {"size": 128}, profile="mini")
 RECORD = Record(
     "k1", "still", "Still", PROMPT, 0, "ok", "", "ab", 24, 8, 8, 10.0, (8, 16), "cd", 3, {"s": 0.5}, {"m": SCORE}
 )

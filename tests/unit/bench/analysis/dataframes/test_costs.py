@@ -11,7 +11,7 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_cost_label, group_by_hardware
 from bench.reporting.tables.latex import format_costs_latex
 from bench.reporting.templates import format_results_markdown
-from bench.store.records import ChunkTime
+from bench.store.records import OUTDATED_TIMES, ChunkTime
 from tests.support.reports import make_report
 from tests.support.sample_run import PROMPTS, record, run_info
 
@@ -25,17 +25,17 @@ def test_loading_time_is_excluded_from_the_first_chunk_latency() -> None:
 
 
 @pytest.mark.parametrize(
-    ("known", "release"),
-    [({"peak_rss_mb": None}, ""), ({"peak_rss_mb": 100.0, "loading_seconds": 50.0}, "0.2.0 (3d66d7f7e205)")],
+    ("known", "outdated"),
+    [({"peak_rss_mb": None}, ()), ({"peak_rss_mb": 100.0, "loading_seconds": 50.0}, (OUTDATED_TIMES,))],
 )
-def test_times_that_include_loading_are_labeled(known: dict[str, float | None], release: str) -> None:
+def test_times_that_include_loading_are_labeled(known: dict[str, float | None], outdated: tuple[str, ...]) -> None:
     """The first times are from a program started once per video, the others from a method in an earlier release."""
     info, cold_start = run_info(("a",), Path("none")), {"generation_seconds": 60.0, "cold": 1.0, **known}
     names = []
     for last in (1.0, 0.0):
         costs = (cold_start, {**cold_start, "cold": last})
         made = zip(PROMPTS, costs, strict=False)
-        records = [record("a", prompt, 1.0, cost=cost, release=release) for prompt, cost in made]
+        records = [record("a", prompt, 1.0, cost=cost, outdated=outdated) for prompt, cost in made]
         names.append(format_cost_label(make_report(info, records).rows[0]))
     assert names == ["A (2/3 videos, with loading)", "A (2/3 videos)"]
 

@@ -6,12 +6,13 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
-from bench.analysis.protocols.table_1 import TABLE_1, upgrade_table_1
+from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.records.first_frames import _shorten_score
 from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
 from bench.config.protocol import read_protocol
 from bench.errors import ConfigError
+from bench.store.migrations.protocols import upgrade_protocols
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.motion.mawe import Mawe
@@ -52,7 +53,8 @@ def test_a_blank_video_improves_neither_formula(tmp_path):
 
 def test_runs_in_a_bundle_are_upgraded_and_a_users_table_is_not():
     own = {**EARLIER, "table": {**EARLIER["table"], "title": "Our Table 2"}}
-    assert upgrade_table_1({"a": EARLIER, "b": CURRENT, "c": own}) == {"a": CURRENT, "b": CURRENT, "c": own}
+    bundled = replace(info("bundle", ()), settings={"a": EARLIER, "b": CURRENT, "c": own})
+    assert upgrade_protocols(bundled).settings == {"a": CURRENT, "b": CURRENT, "c": own}
 
 
 def test_a_shortened_video_has_both_formulas():

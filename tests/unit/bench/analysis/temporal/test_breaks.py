@@ -4,20 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 import numpy as np
 import pytest
 from huggingface_hub import constants
 
-from bench.analysis.temporal.breaks import DRIFTS, Break, breaks_of
+from bench.analysis.temporal.breaks import Break, find_breaks
 from bench.reporting import write_report
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from bench.validation import breaks as validation
-from generators.mini.faults import Fault, FaultyClip, add_noise
+from bench.validation.breaks import detect_toy_breaks
+from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
 from metrics.api import MetricInfo
 from tests.support.commands import call
@@ -25,8 +24,9 @@ from tests.support.stores import PROMPTS, info, record
 
 SCENE = parse("a red circle bouncing up and down on grass, the camera pans left")
 
-detect_toy_breaks = partial(validation.detect_toy_breaks, legacy=True)
-"""These tests include the drift rules for records of earlier releases."""
+
+def breaks_of(series, fps, seams=()):
+    return find_breaks({metric: StoredScore(0.0, series=own) for metric, own in series.items()}, fps, seams)
 
 
 def frames_of(fault: Fault, frames: int = 64) -> np.ndarray:
@@ -44,9 +44,6 @@ def kinds(found: Sequence[Break]) -> dict[str, int]:
         (Fault("cut", 1.0, at=40), "cut", 40),
         (Fault("freeze", 12.0, at=30), "freeze", 30),
         (Fault("loop", 0.25), "loop", 48),
-        (Fault("drift", 32.0, at=16), "colour", 16),
-        (Fault("exposure", 32.0, at=16), "exposure", 16),
-        (Fault("blur", 1.0, at=16), "sharpness", 29),  # less than a third of a pixel changes no pixel
         (Fault("freeze", 0.0), "", 0),
     ],
     ids=lambda value: value.kind if isinstance(value, Fault) else "",
@@ -55,32 +52,6 @@ def test_an_injected_artifact_is_found_at_its_frame(fault: Fault, kind: str, fra
     breaks = kinds(detect_toy_breaks(frames_of(fault), ""))
     assert bool(breaks) == bool(kind)
     assert not kind or abs(breaks[kind] - frame) <= 5
-
-
-def test_blur_that_saturates_is_found_at_its_onset() -> None:
-    """Edge width stops growing, which must not make the fitted line start too early."""
-    breaks = kinds(detect_toy_breaks(frames_of(Fault("blur", 4.0, at=16)), ""))
-    assert abs(breaks["sharpness"] - 19) <= 4
-
-
-def test_noise_that_grows_is_found() -> None:
-    growing = 4 * np.clip((np.arange(64) - 15) / 48, 0, 1)
-    assert abs(kinds(detect_toy_breaks(add_noise(frames_of(Fault("freeze", 0.0)), growing, 5), ""))["noise"] - 16) <= 5
-
-
-def test_a_gradual_subject_change_is_found_at_its_onset() -> None:
-    scene = parse("a striped purple square standing still on sand, the camera pans left")
-    clean, other = (FaultyClip(scene, 5, Fault("identity", share, at=16), 64).render(0, 64) for share in (0.0, 0.6))
-    assert abs(kinds(detect_toy_breaks(other, "a square"))["identity"] - 16) <= 4
-    assert "identity" not in kinds(detect_toy_breaks(clean, "a square"))
-
-
-@pytest.mark.slow
-def test_motion_in_a_short_video_is_not_a_drift() -> None:
-    """Within three seconds, a single zoom can change the contrast as much as an artifact would."""
-    scene = parse("a blue square standing still and a red cross spinning on snow, the camera zooms in and out")
-    frames = FaultyClip(scene, 5, Fault("freeze", 0.0), 240).render(0, 240)
-    assert [found for start in range(0, 240, 24) for found in detect_toy_breaks(frames[start : start + 24], "")] == []
 
 
 def test_hue_wraparound_is_not_a_cut() -> None:
@@ -112,61 +83,9 @@ def test_a_gradual_change_is_not_a_cut(difference: list[float]) -> None:
     assert breaks_of({"stillness": {"difference": difference}}, 24.0) == []
 
 
-def test_a_cut_seen_only_by_a_detector_is_not_a_drift() -> None:
-    """Without frame differences, a step in brightness must not be reported as a drift that began much earlier."""
+def test_a_cut_is_found_by_a_detector_alone() -> None:
     series = {"scuts": {"cuts": [30.0]}, "exposure": {"luma": [0.3] * 30 + [0.6] * 30}}
     assert kinds(breaks_of(series, 10.0)) == {"cut": 30}
-
-
-@pytest.mark.parametrize(("afresh", "drifts"), [(True, False), (False, True)])
-def test_per_chunk_losses_are_a_drift_only_if_they_accumulate(afresh: bool, drifts: bool) -> None:
-    frames, seams = np.arange(240), range(16, 240, 16)
-    cosine = 0.9 - 0.003 * (frames % 16 if afresh else frames)
-    difference = [30.0 if frame in seams else 2.0 for frame in frames[1:]]
-    breaks = breaks_of({"clip": {"cosine": cosine.tolist()}, "stillness": {"difference": difference}}, 10.0, seams)
-    assert "seam" in kinds(breaks)
-    assert ("text" in kinds(breaks)) == drifts
-
-
-@pytest.mark.parametrize("lost", [0.0, 0.6])
-def test_prompt_drift_at_seams_is_found_at_its_onset(lost: float) -> None:
-    """Each chunk has its own level. Removing the steps between chunks must not remove the drift as well."""
-    seams, chunks = range(16, 1200, 16), np.arange(1200) // 16
-    cosine = 0.9 - lost * np.clip((chunks - 10) / 15, 0, 1) + np.random.default_rng(0).normal(0, 0.08, 75)[chunks]
-    difference = [30.0 if frame in seams else 2.0 for frame in range(1, 1200)]
-    breaks = kinds(breaks_of({"clip": {"cosine": cosine.tolist()}, "stillness": {"difference": difference}}, 10.0))
-    assert breaks.get("text") == (pytest.approx(176, abs=32) if lost else None)
-
-
-@pytest.mark.slow
-def test_a_weak_drift_is_found_despite_camera_motion() -> None:
-    scene = parse("a red circle sliding left and right at sea, the camera pans left")
-    clean, brighter = (
-        FaultyClip(scene, 5, Fault("exposure", gray_levels, at=16), 64).render(0, 64) for gray_levels in (0.0, 8.0)
-    )
-    assert kinds(detect_toy_breaks(clean, "")) == {}
-    assert abs(kinds(detect_toy_breaks(brighter, ""))["exposure"] - 16) <= 5
-
-
-def test_panning_to_a_brighter_area_is_not_a_drift() -> None:
-    y, x = np.mgrid[:64, :256]
-    background = 80 + 0.25 * x + 30 * np.sin(x / 11) * np.cos(y / 9)
-    levels = np.stack([background[:, 2 * at : 2 * at + 128] for at in range(60)])
-    assert levels[-1].mean() > levels[0].mean() + 25
-    assert DRIFTS.isdisjoint(kinds(detect_toy_breaks(np.repeat(levels[..., None], 3, axis=3).astype(np.uint8), "")))
-
-
-@pytest.mark.parametrize(("share", "found"), [(0.5, {}), (0.7, {"exposure": 20})])
-def test_a_brightness_drift_must_show_in_the_whole_frame(share: float, found: dict[str, int]) -> None:
-    """Regression test: the brightness drift of a ride through a forest was overestimated by a factor of two."""
-    grown = np.maximum(0, np.arange(60) - 19) * 0.002
-    series = {"brightness": (0.4 + grown).tolist(), "luma": (0.4 + share * grown).tolist()}
-    assert kinds(breaks_of({"exposure": series}, 10.0)) == found
-
-
-def test_drifts_are_found_in_old_scores_without_background_series() -> None:
-    level = [0.4] * 20 + [0.4 + 0.002 * frame for frame in range(1, 41)]
-    assert kinds(breaks_of({"exposure": {"luma": level}}, 10.0)) == {"exposure": 20}
 
 
 @pytest.mark.parametrize(("jump", "kind"), [(5.0, ""), (10.0, "loop")])

@@ -32,8 +32,7 @@ def clean():
     return FaultyClip(SCENE, 5, Fault("freeze", 0.0), 64).render(0, 64)
 
 
-def test_degradation_replaces_the_earlier_drift_rules():
-    assert events(find_breaks({"exposure": BRIGHTENING}, 10.0)) == [("exposure", 20)]
+def test_only_degradation_finds_drifts_of_the_image():
     assert find_breaks({"exposure": BRIGHTENING, "degradation": degradation()}, 10.0) == []
     scores = {"exposure": BRIGHTENING, "degradation": degradation(35, "blur,oversaturation,color_cast")}
     assert events(find_breaks(scores, 10.0)) == [("sharpness", 35), ("colour", 35)]
@@ -41,8 +40,8 @@ def test_degradation_replaces_the_earlier_drift_rules():
 
 
 @pytest.mark.parametrize("score", [StoredScore(None, status="failed"), StoredScore(0.5)], ids=["failed", "plugin"])
-def test_an_unusable_degradation_score_keeps_the_earlier_rules(score):
-    assert events(find_breaks({"exposure": BRIGHTENING, "degradation": score}, 10.0)) == [("exposure", 20)]
+def test_an_unusable_degradation_score_gives_no_break(score):
+    assert find_breaks({"exposure": BRIGHTENING, "degradation": score}, 10.0) == []
 
 
 def test_stagnation_is_a_break_unless_the_video_never_moved_or_froze():
@@ -61,16 +60,16 @@ def test_compare_counts_breaks_by_the_same_rules_on_both_sides(tmp_path):
         "exposure": BRIGHTENING,
         "collapse": StoredScore(0.0, series={"distance": [0.0] * 60}),
     }
-    for name, added in (("earlier", {}), ("current", {"degradation": degradation()})):
+    for name, added in (("earlier", {}), ("current", {"degradation": degradation(35, "blur")})):
         store = Store(tmp_path / name)
         store.open(info(name, ("ours",), frames=60))
         for prompt in PROMPTS:
             video = record("ours", prompt, 0.0, 60)
             store.save(replace(video, scores={**video.scores, **scores, **added}))
     (mixed,) = compare(tmp_path / "earlier", tmp_path / "current", "breaks").rows
-    assert (mixed.old, mixed.new) == (1, 1)
+    assert (mixed.old, mixed.new) == (0, 0)
     (current,) = compare(tmp_path / "current", tmp_path / "current", "breaks").rows
-    assert (current.old, current.new) == (0, 0)
+    assert (current.old, current.new) == (1, 1)
 
 
 @pytest.mark.parametrize("length", [1, 24], ids=["one frame", "until the end"])

@@ -86,7 +86,7 @@ def test_a_partial_reset_is_one_break_also_in_the_series_of_earlier_releases():
     earlier = drop_newer_series(scores)
     assert (checkable_kinds(scores), checkable_kinds(earlier), checkable_kinds({})) == (set(KINDS), {"loop"}, set())
     for stored in (scores, earlier):
-        (event,) = find_breaks(stored, FPS, legacy=False)
+        (event,) = find_breaks(stored, FPS)
         assert (event.kind, event.label, event.frame) == ("loop", "reset", pytest.approx(81, abs=1))
 
 
@@ -94,7 +94,7 @@ def test_a_partial_reset_is_one_break_also_in_the_series_of_earlier_releases():
 def test_only_a_switch_to_the_first_prompt_excuses_a_reset(returns, labels):
     scores = score_chunks([make_partial_reset()], FPS)
     switches = Switches(frames=(40, 78), cuts=(78,), returns=returns)
-    assert [event.label for event in find_breaks(scores, FPS, (), switches, legacy=False)] == labels
+    assert [event.label for event in find_breaks(scores, FPS, (), switches)] == labels
 
 
 @pytest.mark.parametrize("length", [1, 8, 15])

@@ -105,24 +105,10 @@ def test_a_new_subject_or_similarity_level_after_a_switch_is_no_break():
         "clip": StoredScore(20.0, series={"cosine": steps.tolist()}),
         "subject_consistency": StoredScore(0.5, series={"first": [0.9] * 35 + [0.1] * 60}),
     }
-    assert {found.kind for found in find_breaks(scores, FPS, legacy=False)} == {"identity"}
-    assert find_breaks(scores, FPS, switches=switches, legacy=False) == []
+    assert {found.kind for found in find_breaks(scores, FPS)} == {"identity"}
+    assert find_breaks(scores, FPS, switches=switches) == []
     drifting = {"clip": StoredScore(20.0, series={"cosine": [0.3] * 60 + falling.tolist()})}
-    assert find_breaks(drifting, FPS, legacy=False) == []
-
-
-@pytest.mark.parametrize(
-    ("release", "prompt", "kinds"),
-    [
-        ("0.3.0 (48c8033a)", Prompt("p", "p"), ["exposure"]),
-        ("0.3.0 (48c8033a)", schedule(), []),
-        ("0.5.0", Prompt("p", "p"), []),
-        ("0.10.0", Prompt("p", "p"), []),
-    ],
-)
-def test_the_earlier_drift_rules_read_only_old_records_before_their_first_switch(release, prompt, kinds):
-    nightfall = {"exposure": StoredScore(30.0, series={"luma": [0.5] * 40 + np.linspace(0.5, 0.1, 56).tolist()})}
-    assert [kind for kind, _ in list_breaks(replace(video(nightfall, prompt), release=release))] == kinds
+    assert find_breaks(drifting, FPS) == []
 
 
 def test_the_jump_at_a_switch_is_the_seam_contrast_of_its_pixel_signals():

@@ -8,12 +8,12 @@ from PIL import Image
 from safetensors.torch import save_file
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
-from bench._compat.earlier_videos import find_earlier_folder
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.settings import drop_added_defaults, resolve_settings
 from bench.planning.grid import plan, run_info
 from bench.planning.planned_run import default_folder
+from bench.planning.reuse.earlier_keys.videos import find_earlier_folder
 from bench.store.store import Store
 from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed

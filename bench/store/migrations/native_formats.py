@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import math
+from collections.abc import Mapping
 from dataclasses import replace
-from typing import Annotated
+from typing import Annotated, Any
 
 import msgspec
 from msgspec import Meta, Struct
 
-from baselines.adapters.output_size import is_scaled_copy
-from bench.config.sections import Settings
-from bench.planning.grid import crops_first_chunk
+from bench.store.migrations.stored_run import StoredRun
 from bench.store.records import Record
-from bench.store.run_info import RunInfo, list_video_sets
-from generators.native_format import NativeFormat, cropped_fraction
+from generators.native_format import NativeFormat, cropped_fraction, needs_crop
+
+MACROBLOCK = 16
+"""A program's video writer could stretch each side to the next multiple of this number."""
 
 Side = Annotated[int, Meta(ge=0, le=1_000_000)]
 
@@ -30,14 +31,12 @@ class _ProgramSettings(Struct):
     unpad: bool
 
 
-def with_stated_formats(records: Sequence[Record], info: RunInfo) -> list[Record]:
-    """Fill in `stretched` and a program's `native_format` from the stored settings, where a record lacks them."""
-    settings = {key: video_set.settings for video_set in list_video_sets(info) for key in video_set.keys}
-    return [_complete_record(record, settings.get(record.key, {})) for record in records]
-
-
-def _complete_record(record: Record, settings: Settings) -> Record:
+def add_native_format(record: Record, run: StoredRun) -> Record:
+    """Fill in `stretched` and a program's `native_format` from the stored settings, if the record lacks them."""
     if record.status != "ok" or record.source or not record.height or not record.width:
+        return record
+    settings = run.video_settings.get(record.key, {})
+    if record.stretched is not None and "argv" not in settings:
         return record
     try:
         program = msgspec.convert(dict(settings), _ProgramSettings)
@@ -53,12 +52,20 @@ def _complete_record(record: Record, settings: Settings) -> Record:
 def _was_stretched(record: Record, start: object, program: _ProgramSettings | None) -> bool:
     """Return whether the first chunk was stretched to the video's format, or a program's output to its stated one."""
     if record.start:
-        return isinstance(start, Mapping) and crops_first_chunk(start, record.height, record.width)
+        return isinstance(start, Mapping) and _has_other_aspect_ratio(start, record)
     if program is None or record.native_format is None or not program.unpad:
         return False
     size = record.native_format.height, record.native_format.width
     stated_size = program.height or record.height, program.width or record.width
-    return all(size) and size != (record.height, record.width) and not is_scaled_copy(size, stated_size)
+    padded_size = tuple(math.ceil(side / MACROBLOCK) * MACROBLOCK for side in stated_size)
+    return all(size) and size not in ((record.height, record.width), padded_size) and needs_crop(size, stated_size)
+
+
+def _has_other_aspect_ratio(start: Mapping[str, Any], record: Record) -> bool:
+    """Return whether these are the settings of a built-in first chunk whose aspect ratio differs from the video's."""
+    size = start.get("base_height", 0), start.get("base_width", 0)
+    is_known = "refiner" in start and all(isinstance(side, int) and side > 0 for side in size)
+    return is_known and needs_crop(size, (record.height, record.width))
 
 
 def _derive_format(record: Record, settings: _ProgramSettings) -> NativeFormat:

@@ -5,7 +5,7 @@ the same command therefore looks for other files. To find the stored ones, this 
 back, and hashes them again. There are four independent conversions:
 
 - `own_first_frames.revert_shared_start` restores the mode of the toy FreeNoise.
-- `retrained_weights.before_retraining` restores the toy weights that were replaced.
+- `toy_weights.before_retraining` restores the toy weights that were replaced.
 - `corrected_settings.revert_corrections` restores the defaults that were wrong.
 - `first_release_settings`, below, restores the names and defaults of release 0.1.0.
 
@@ -24,12 +24,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from bench._compat.corrected_settings import (
-    ALL_CORRECTIONS,
-    SAME_FRAMES,
-    revert_corrections,
-)
-from bench._compat.retrained_weights import RETRAININGS, before_retraining
 from bench._system.console import count_noun, escape_text, join_words
 from bench._system.portability import join_arguments
 from bench.config.catalog import Catalog
@@ -46,12 +40,16 @@ from bench.planning.grid import (
     video_keys,
 )
 from bench.planning.planned_run import default_folder, select_folder_settings
+from bench.planning.reuse.earlier_keys.corrected_settings import (
+    ALL_CORRECTIONS,
+    SAME_FRAMES,
+    revert_corrections,
+)
+from bench.planning.reuse.earlier_keys.toy_weights import before_retraining
 from bench.store.cell import Cell
-from bench.store.records import UNNAMED_RELEASES
+from bench.store.migrations.releases import FIRST_RELEASE
+from bench.store.migrations.retrained_weights import RETRAININGS
 from bench.store.store import Store
-
-RELEASE = UNNAMED_RELEASES[0]
-"""The name of the first release in records."""
 
 _REFINER = {"refiner_start": (599,), "refiner_guidance_scale": (7.5,)}
 
@@ -91,7 +89,9 @@ CHANGED_DEFAULTS: dict[tuple[str, str], tuple[Any, Any]] = {
 EARLIER_WEIGHT_NAMES = {
     "hub:ali-vilab/text-to-video-ms-1.7b": "hub:damo-vilab/text-to-video-ms-1.7b",
     "hub:Vchitect/SEINE": "hub:xinyuanc91/SEINE",
+    "mini:svd": "mini:svd#4800f20edede",
     "mini:text_to_video": "mini:text_to_video#2db41bda69e8",
+    "mini:text_to_video/vae": "mini:text_to_video/vae#a9da1ac168d8",
 }
 """The first release's name for each of these weights, including the toy model that generated its first chunks."""
 
@@ -195,8 +195,8 @@ def _keep_videos_of_earlier_settings(grid: Grid, catalog: Catalog, store: Store)
     titles = [grid.titles[cell.method] for cell in kept.values() if cell.method not in SAME_FRAMES]
     if titles:
         notes.append(
-            f"{len(titles)} videos of release {RELEASE} are kept ({', '.join(dict.fromkeys(titles))}). That release "
-            "had different packaged weights and defaults. Pass --redo all to regenerate them"
+            f"{len(titles)} videos of release {FIRST_RELEASE} are kept ({', '.join(dict.fromkeys(titles))}). "
+            "That release had different packaged weights and defaults. Pass --redo all to regenerate them"
         )
     return replace(grid, cells=tuple(kept.get(cell.key, cell) for cell in grid.cells)), notes
 

@@ -20,8 +20,9 @@ from bench.store.external_videos import size_on_disk
 from bench.store.files import list_visible, make_folders, read_bytes, write_bytes
 from bench.store.folder import Folder, create_local_folder
 from bench.store.json_files import read_json
-from bench.store.records import UNNAMED_RELEASES, Record, StoredScore, write_record
-from bench.store.run_info import SCHEMA, RunInfo, external_method_info, write_info
+from bench.store.migrations.releases import FIRST_RELEASE
+from bench.store.records import Record, StoredScore, write_record
+from bench.store.run_info import OWN_PROMPTS, SCHEMA, RunInfo, external_method_info, write_info
 from generators.paths import exists, list_files_below
 from metrics.api import MetricInfo
 from metrics.decoding import VideoReader
@@ -98,7 +99,7 @@ def _convert_results(folder: Path) -> Iterator[Record]:
             record,
             scores={metric: _convert_score(score) for metric, score in result["scores"].items()},
             cost={"metric_seconds": sum(result["seconds"].values())},
-            release=UNNAMED_RELEASES[0],
+            release=FIRST_RELEASE,
             **_probe_video(_locate_video(job["path"], folder)),
         )
 
@@ -147,7 +148,7 @@ def _build_run_info(folder: Path, records: Sequence[Record]) -> RunInfo:
         schema=SCHEMA,
         name=folder.absolute().name,
         created=datetime.fromtimestamp(folder.stat().st_mtime, UTC).isoformat(timespec="seconds"),
-        prompt_set="of the videos",
+        prompt_set=OWN_PROMPTS,
         methods=tuple(titles),
         metrics=tuple(_metric_info(metric) for metric in metrics),
         prompts=tuple(prompts.values()),
@@ -157,7 +158,7 @@ def _build_run_info(folder: Path, records: Sequence[Record]) -> RunInfo:
         provenance={},
         cells=tuple(record.cell_name for record in records),
         method_infos={name: external_method_info(name, title) for name, title in titles.items()},
-        release=UNNAMED_RELEASES[0],
+        release=FIRST_RELEASE,
     )
 
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from bench._compat.retrained_weights import predates_release
 from bench._system.console import count_noun, escape_text
 from bench._system.portability import join_arguments
 from bench.config.catalog import Catalog, Plugin
 from bench.config.sections import Settings, as_section
 from bench.planning.grid import Grid, identify_generator, resolve_start_settings, with_keys
+from bench.store.migrations.releases import predates
 from bench.store.run_info import list_video_sets
 from bench.store.store import Store
 from generators.api import MethodInfo
@@ -65,7 +65,7 @@ def _count_earlier_videos(store: Store, method: str) -> int:
         return 0
     records = [*store.records_without_series(), *store.list_earlier_records(info)]
     finished = [record for record in records if record.method == method and record.status == "ok"]
-    return sum(predates_release(record, RELEASE) for record in finished)
+    return sum(predates(record.release, RELEASE) for record in finished)
 
 
 def _plan_without_first_chunk(grid: Grid, catalog: Catalog, method: str, settings: Settings) -> tuple[Grid, Catalog]:

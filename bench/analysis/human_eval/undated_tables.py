@@ -1,7 +1,6 @@
-"""Count the tables of pairwise judgements that releases up to 0.18 stored.
+"""Count the stored tables of pairwise judgements that have no import time.
 
-These releases did not store the order of imports. Two of their tables that differ in a shared answer both count.
-`bench._compat.earlier_imports` warns about them.
+Their order is unknown, so two of them that differ in a shared answer both count.
 """
 
 import re
@@ -9,7 +8,7 @@ from collections.abc import Hashable, Sequence, Set
 from typing import Protocol, Self, TypeVar
 
 STATUS_COLUMN = re.compile("export|status|updated|modified|approv|reject", re.IGNORECASE)
-"""The columns that release 0.18 ignored, because a tool may change them between two exports of the same answer."""
+"""The columns that are ignored, because a tool may change them between two exports of the same answer."""
 
 
 class Row(Protocol):
@@ -42,11 +41,11 @@ TableType = TypeVar("TableType", bound=Table)
 def are_unordered_versions(first: TableType, second: TableType) -> bool:
     """Return whether two tables differ in a shared answer, and neither is known to be newer. Both then count."""
     are_undated = first.is_undated_table and second.is_undated_table
-    return are_undated and first.has_changed_repeats(second) and had_separate_ids(first, second)
+    return are_undated and first.has_changed_repeats(second) and _have_separate_ids(first, second)
 
 
-def had_separate_ids(first: Table, second: Table) -> bool:
-    """Return whether release 0.18 kept two tables apart: under some id, each has a row that the other lacks."""
+def _have_separate_ids(first: Table, second: Table) -> bool:
+    """Return whether two tables use their ids independently: under some id, each has a row that the other lacks."""
     columns = {name for name in first.columns & second.columns if not STATUS_COLUMN.search(name)}
 
     def find_unmatched_ids(table: Table, other: Table) -> set[str]:

@@ -1,1 +1,0 @@
-"""Support for runs that earlier releases stored. Deprecated Python names are listed in `metrics/_compat/names.toml`."""
