@@ -389,13 +389,11 @@ def _resolve_aliases(merged: dict[str, Any], newest: Settings) -> None:
 @lru_cache(maxsize=32)
 def _parse_toml(text: str) -> dict[str, Any]:
     """Parse a profile once, although a command loads it and its parents many times."""
-    if "\0" in text:  # UTF-16 without a byte order mark can be decoded as UTF-8.
-        raise ValueError("it contains NUL bytes; save the file as UTF-8")
     return tomllib.loads(text)
 
 
 def _read_toml(source: str) -> dict[str, Any]:
-    """Parse one profile without resolving `extends`. A byte order mark is ignored."""
+    """Parse one profile without resolving `extends`."""
     require_local_input(source)
     built_in = packaged_profiles()
     choices = f"Pass the path of a .toml file, or one of: {', '.join(built_in)}"
@@ -403,7 +401,8 @@ def _read_toml(source: str) -> dict[str, Any]:
         raise ConfigError(f"unknown profile {source!r}. {choices}")
     file = resources.files("bench.config.profiles") / f"{source}.toml" if source in built_in else Path(source)
     try:
-        raw = copy.deepcopy(_parse_toml(file.read_text(encoding="utf-8-sig")))
+        content = file.read_bytes()
+        raw = copy.deepcopy(_parse_toml(content.decode(json.detect_encoding(content))))
     except FileNotFoundError:
         raise ConfigError(f"no profile at {source}. {choices}") from None
     except UnicodeDecodeError as cause:

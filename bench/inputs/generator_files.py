@@ -18,7 +18,13 @@ from bench._system.console import escape_text
 from bench.config.prompt import normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import CUT_PREFIX, Generator, Schedule, TimedText, parse_schedule
-from bench.inputs.tables.file_formats import PADDING_CHARS, decode_text, parse_json, parse_yaml, read_file_bytes
+from bench.inputs.tables.file_formats import (
+    PADDING_CHARS,
+    decode_text,
+    parse_json_or_python,
+    parse_yaml,
+    read_file_bytes,
+)
 from bench.inputs.tables.reader import build_row
 
 LONGLIVE_SUFFIX = "_prompts.txt"
@@ -64,14 +70,14 @@ def read_generator_file(file: Path, one_video: bool) -> Schedule:
         return ()
     name = f"prompt file {escape_text(str(file))}"
     try:
-        text, _ = decode_text(read_file_bytes(file, name), name)
+        text = decode_text(read_file_bytes(file, name), name)
         document = parse_yaml(text, name) if extension in YAML_EXTENSIONS else None
     except ConfigError:  # The format is unknown, so the caller's next reader reports the problem.
         return ()
     if document is not None:
         return parse_ditctrl_config(document, name)
     if one_video and (assignment := _SVI_ASSIGNMENT.match(text)):
-        (_, prompts), *_ = parse_json(text[assignment.end() :], name)
+        (_, prompts), *_ = parse_json_or_python(text[assignment.end() :], name)
         if not (isinstance(prompts, list) and all(isinstance(prompt, str) for prompt in prompts)):
             return ()
         return tuple(replace(segment, generator=Generator.SVI) for segment in _parse_prompts(prompts, name))

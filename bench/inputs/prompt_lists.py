@@ -53,7 +53,14 @@ from bench.inputs.tables.captions import Caption, parse_caption
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.comments import starts_with_hash
 from bench.inputs.tables.file_formats import decode_text, read_file_bytes
-from bench.inputs.tables.reader import MAX_TEXT_LENGTH, TABLE_EXTENSIONS, Row, build_row, read_table
+from bench.inputs.tables.reader import (
+    MAX_TEXT_LENGTH,
+    TABLE_EXTENSIONS,
+    Row,
+    UnknownColumnsError,
+    build_row,
+    read_table,
+)
 from bench.inputs.times import find_time_labels
 from bench.inputs.unread_fields import describe_unread_fields, format_warning, read_video_rows
 from bench.store.files import is_visible
@@ -215,7 +222,7 @@ def list_lines_with_comments(label: str) -> list[str]:
     """Return the nonempty lines of a text file if any of them starts with `#`. Otherwise return []."""
     if not label.lower().endswith(".txt") or not os.path.isfile(label):  # noqa: PTH113 - It may be too long.
         return []
-    text, _ = decode_text(read_file_bytes(Path(label), label), label)
+    text = decode_text(read_file_bytes(Path(label), label), label)
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     return lines if any(map(starts_with_hash, lines)) else []
 
@@ -309,7 +316,7 @@ def _read_caption_folder(folder: Path) -> list[Row]:
 
 def _attach_video_names(rows: Sequence[Row], file: Path) -> Sequence[Row]:
     """Add the lines of `file` as an extra column, if the file exists and has one line per row."""
-    text = decode_text(read_file_bytes(file, VIDEO_LIST_FILE), VIDEO_LIST_FILE)[0] if is_file(file) else ""
+    text = decode_text(read_file_bytes(file, VIDEO_LIST_FILE), VIDEO_LIST_FILE) if is_file(file) else ""
     names = [line.strip() for line in text.split("\n") if line.strip()]
     if len(names) != len(rows):
         return rows
@@ -481,14 +488,14 @@ def _read_caption_file(file: Path, *, needs_prompt: bool) -> tuple[Schedule, lis
     """Return a caption file's prompts, a sentence on each field that is not used, and its content if it is text."""
     if schedule := read_generator_file(file, one_video=True):
         return schedule, [], None
-    if file.suffix.lower() in SETTINGS_EXTENSIONS:
-        return *_read_settings_file(file), None
     name = f"caption file {escape_text(str(file))}"
-    text, _ = decode_text(read_file_bytes(file, name), name)
+    text = decode_text(read_file_bytes(file, name), name)
+    if file.suffix.lower() in SETTINGS_EXTENSIONS:
+        return *_read_settings_file(file, text), None
     if len(text) > MAX_TEXT_LENGTH:
         raise ConfigError(f"{name} has {len(text):,} characters, but the limit is {MAX_TEXT_LENGTH:,}. Shorten it")
     if text.lstrip().startswith("{"):  # Either settings in JSON, or a structured caption that stays whole.
-        schedule, problems = _read_settings_file(file) if '"prompt"' in text else ((), [])
+        schedule, problems = _read_settings_file(file, text) if '"prompt"' in text else ((), [])
         if schedule:
             return schedule, problems, None
         caption = Caption(text)
@@ -501,12 +508,14 @@ def _read_caption_file(file: Path, *, needs_prompt: bool) -> tuple[Schedule, lis
     return parse_schedule({"prompt": " ".join(caption.prompt.split())}, name), [], caption
 
 
-def _read_settings_file(file: Path) -> tuple[Schedule, list[str]]:
+def _read_settings_file(file: Path, text: str) -> tuple[Schedule, list[str]]:
     """Return the prompts in a file that may contain arbitrary data, and a sentence on each part that is not used."""
     try:
         table = read_table(file, PROMPT_LIST_SCHEMA, quiet=True)
-    except ConfigError:  # The file has no prompt.
+    except UnknownColumnsError:
         return (), []
+    except ConfigError as error:
+        return (), [f"the prompt is not used ({error})"] if "prompt" in text else []
     if not any({"prompt", "prompts"} & row.known.keys() for row in table.rows):
         return (), []
     try:

@@ -18,7 +18,7 @@ from typing import Any
 
 from bench.config.prompt import Prompt, normalize_prompt
 from bench.errors import ConfigError
-from bench.inputs.tables.file_formats import parse_json
+from bench.inputs.tables.file_formats import parse_json_or_python
 from bench.inputs.times import format_seconds, normalize_time, split_at_times
 from generators.api import TextChange
 
@@ -175,7 +175,7 @@ def parse_list_cell(value: Any, column: str, where: str) -> Any:
     """Parse a table cell that contains a list. Return any other value unchanged."""
     if not (isinstance(value, str) and value.startswith("[")):
         return value
-    (_, parsed), *surplus = parse_json(value, f"{where}: `{column}`")
+    (_, parsed), *surplus = parse_json_or_python(value, f"{where}: `{column}`")
     if surplus:
         raise ConfigError(f"{where}: `{column}` must be a single list")
     return parsed

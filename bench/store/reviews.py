@@ -158,11 +158,12 @@ def read_review(path: Path) -> Review | None:
         content = path.read_bytes()
     except OSError:
         return None
-    text = content.decode(json.detect_encoding(content), errors="replace")
-    if not _FORMAT_FIELD.search(text):
+    if not _FORMAT_FIELD.search(content.decode(json.detect_encoding(content), errors="replace")):
         return None
     try:
-        return _parse_review(path, text)
+        return _parse_review(path, content.decode(json.detect_encoding(content)))
+    except UnicodeDecodeError as cause:
+        raise ConfigError(f"{escape_text(str(path))} is not UTF-8 at byte {cause.start}. Save it as UTF-8") from cause
     except ValueError as cause:
         raise ConfigError(f"{escape_text(str(path))}: {cause}. Export the review from the page again.") from cause
 

@@ -55,7 +55,7 @@ def read_cells(source: str) -> pd.DataFrame:
     if content.startswith(b"PK"):  # a workbook
         tables = [clean_cells(row for _, row in sheet) for sheet in parse_workbook(content, source).values()]
     else:
-        tables = [parse_cells(decode_text(content, source)[0])]
+        tables = [parse_cells(decode_text(content, source))]
     cells = next((table for table in tables if len(table) > 1), None)
     if cells is None:
         raise ConfigError(f"{source} contains no table. Pass CSV, XLSX, Markdown or LaTeX with a header row")

@@ -4,7 +4,7 @@ r"""Decode and parse table files, with one function per file format.
 
 Example:
     >>> decode_text("prompt\na café\n".encode("utf-16"), "list.txt")
-    ('prompt\na café\n', '')
+    'prompt\na café\n'
     >>> parse_csv('a.mp4, "a cat, a dog"', ",", "list.csv")
     [(1, ['a.mp4', 'a cat, a dog'])]
     >>> parse_yaml("prompts:\n  - a cat at 12:30\n  - yes\n", "list.yaml")
@@ -23,7 +23,7 @@ import zlib
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import datetime, time
-from itertools import accumulate, pairwise
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
@@ -40,9 +40,6 @@ MAX_PARQUET_ROWS = 1_000_000
 
 MAX_YAML_DEPTH = 50
 
-MAX_JSON_DEPTH = 1000
-"""Python's default recursion limit. Since 3.12, its JSON parser accepts values that are too deep for Python code."""
-
 PADDING_CHARS = " \t\r\n\0\xa0\u200b\u200e\u200f\u2060\ufeff"
 """Characters that are stripped from cells. Fixed-width exports pad with NUL, and web pages add zero-width spaces."""
 
@@ -54,32 +51,6 @@ NO_SEPARATOR = "\x1f"
 
 QUOTING_HINT = 'Enclose fields that contain commas or the separator in double quotes ("a cat, a dog")'
 
-LEGACY_ENCODINGS = {
-    **{f"cp{number}": f"Windows-{number}" for number in (1252, 1250, 1251, 1253, 1254, 1255, 1256, 1258)},
-    "cp932": "Shift JIS",
-    "gb18030": "GB 18030",
-    "big5": "Big5",
-    "cp949": "EUC-KR",
-    "cp874": "Windows-874",
-    "mac_roman": "Mac Roman",
-}
-"""Display names of the non-Unicode encodings that spreadsheets and editors write, most common first."""
-
-MULTIBYTE_ENCODINGS = ("cp932", "gb18030", "big5", "cp949")
-"""Encodings that text rarely fits by chance. One of them is trusted if it is the only candidate."""
-
-MIN_COHERENCE = 0.15
-"""Minimum coherence (the fit to the letter statistics of a language) at which a guessed encoding is trusted."""
-
-MIN_COHERENCE_LEAD = 0.2
-"""Minimum lead in coherence of a trusted encoding over each competing encoding."""
-
-CHAOS_TOLERANCE = 0.05
-"""An encoding competes with the best one if its fraction of implausible characters is higher by less than this."""
-
-MIN_NON_ASCII_BYTES = 24
-"""Minimum total size of the words with non-ASCII letters from which an encoding is guessed."""
-
 WORKBOOK_ERRORS = (
     *(zipfile.BadZipFile, zlib.error, EOFError, OSError),
     *(SyntaxError, KeyError, IndexError, ValueError, TypeError, AttributeError),
@@ -88,9 +59,6 @@ WORKBOOK_ERRORS = (
 
 NumberedRows = list[tuple[int, list[str]]]
 """The rows of a table, each as its row number in a spreadsheet and its cells."""
-
-_NON_ASCII_WORD = re.compile(rb'[^\s,;"]*[\x80-\xff][^\s,;"]*')
-"""A word with a non-ASCII byte, such as `café`. Its delimiters never occur as the second byte of a CJK character."""
 
 _CODE_FENCE = re.compile(r"(\s*)```[^`\r\n]*([\r\n].*[\r\n])```\s*", re.DOTALL)
 """A whole file inside a Markdown code fence, as copied from a chat. Groups: leading whitespace, content."""
@@ -103,9 +71,6 @@ _QUOTED_CELL = re.compile(r'^\s*"([^"]*(?:(?<=\s)".*)?)"\s*$')
 
 _PROSE_COMMA = re.compile(r', +[^ ,"\r\n]')
 """A comma that is followed by a space and more text, as in `a cat, running`."""
-
-_JSON_WITHOUT_BRACKETS = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"?|[^"\[\]{}]+')
-"""A whole string, or other text that is not a bracket."""
 
 _JSON_VALUE_START = re.compile(r"[^ \t\n,]")
 """The first character of the next JSON value. Commas between top-level values are skipped."""
@@ -149,62 +114,20 @@ def read_file_bytes(path: Path, name: str) -> bytes:
     return content
 
 
-# -- Text encodings ----------------------------------------------------------------------------------------------------
-
-
-def decode_text(content: bytes, name: str) -> tuple[str, str]:
-    """Decode a text file and remove an enclosing Markdown code fence.
-
-    UTF-8, UTF-16 and UTF-32 are detected from the first bytes. Another encoding is accepted only if it is the only one
-    that gives plausible text.
-
-    Returns:
-        The text, and the display name of the encoding if it was guessed (otherwise an empty string).
+def decode_text(content: bytes, name: str) -> str:
+    """Decode a file in UTF-8, UTF-16 or UTF-32, and remove an enclosing Markdown code fence.
 
     Raises:
-        ConfigError: the encoding is uncertain. The message names the most likely one.
+        ConfigError: the file has another encoding.
     """
-    guessed_name = ""
     try:
         text = content.decode(json.detect_encoding(content)).removeprefix("\ufeff")
     except UnicodeDecodeError as cause:
-        encoding, is_certain = _guess_encoding(content)
-        if not is_certain:
-            hint = f" (it seems to be {LEGACY_ENCODINGS[encoding]})" if encoding else ""
-            raise ConfigError(
-                f'{name} is not UTF-8 at byte {cause.start}{hint}. Save it as UTF-8 (in a spreadsheet: "CSV UTF-8")'
-            ) from cause
-        text = content.decode(encoding, errors="replace")
-        guessed_name = LEGACY_ENCODINGS[encoding]
-    if fence := _CODE_FENCE.fullmatch(text):
-        text = fence[1] + fence[2]
-    return text, guessed_name
-
-
-def _guess_encoding(content: bytes) -> tuple[str, bool]:
-    """Return the most likely encoding (empty if none fits), and whether it can be trusted.
-
-    Only words with non-ASCII letters are examined. ASCII words are the same in every encoding, so they would make text
-    with wrong accents look plausible.
-    """
-    from charset_normalizer import from_bytes
-
-    words = b" ".join(_NON_ASCII_WORD.findall(content))
-    encodings = list(LEGACY_ENCODINGS)
-    candidates = []
-    for match in from_bytes(words, cp_isolation=encodings):
-        index = min(map(encodings.index, set(encodings).intersection(match.could_be_from_charset)))
-        candidates.append((round(match.chaos, 3), -match.coherence, index))  # The best candidate sorts first.
-    if not candidates:
-        return "", False
-    (best_chaos, best_incoherence, index), *others = sorted(candidates)
-    encoding = encodings[index]
-    if len(words) < MIN_NON_ASCII_BYTES or encoding == "mac_roman":  # Mac Roman fits almost any bytes.
-        return encoding, False
-    competitors = [incoherence for chaos, incoherence, _ in others if chaos < best_chaos + CHAOS_TOLERANCE]
-    is_coherent = best_incoherence <= -MIN_COHERENCE
-    has_clear_lead = all(incoherence >= best_incoherence + MIN_COHERENCE_LEAD for incoherence in competitors)
-    return encoding, (is_coherent and has_clear_lead) or (not others and encoding in MULTIBYTE_ENCODINGS)
+        raise ConfigError(
+            f'{name} is not UTF-8 at byte {cause.start}. Save it as UTF-8 (in a spreadsheet: "CSV UTF-8")'
+        ) from cause
+    fence = _CODE_FENCE.fullmatch(text)
+    return fence[1] + fence[2] if fence else text
 
 
 # -- CSV ---------------------------------------------------------------------------------------------------------------
@@ -291,7 +214,7 @@ def has_columns(text: str, separator: str) -> bool:
 def parse_json(text: str, name: str) -> list[tuple[int, Any]]:
     r"""Parse JSON or JSON Lines, and return each top-level value with the number of its first line.
 
-    Comments, trailing commas and Python literals are accepted too.
+    Comments and trailing commas are accepted too.
 
     Example:
         >>> parse_json('{"a": 1}\n\n{"a": 2},\n', "x.jsonl")
@@ -303,18 +226,30 @@ def parse_json(text: str, name: str) -> list[tuple[int, Any]]:
     text = text.replace("\r\n", "\n").replace("\r", "\n")
     with suppress(ConfigError):
         return _parse_strict_json(text, name)
-    one_literal = [_PYTHON_ASSIGNMENT.sub("", text)]
-    literal_per_line = text.split("\n")
-    for literals in (one_literal, literal_per_line):
-        with suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
-            return [
-                (line, _parse_python_literal(literal, name))
-                for line, literal in enumerate(literals, start=1)
-                if literal.strip()
-            ]
     # Replace comments and trailing commas with spaces, so that errors report the original positions.
     blanked = _JSON_EXTRAS.sub(lambda match: match[1] or re.sub(".", " ", match[0]), text)
     return _parse_strict_json(blanked, name)
+
+
+def parse_json_or_python(text: str, name: str) -> list[tuple[int, Any]]:
+    """Parse JSON, or else Python literals such as `prompts = ['a cat']`.
+
+    Python reads backslashes differently, so use `parse_json` for a file whose extension says that it is JSON.
+    """
+    try:
+        return parse_json(text, name)
+    except ConfigError:
+        text = text.replace("\r\n", "\n").replace("\r", "\n")
+        one_literal = [_PYTHON_ASSIGNMENT.sub("", text)]
+        literal_per_line = text.split("\n")
+        for literals in (one_literal, literal_per_line):
+            with suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
+                return [
+                    (line, _parse_python_literal(literal, name))
+                    for line, literal in enumerate(literals, start=1)
+                    if literal.strip()
+                ]
+        raise
 
 
 def _parse_strict_json(text: str, name: str) -> list[tuple[int, Any]]:
@@ -327,32 +262,15 @@ def _parse_strict_json(text: str, name: str) -> list[tuple[int, Any]]:
         line += text.count("\n", start, match.start())
         start = match.start()
         try:
-            value, end = _decode_json_value(decoder, text, start)
+            value, end = decoder.raw_decode(text, start)
         except (ValueError, RecursionError) as cause:
             problem = "nested too deeply" if isinstance(cause, RecursionError) else cause
-            raise ConfigError(f"{name}, line {line}: invalid JSON ({problem}). Check brackets and quotes") from cause
+            raise ConfigError(
+                f"{name}, line {line}: invalid JSON ({problem}). Check the brackets, put strings in double quotes, and "
+                "write `/` in paths"
+            ) from cause
         values.append((line, value))
     return values
-
-
-def _decode_json_value(decoder: json.JSONDecoder, text: str, start: int) -> tuple[Any, int]:
-    """Return the value at a position and its end. Raise RecursionError if it exceeds `MAX_JSON_DEPTH`."""
-    try:
-        value, end = decoder.raw_decode(text, start)
-    except json.JSONDecodeError as error:
-        _check_json_depth(text[start : error.pos])
-        raise
-    _check_json_depth(text[start:end])
-    return value, end
-
-
-def _check_json_depth(text: str) -> None:
-    if text.count("[") + text.count("{") <= MAX_JSON_DEPTH:
-        return
-    brackets = _JSON_WITHOUT_BRACKETS.sub("", text)
-    depths = accumulate(1 if bracket in "[{" else -1 for bracket in brackets)
-    if max(depths, default=0) > MAX_JSON_DEPTH:
-        raise RecursionError
 
 
 def _parse_python_literal(text: str, name: str) -> Any:

@@ -153,9 +153,7 @@ class _TableReader:
             return Table(self._read_sheets(file_formats.parse_workbook(content, self.name)))
         if extension == ".parquet":
             return self._read_values([(1, file_formats.parse_parquet(content, self.name))])
-        text, guessed_encoding = file_formats.decode_text(content, self.name)
-        if guessed_encoding:
-            self.guesses.append(f"as {guessed_encoding}")
+        text = file_formats.decode_text(content, self.name)
         if extension == ".md":
             text = _MARKDOWN_LINK.sub(r"\1", text)
         if extension in DOCUMENT_PARSERS:
@@ -166,7 +164,9 @@ class _TableReader:
             if removed and prompts.strip():  # If nothing remains, the headings are the titles of an ordinary list.
                 self.guesses.append(f"without {join_words(removed)}")
                 return Table(self._read_prompt_lines(prompts))
-        if extension not in DEFAULT_SEPARATORS or (is_plain_text and _JSON_START.match(text)):
+        if is_plain_text and _JSON_START.match(text):
+            return self._read_values(file_formats.parse_json_or_python(text, self.name))
+        if extension not in DEFAULT_SEPARATORS:
             return self._read_values(file_formats.parse_json(text, self.name), extension in JSON_LINES_EXTENSIONS)
         may_have_prompt_per_line = self.schema.is_prompt_list and (is_plain_text or _PYTHON_LIST_ITEMS.fullmatch(text))
         if may_have_prompt_per_line and not self._starts_with_header(text):

@@ -156,7 +156,13 @@ def test_profile_files_are_validated(tmp_path: Path) -> None:
         load_profile(str(broken))
 
 
-@pytest.mark.parametrize(("encoding", "name"), [("utf-16", "a"), ("utf-16-le", "a"), ("cp1252", "é"), ("gbk", "万相")])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le"])
+def test_a_profile_may_have_any_unicode_encoding(tmp_path: Path, encoding: str) -> None:
+    (tmp_path / "own.toml").write_text('extends = "mini"\r\nname = "own"  # 万相\r\n', encoding=encoding, newline="")
+    assert load_profile(str(tmp_path / "own.toml")).name == "own"
+
+
+@pytest.mark.parametrize(("encoding", "name"), [("cp1252", "é"), ("gbk", "万相")])
 def test_a_profile_in_another_encoding_gets_advice(tmp_path: Path, encoding: str, name: str) -> None:
     (tmp_path / "own.toml").write_text(f'extends = "mini"\nname = "{name}"\n', encoding=encoding)
     with pytest.raises(ConfigError, match=r"own\.toml.* the file as UTF-8"):

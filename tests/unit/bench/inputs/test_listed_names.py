@@ -315,6 +315,21 @@ def test_sidecar_settings_file_provides_the_prompt(tmp_path: Path, name: str, te
     assert (get_prompts_by_stem(entries), entries[0].paired_by) == ({"1": "a cat"}, "caption files")
 
 
+@pytest.mark.parametrize("name", ["1.txt", "1.json"])
+def test_a_caption_file_in_a_legacy_encoding_is_rejected(tmp_path: Path, name: str) -> None:
+    (tmp_path / "1.mp4").touch()
+    (tmp_path / name).write_text('{"prompt": "一只猫在沙发上睡觉"}', encoding="gbk")
+    with pytest.raises(ConfigError, match="Save it as UTF-8"):
+        collect([str(tmp_path)], "", "")
+
+
+def test_invalid_json_beside_a_video_is_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "1.mp4").touch()
+    (tmp_path / "1.json").write_text("{'prompt': 'a cat'}")
+    assert get_prompts_by_stem(collect([str(tmp_path)], "", "")) == {"1": ""}
+    assert "invalid JSON" in capsys.readouterr().err
+
+
 @pytest.mark.parametrize(
     "text", ['{"prompt": "a c', "[1, 2, 3]", '{"caption": "a", "text": "b"}', '{"prompt": {"3": 4}}']
 )

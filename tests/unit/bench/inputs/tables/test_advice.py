@@ -125,7 +125,7 @@ FULL_LINES = ["A frog floats on a pond in the sun", "a red bird spreads its long
         ("p.txt", "prompt@@x\na@@b@@c\nd@@e\nf@@g", "double quotes", 'prompt@@x\n"a@@b"@@c\nd@@e\nf@@g', "a@@b"),
         ("p.txt", "prompt,x\na, b,c\nd,e\nf,g", "double quotes", 'prompt,x\n"a, b",c\nd,e\nf,g', "a, b"),
         ("p.txt", "a; b[5s] | c[5s]", "Remove the `;`", "a b[5s] | c[5s]", "a b"),
-        ("p.json", "['a b' 'c', 'd']", "Add one", "['a b', 'c', 'd']", "a b"),
+        ("p.txt", "['a b' 'c', 'd']", "Add one", "['a b', 'c', 'd']", "a b"),
         ("p.json", "[1]", '{"prompt": "…"}', '[{"prompt": "a b"}]', "a b"),
         ("p.yaml", "- a: b: c", "Quote the strings", '- "a: b: c"', "a: b: c"),
         ("p.yaml", "- @ home", "Quote the strings", '- "@ home"', "@ home"),

@@ -150,44 +150,40 @@ def test_workbooks_are_parsed(tmp_path: Path, capsys: pytest.CaptureFixture[str]
         known(save(tmp_path, "path\na.mp4", "m.xlsx"))
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
-def test_self_identifying_encodings_are_read(tmp_path: Path, encoding: str) -> None:
-    assert known(save(tmp_path, f"{HEAD}\n{ROWS}".encode(encoding))) == TABLE
-
-
-@pytest.mark.parametrize(
-    ("encoding", "name", "prompts"),
-    [
-        ("cp1251", "Windows-1251", ["кошка спит на диване у окна", "собака бежит по снегу"]),
-        ("cp1253", "Windows-1253", ["μια γάτα κοιμάται στον καναπέ", "δύο σκυλιά τρέχουν στο χιόνι"]),
-        ("gb18030", "GB 18030", ["一只猫在沙发上睡觉", "两只狗在雪地里奔跑，然后停下来"]),
-        ("cp932", "Shift JIS", ["猫がソファで寝ています", "二匹の犬が雪の中を走っています"]),
-    ],
-)
-def test_legacy_encoding_is_read_if_unambiguous(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], encoding: str, name: str, prompts: list[str]
-) -> None:
-    text = "path,prompt\n" + "".join(f"{n}.mp4,{prompt}\n" for n, prompt in enumerate([*prompts, "two red balls"]))
-    assert [row["prompt"] for row in known(save(tmp_path, text.encode(encoding)))] == [*prompts, "two red balls"]
-    assert f"read as {name}" in capsys.readouterr().err
+@pytest.mark.parametrize("mark", ["", "\ufeff"], ids=["without BOM", "with BOM"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
+def test_unicode_encodings_are_read(tmp_path: Path, encoding: str, mark: str) -> None:
+    assert known(save(tmp_path, f"{mark}{HEAD}\n{ROWS}".encode(encoding))) == TABLE
 
 
 @pytest.mark.parametrize(
     ("encoding", "prompt"),
     [
         ("cp1252", "a café"),
-        ("mac_roman", "a café in Paris"),
-        ("cp1250", "dívka čte knihu u okna"),
-        ("cp1254", "kırmızı top"),
+        ("cp1251", "кошка спит на диване у окна, собака бежит по снегу"),
+        ("gbk", "A person’s hand lifts the bird’s nest. A dog’s tail—wagging. The girl’s hat"),
+        ("cp932", "猫がソファで寝ています。二匹の犬が雪の中を走っています"),
     ],
 )
-def test_ambiguous_encoding_is_rejected(tmp_path: Path, encoding: str, prompt: str) -> None:
-    """The surrounding English is no evidence: it decodes the same in a wrong encoding, while accents do not."""
-    text = "".join(
-        ["path,prompt\n", *[f"{n}.mp4,a dog runs through the snow\n" for n in range(9)], f"a.mp4,{prompt}\n"]
-    )
-    with pytest.raises(ConfigError, match=r"not UTF-8 at byte \d+ \(it seems to be .*\)\. Save it as UTF-8"):
-        known(save(tmp_path, text.encode(encoding)))
+def test_a_legacy_encoding_is_rejected(tmp_path: Path, encoding: str, prompt: str) -> None:
+    with pytest.raises(ConfigError, match=r"not UTF-8 at byte \d+\. Save it as UTF-8"):
+        known(save(tmp_path, f'path,prompt\na.mp4,"{prompt}"\n'.encode(encoding)))
+
+
+@pytest.mark.parametrize("text", [f"videos = {TABLE!r}  # Monday", "\n".join(map(repr, TABLE))])
+def test_python_literals_are_read_in_text_files_only(tmp_path: Path, text: str) -> None:
+    assert known(save(tmp_path, text, "m.txt")) == TABLE
+    for name in ("m.json", "m.jsonl"):
+        with pytest.raises(ConfigError, match=r"invalid JSON .* double quotes"):
+            known(save(tmp_path, text, name))
+
+
+def test_backslashes_in_json_are_not_read_as_python_escapes(tmp_path: Path) -> None:
+    with pytest.raises(ConfigError, match=r"line 1: invalid JSON \(Invalid \\escape.*write `/` in paths"):
+        known(save(tmp_path, r'[{"path": "clips\001.mp4"}]', "m.json"))
+    for name in ("m.json", "m.txt"):
+        (row,) = known(save(tmp_path, r'[{"path": "a.mp4", "prompt": "a 24\/7 diner"},]', name))
+        assert row["prompt"] == "a 24/7 diner"
 
 
 @pytest.mark.parametrize("name", ["m.json", "m.jsonl"])
@@ -198,8 +194,6 @@ def test_ambiguous_encoding_is_rejected(tmp_path: Path, encoding: str, prompt: s
         json.dumps({"version": 3, "data": TABLE}, indent=1),
         "\n".join(json.dumps(row) for row in TABLE),
         ",\n".join(json.dumps(row, indent=1) for row in TABLE),
-        f"videos = {TABLE!r}",
-        "\n".join(map(repr, TABLE)),
         json.dumps({name: {str(n): row[name] for n, row in enumerate(TABLE)} for name in TABLE[0]}),
     ],
 )
@@ -312,7 +306,6 @@ def test_ambiguous_quotes_are_rejected(tmp_path: Path, cell: str) -> None:
     [
         '[{"path": "a//b.mp4", "prompt": "x,]"},\n]',
         '// videos\n{"path": "a//b.mp4", /* of\nMonday */ "prompt": "x,]", }',
-        "videos = [{'path': 'a//b.mp4',  # Monday\n'prompt': 'x,]'}]",
         '```json\n{"path": "a//b.mp4", "prompt": "x,]"}\n```\n',
     ],
 )
