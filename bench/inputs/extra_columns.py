@@ -1,7 +1,7 @@
 """Carry the further columns of a prompt list, such as `category`, to the results. They are not part of any key.
 
 `run` and `score` both copy them. To update them, edit the list and repeat the command, which computes nothing again.
-Secrets are masked, and binary data and long lists are left out. A manifest's columns are stored unchanged.
+Binary data and long lists are left out. Secrets are masked, also in the columns of a manifest.
 
 A manifest's column takes precedence over the list's. If a prompt has several rows, a video gets the values of the row
 with its name or number. Without such a row, the distinct values are joined.
@@ -12,11 +12,12 @@ Example:
 """
 
 import json
+import re
 from collections.abc import Iterable, Mapping
 
-from bench._system.console import escape_text
+from bench._system.console import escape_text, log_message
 from bench.inputs.tables.reader import Row
-from generators.supervision.redaction import KEY_SHAPE, find_secrets, redact_settings
+from generators.supervision.redaction import redact_settings
 
 ID_COLUMN = "id"
 """The column in which `score` stores a prompt's id. `run` uses the id as `prompt_id` instead."""
@@ -34,49 +35,46 @@ MAX_DEPTH = 100
 """A value with more levels of lists and objects is data too."""
 
 
-def read_extra_columns(row: Row) -> dict[str, str]:
-    """Return the values of a row that the benchmark does not use, without secrets and data such as images."""
-    columns = _format_columns(row)
-    return dict(redact_settings(columns)) if columns else {}  # The search for secrets reads the whole environment.
+def mask_secrets(rows: Iterable[Mapping[str, str]], source: str) -> list[dict[str, str]]:
+    """Return the columns of each row of a table as they may be stored, and name the masked ones in a warning.
 
-
-def describe_hidden_columns(rows: Iterable[Row]) -> list[str]:
-    """Return one sentence for each column whose name or content is taken for a secret. No sentence quotes a value.
-
-    Such a value is also hidden where another column repeats it.
+    A secret is also masked where another column of its row repeats it. No message quotes a value.
     """
+    masked_rows = []
     sentences: dict[str, str] = {}
-    for columns in map(_format_columns, rows):
-        for name, value in columns.items():
-            if name in sentences or not _is_hidden(name, value):
-                continue
-            column = f"the column {escape_text(name)!r}"
-            if _is_hidden(NEUTRAL_NAME, value):
-                sentences[name] = f"{column} seems to contain secrets, which are stored as <hidden-...>"
-            else:
-                sentences[name] = (
-                    f"{column} is named like a secret, so its values are stored as <hidden-...>. Renaming it, for "
-                    f"example to {NEUTRAL_NAME!r}, keeps them"
-                )
-    return list(sentences.values())
+    for columns in rows:
+        checked = {name: value for name, value in columns.items() if not _is_record_key(name, columns)}
+        masked = redact_settings(checked) if checked else {}  # The search for secrets reads the whole environment.
+        masked_rows.append({**columns, **masked})
+        for name, value in checked.items():
+            if masked[name] != value and name not in sentences and _is_hidden(name, value):
+                sentences[name] = _describe_hidden_column(name, value)
+    for sentence in sentences.values():
+        log_message(f"warning: {source}: {sentence}")
+    return masked_rows
 
 
-def list_secret_columns(cells: Iterable[tuple[str, str]]) -> list[str]:
-    """Return the columns that may contain secrets, given the (name, value) pairs of all rows."""
-    keys = list(filter(KEY_SHAPE.fullmatch, find_secrets()))
-    names = []
-    for name, value in dict.fromkeys(cells):
-        checked_name = NEUTRAL_NAME if name == "key" else name  # In our own tables, `key` is a video's hash.
-        if find_secrets({checked_name: value}, environment={}) or any(key in value for key in keys):
-            names.append(name)
-    return list(dict.fromkeys(names))
+def _is_record_key(name: str, columns: Mapping[str, str]) -> bool:
+    """Return whether a column is the `key` of a report's `videos.csv`, which is a video's hash."""
+    return name == "key" and "prompt_id" in columns and re.fullmatch(r"[0-9a-f]{16}", columns[name]) is not None
+
+
+def _describe_hidden_column(name: str, value: str) -> str:
+    column = f"the column {escape_text(name)!r}"
+    if _is_hidden(NEUTRAL_NAME, value):
+        return f"{column} seems to contain secrets, which are stored as <hidden-...>"
+    return (
+        f"{column} is named like a secret, so its values are stored as <hidden-...>. Renaming it, for example to "
+        f"{NEUTRAL_NAME!r}, keeps them"
+    )
 
 
 def _is_hidden(name: str, value: str) -> bool:
     return bool(redact_settings({name: value})[name] != value)
 
 
-def _format_columns(row: Row) -> dict[str, str]:
+def read_extra_columns(row: Row) -> dict[str, str]:
+    """Return the values of a row that the benchmark does not use, without data such as images."""
     columns = {}
     for name, value in row.unread.items():
         if name not in row.columns or _is_data(value):  # Markup that was removed from a line is not a column.

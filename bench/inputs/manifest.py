@@ -19,7 +19,7 @@ from urllib.parse import unquote
 from bench._system.console import escape_text, log_message
 from bench._system.urls import find_url
 from bench.errors import ConfigError
-from bench.inputs.extra_columns import format_extra_value, list_secret_columns
+from bench.inputs.extra_columns import format_extra_value, mask_secrets
 from bench.inputs.file_names import extract_alphanumerics, tokenize_name
 from bench.inputs.folders import VIDEO_EXTENSIONS
 from bench.inputs.prompt_schedules import (
@@ -66,7 +66,7 @@ class VideoEntry:
         prompt: the prompt that the video was generated from.
         method: the model that generated the video.
         seed: the seed, as written in the manifest or the file name.
-        extra: the manifest's other columns, as (name, value) pairs in their original order.
+        extra: the manifest's other columns, as (name, value) pairs in their original order. Secrets are masked.
         score_prompt: the text that the video is scored against, if it is not `prompt`.
         fps: the frame rate that the manifest states, or 0 to use the file's frame rate.
         texts: the whole schedule, including `prompt`, if the prompt changes during the video.
@@ -131,13 +131,7 @@ def read_manifest(path: Path) -> list[VideoEntry]:
     rows = read_video_rows(_read_table(path), name)
     if not rows:
         raise ConfigError(f"{name} lists no videos. Add one row per video")
-    videos = [_parse_row(row) for row in rows]
-    for column in list_secret_columns(cell for video in videos for cell in video.extra):
-        log_message(
-            f"warning: {name}: the column {escape_text(column)!r} may contain secrets, and its values are stored "
-            "unmasked in records, reports and bundles. If they are secret, delete the column and score into a new "
-            "results folder"
-        )
+    videos = list(map(_parse_row, rows, mask_secrets(map(_read_other_columns, rows), name)))
     files = _resolve_paths(videos, path.parent, name)
     return [replace(video, path=file, paired_by=path.name) for video, file in zip(videos, files, strict=True)]
 
@@ -154,7 +148,15 @@ def _read_table(path: Path) -> Table:
         raise
 
 
-def _parse_row(row: Row) -> VideoEntry:
+def _read_other_columns(row: Row) -> dict[str, str]:
+    return {
+        name: format_extra_value(value)
+        for name, value in row.columns.items()
+        if value is not None and normalize_column_name(name) not in CORE_COLUMNS
+    }
+
+
+def _parse_row(row: Row, extra: Mapping[str, str]) -> VideoEntry:
     """Convert a row to a video entry. The path stays as written."""
     values = {}
     for name, value in row.known.items():
@@ -173,11 +175,7 @@ def _parse_row(row: Row) -> VideoEntry:
         prompt=schedule[0].text.strip(PADDING_CHARS) if schedule else "",
         method=values.get("method", ""),
         seed=normalize_integer(values.get("seed", "")),
-        extra=tuple(
-            (name, format_extra_value(value))
-            for name, value in row.columns.items()
-            if value is not None and normalize_column_name(name) not in CORE_COLUMNS
-        ),
+        extra=tuple(extra.items()),
         score_prompt=values.get("score_prompt", ""),
         fps=parse_frame_rate(values.get("fps", ""), f"{row.where}: `fps`"),
         texts=schedule if len(schedule) > 1 else (),

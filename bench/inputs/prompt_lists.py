@@ -23,7 +23,7 @@ from bench._system.portability import get_stem
 from bench._system.urls import require_local_input
 from bench.config.prompt import DIMENSION_PREFIX, Prompt, PromptSet, normalize_prompt
 from bench.errors import ConfigError
-from bench.inputs.extra_columns import describe_hidden_columns, merge_extra_columns, read_extra_columns
+from bench.inputs.extra_columns import mask_secrets, merge_extra_columns, read_extra_columns
 from bench.inputs.generator_files import (
     DITCTRL_FILE,
     DITCTRL_VIDEO_NAME,
@@ -65,7 +65,6 @@ from bench.inputs.times import find_time_labels
 from bench.inputs.unread_fields import describe_unread_fields, format_warning, read_video_rows
 from bench.store.files import is_visible
 from generators.paths import is_file
-from generators.supervision.redaction import has_hidden
 from metrics.decoding.natural_order import natural_order
 
 INLINE_PROMPTS_LABEL = "own prompts"
@@ -334,10 +333,7 @@ def _parse_rows(rows: Sequence[Row], source: str) -> list[ListedPrompt]:
 
     Benchmarks repeat a prompt under several categories, so duplicates share their tags and their style.
     """
-    entries = [_parse_row(row) for row in rows]
-    rows_with_secrets = [row for row, entry in zip(rows, entries, strict=True) if has_hidden(entry.prompt_extra)]
-    for sentence in describe_hidden_columns(rows_with_secrets):
-        log_message(f"warning: {escape_text(source)}: {sentence}")
+    entries = list(map(_parse_row, rows, mask_secrets(map(read_extra_columns, rows), escape_text(source))))
     if any(entry.texts[0].generator is Generator.INFINITY_ROPE for entry in entries):
         entries = [_remove_duration(entry) for entry in entries]
     if not entries:
@@ -363,7 +359,7 @@ def _remove_duration(entry: ListedPrompt) -> ListedPrompt:
     return replace(entry, texts=parse_durations(entry.text, entry.where))
 
 
-def _parse_row(row: Row) -> ListedPrompt:
+def _parse_row(row: Row, extra: Mapping[str, str]) -> ListedPrompt:
     parsed = row.known.get("schedule") or parse_schedule(row.known, row.where)
     schedule = tuple(replace(segment, text=segment.text.strip()) for segment in parsed)
     if not schedule:
@@ -380,7 +376,7 @@ def _parse_row(row: Row) -> ListedPrompt:
         score_prompt=str(row.known.get("score_prompt", "")).strip(),
         where=row.where,
         style=style,
-        prompt_extra=read_extra_columns(row),
+        prompt_extra=extra,
         cells={
             name: cell for name, cell in cells.items() if len(cell) <= MAX_FILE_NAME_LENGTH and cell != schedule[0].text
         },

@@ -10,6 +10,7 @@ import pytest
 
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry, read_manifest
+from bench.inputs.prompt_lists import read_prompts
 from bench.store.json_files import read_json, write_json
 from metrics.decoding.natural_order import natural_order
 from tests.conftest import shared_data
@@ -354,20 +355,26 @@ def test_model_column_is_found_next_to_numeric_columns(tmp_path: Path, text: str
 
 
 @pytest.mark.parametrize(
-    ("column", "value", "warnings"),
+    ("column", "value", "secret"),
     [
-        ("api_key", "madeup7Qx91Lp2", 1),
-        ("origin", "https://ann:madeup7Qx@example.org", 1),
-        ("account", "exported7Qx91Lp2", 1),
-        ("sample_key", "red_fox", 0),
-        ("key", "84b0b49d193e0d53", 0),
-        ("num_tokens", "1234567", 0),
+        ("api_key", "madeup7Qx91Lp2", "madeup7Qx91Lp2"),
+        ("key", "0123456789abcdef0123456789abcdef", "0123456789abcdef"),
+        ("origin", "https://ann:madeup7Qx@example.org", "madeup7Qx"),
+        ("account", "exported7Qx91Lp2", "exported7Qx91Lp2"),
     ],
 )
-def test_a_secret_column_gets_one_warning_and_keeps_its_values(tmp_path, capsys, monkeypatch, column, value, warnings):
+def test_secrets_are_masked_as_in_a_prompt_list(tmp_path, capsys, monkeypatch, column, value, secret):
     monkeypatch.setenv("SERVICE_API_KEY", "exported7Qx91Lp2")
-    videos = read_manifest(write(tmp_path, f"path,{column}\na.mp4,{value}\nb.mp4,{value}0\n"))
+    file = write(tmp_path, f"path,prompt,{column}\na.mp4,a cat,{value}\nb.mp4,a dog,{value}0\n")
+    videos = read_manifest(file)
     messages = capsys.readouterr().err
-    assert videos[0].extra == ((column, value),)
-    assert messages.count(f"{column!r} may contain secrets") == warnings
-    assert value not in messages
+    assert messages.count(f"the column {column!r}") == 1
+    assert secret not in messages + repr(videos)
+    assert dict(videos[0].extra)[column] == read_prompts(str(file))[0].prompt_extra[column]
+
+
+def test_columns_that_only_resemble_secrets_keep_their_values(tmp_path, capsys):
+    columns = {"sample_key": "red_fox", "prompt_id": "p001", "key": "84b0b49d193e0d53", "num_tokens": "1234567"}
+    (video,) = read_manifest(write(tmp_path, json.dumps({"path": "a.mp4", **columns}), "m.jsonl"))
+    assert dict(video.extra) == columns
+    assert "warning" not in capsys.readouterr().err
