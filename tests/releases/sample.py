@@ -43,7 +43,7 @@ base_width = 16
 [methods.drift]
 speed = 4
 [methods.svd]
-num_inference_steps = 4
+arguments.num_inference_steps = 4
 """
 
 METHOD = '''\
