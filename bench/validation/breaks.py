@@ -13,7 +13,6 @@ from pathlib import Path
 
 import pandas as pd
 
-from bench._system.console import log_message
 from bench.analysis.temporal import subject_change
 from bench.analysis.temporal.breaks import Break, find_breaks
 from bench.analysis.temporal.single_video import WEIGHT_FREE_METRICS, score_and_find_breaks
@@ -145,10 +144,7 @@ def main() -> None:
     parser.add_argument("--clips", type=Path, help="folder of real clips")
     parser.add_argument("--scenes", type=int, default=12, help="number of toy scenes")
     parser.add_argument("--workers", type=int, default=0, help="number of processes; 0 for one per core")
-    parser.add_argument("--runs", nargs="*", help=argparse.SUPPRESS)
     options = parser.parse_args()
-    if options.runs:
-        log_message("warning: --runs is ignored. `python -m bench.studies.stability evaluate` validates drifts now.")
     paths = sorted(options.clips.iterdir()) if options.clips else []
     videos = [path for path in paths if path.suffix in (".mp4", ".gif", ".mkv")]
     scenes = range(1, 2 * options.scenes, 2)  # Thresholds were chosen on the even scenes.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shutil
-import tomllib
 import zipfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -13,9 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from bench.cli import cli
-from bench.config import provenance
 from bench.errors import BenchError
-from tests.conftest import REPOSITORY
 from tests.support.releases import SAMPLES_FOLDER
 
 SAMPLE = SAMPLES_FOLDER / "56d0f12"
@@ -68,24 +65,3 @@ def test_a_newer_format_is_refused_by_name(
     assert "newer release" in said
     assert "Update longvideo-bench" in said
     assert "corrupt" not in said
-    assert "corrupt" not in said
-
-
-def test_the_version_is_the_same_wherever_it_is_stated() -> None:
-    version = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]["version"]
-    assert f"\nversion: {version}\n" in (REPOSITORY / "CITATION.cff").read_text()
-
-
-@pytest.mark.parametrize("commit", ["1a2b3c4d5e6f7a8b", None])
-def test_an_installed_copy_knows_its_commit(commit: str | None, monkeypatch: pytest.MonkeyPatch) -> None:
-    class Installed:
-        def read_text(self, name: str) -> str:
-            assert name == "direct_url.json"
-            return json.dumps({"url": "https://example.org/x.git", "vcs_info": {"commit_id": commit} if commit else {}})
-
-    monkeypatch.setattr(provenance, "distribution", lambda name: Installed())
-    monkeypatch.setattr(provenance, "__file__", "/nowhere/bench/config/provenance.py")
-    monkeypatch.setattr(provenance, "installed_version", lambda name: "0.2.0")
-    provenance.current_release.cache_clear()
-    assert provenance.current_release() == ("0.2.0 (1a2b3c4d5e6f)" if commit else "0.2.0")
-    provenance.current_release.cache_clear()

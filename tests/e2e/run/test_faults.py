@@ -7,9 +7,11 @@ from pathlib import Path
 
 import pytest
 
+import bench
 from bench.store.store import Store
 from tests.e2e.run.faulty import command
 from tests.support.commands import call, read_counts
+from tests.support.repositories import SETTINGS, define_method, define_metric, write
 from tests.support.tiny_grid import arguments, videos
 
 pytestmark = pytest.mark.usefixtures("shared_imports")
@@ -197,3 +199,18 @@ def test_an_error_in_the_first_chunk_is_named_once_and_logged(here: Path, monkey
     assert reasons
     assert all(reason.startswith("first chunk raised KeyError") for reason in reasons)
     assert "in draw" in Path("out/run.log").read_text()
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
+@pytest.mark.parametrize("num_refused", [3, 7])
+def test_a_method_that_refuses_its_first_prompts_gets_the_others(num_refused, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("large.toml").write_text('extends = "mini"\nname = "large"\nkeep_models_loaded = false\n')
+    body = "level = {True: 100}['man' not in request.prompt]"
+    write({"hosted.py": define_method("hosted", body), "level.py": define_metric()})
+    prompts = [*(f"a man of {age}" for age in range(num_refused)), "a red square", "a blue square"]
+    options = {"frames": 2, "metrics": "level", "plugins": ["hosted.py", "level.py"], "set": SETTINGS, "out": "out"}
+    for redo in ("", "failed"):
+        scores = bench.run("hosted", prompts, "large.toml", executor="serial", redo=redo, **options)
+    assert scores["value"].dropna().tolist() == [100, 100]

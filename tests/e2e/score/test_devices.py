@@ -6,9 +6,10 @@ from collections import Counter
 from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
 import pytest
 
-from bench import load
+from bench import Monitor, load
 from bench._system.devices import GpuState, describe_device_problem, measure_gpus
 from bench.errors import ConfigError
 from bench.execution.executors import scaling
@@ -20,9 +21,11 @@ from bench.planning.prepare import prepare_scoring
 from bench.planning.task import find_pending_work
 from metrics.stability.variants import DINOV2
 from tests.e2e.score.scoring import PLUGIN, get_brightness, replace_stored_score, score
+from tests.support import stores
 from tests.support.commands import call, read_counts
 from tests.support.fake_gpus import report_gpus
 from tests.support.stores import write_flat_video
+from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, write_inputs
 
 ON_DEVICE = "import os\n" + PLUGIN.replace("limit: int = 1000", 'limit: int = 1000\n    device: str = "cpu"').replace(
     '"prompt": self.prompt', '"gpu": os.environ.get("CUDA_VISIBLE_DEVICES", "all")'
@@ -216,3 +219,43 @@ def test_a_video_whose_metric_failed_is_not_shown_as_ok(capsys):
     assert output.err.count(".mkv: error in brightness, ") == 2
     assert ": ok" not in output.err
     assert read_counts(output.out) == {"ok": 0, "incomplete": 2, "scores failed": 2}
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize(
+    ("options", "num_gpus", "warning"),
+    [
+        ("--executor serial --workers 2", 0, "--workers 2 has no effect with --executor serial"),
+        ("--executor serial --device cuda --gpus-per-worker 1", 1, "has no effect with --executor serial"),
+        ("--gpus-per-worker 0.5", 0, "--gpus-per-worker has no effect on the device cpu"),
+        ("--device cuda:0 --gpus-per-worker 2", 1, "has no effect on the single GPU cuda:0"),
+        ("--device cuda", 0, "scoring on the CPU"),
+        ("--device cuda --gpus-per-worker 1", 0, "scoring on the CPU"),
+        ("--device gpu", 1, "scoring on the CPU"),
+    ],
+)
+def test_score_ignores_an_option_without_effect(options, num_gpus, warning, monkeypatch, capsys):
+    report_gpus(monkeypatch, [24] * num_gpus)
+    stores.write_flat_video(Path("clip.mkv"), 100, count=4)
+    assert call("score", "clip.mkv", "--metrics", "exposure", "--out", "out", *options.split()) == 0
+    (line,) = [line for line in capsys.readouterr().err.splitlines() if warning in line]
+    assert line.startswith("warning: ")
+    assert load("out").status.tolist() == ["ok"]
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize("options", ["--executor serial --workers 2", "--gpus-per-worker 1", "--set run.device=gpu"])
+def test_run_ignores_an_option_without_effect(options, capsys):
+    write_inputs(Path(), WALK.replace("continues_start=True", "continues_start=False, reads_start=False") + BRIGHTNESS)
+    assert call(*arguments(*options.split(), "--dry-run")) == 0
+    output = capsys.readouterr()
+    assert "has no effect" in output.err
+    assert "by this process" in output.out
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.slow
+def test_monitor_needs_no_gpu_for_pixel_metrics(monkeypatch):
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "")
+    monitor = Monitor("out", metrics="exposure", fps=8, device="cuda")
+    assert monitor.log(1, [np.full((8, 16, 16, 3), 100, np.uint8)], ["a gray wall"])

@@ -8,8 +8,10 @@ import socket
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
+from bench.analysis.ranking.flags import collect_flags
 from bench.cli import main
 from bench.config.catalog import find_plugins
 from bench.execution.external_scoring import score_external
@@ -19,6 +21,9 @@ from bench.store.store import Store
 from metrics.decoding import VideoReader
 from tests.conftest import shared_data
 from tests.e2e.score.scoring import get_brightness, load_records, replace_stored_score, score
+from tests.support import stores
+from tests.support.commands import call
+from tests.support.video_files import write_video
 
 
 def test_temporarily_missing_video_keeps_its_scores(here: Path) -> None:
@@ -147,3 +152,17 @@ def test_unrecognized_record_file_is_rewritten(here: Path, content: str) -> None
     for record in Path("results/scores/cells").rglob("*.json"):
         record.write_text(content)
     assert get_brightness(score("a.mkv")) == [10]
+
+
+@pytest.mark.usefixtures("workdir")
+def test_non_square_pixels_are_scored_as_stored_with_a_warning(capsys):
+    frames = np.random.default_rng(0).integers(0, 256, (4, 32, 32, 3), np.uint8)
+    Path("ours").mkdir()
+    for name, aspect in {"narrow": "8/9", "wide": "26/15", "rounded": "1280/1281", "untagged": None}.items():
+        write_video(f"ours/{name}.mp4", frames, "libx264", pixels="yuv420p", pixel_aspect=aspect)
+    assert call("score", "ours", "--metrics", "flickering", "--executor", "serial", "--out", "out") == 0
+    (warning,) = [line for line in capsys.readouterr().err.splitlines() if "pixels are not square" in line]
+    assert {file.stem for file in Path("ours").iterdir() if file.name in warning} == {"narrow", "wide"}
+    records = stores.Store("out").records()
+    assert len({record.scores["flickering"].value for record in records}) == 1
+    assert "distorted 2/4" in [flag.word for flag in collect_flags(["ours"], records, {})["ours"]]

@@ -11,12 +11,15 @@ from PIL import Image
 
 import bench
 import metrics
+from bench import Monitor, score_frames
 from bench.errors import ConfigError
-from metrics import SettingError, VideoError
+from metrics import SettingError, VideoError, read_frames
 from metrics.arrays import frame_chunks
 from metrics.conversion import FramesError, detect_batch_range
 from metrics.registry import resolve_metrics
 from metrics.scoring import VideoScorer
+from tests.support import stores
+from tests.support.commands import call
 
 VIDEO = np.random.default_rng(0).integers(0, 256, (20, 8, 10, 3), np.uint8)
 TCHW = torch.from_numpy(VIDEO).permute(0, 3, 1, 2)
@@ -165,3 +168,45 @@ def test_functions_for_files_point_to_score_frames(frames, tmp_path):
         bench.score(frames, out=tmp_path)
     with pytest.raises(SettingError, match="score_frames"):
         metrics.score(frames)
+
+
+def make_bright_video(dark_pixels: int, darkest: float = -0.8) -> np.ndarray:
+    """Return 20 frames from -1 to 1 of a bright wall, along which a few dark pixels move."""
+    video = np.full((20, 40, 40, 3), 0.6, np.float32)
+    for index, frame in enumerate(video):
+        frame[index, :dark_pixels] = darkest
+    return video
+
+
+@pytest.mark.usefixtures("workdir")
+def test_bright_floats_are_read_from_minus_one_with_a_warning(capsys):
+    video = make_bright_video(dark_pixels=10)
+    expected = score_frames(video, 8, metrics="exposure", value_range=(-1, 1))["exposure"]
+    with pytest.warns(UserWarning, match="read as -1 to 1.*value_range"):
+        assert score_frames(video, 8, metrics="exposure")["exposure"] == expected
+
+    np.save("wall.npy", video)
+    assert call("score", "wall.npy", "--fps", "8", "--metrics", "exposure", "--out", "out") == 0
+    assert "wall.npy: few values are negative" in capsys.readouterr().err
+    assert stores.Store("out").records()[0].scores["exposure"].series == expected.series
+
+
+@pytest.mark.usefixtures("workdir")
+def test_later_frames_decide_the_range_if_the_first_ones_allow_both():
+    opening = make_bright_video(dark_pixels=1, darkest=-0.4)
+    dusk = np.full_like(opening, -0.6)
+    np.save("dusk.npy", np.concatenate([opening, dusk]))
+    frames = np.concatenate(list(read_frames("dusk.npy")))
+    assert frames[[0, -1], -1, -1, 0].tolist() == [204, 51]
+
+    with pytest.warns(UserWarning, match="the brightness jumps"):
+        assert list(frame_chunks(iter([opening, dusk])))[-1].max() == 51
+    with pytest.warns(UserWarning, match="all are read as -1 to 1"):
+        assert detect_batch_range([opening, dusk]) == (-1, 1)
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.slow
+def test_monitor_accepts_bright_floats(capsys):
+    assert Monitor("out", metrics="exposure", fps=8).log(1, [make_bright_video(dark_pixels=10)], ["a wall"])
+    assert capsys.readouterr().err.count("read as -1 to 1") == 1

@@ -5,6 +5,7 @@ import json
 import random
 import re
 import shlex
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
@@ -17,7 +18,7 @@ from bench.errors import ConfigError
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from tests.support.command_lines import bench
-from tests.support.repositories import define_method, get_means, run
+from tests.support.repositories import define_method, get_means, run, write
 
 pytestmark = pytest.mark.usefixtures("workdir")
 
@@ -322,3 +323,30 @@ def test_a_weights_dir_that_equals_a_path_default_arrives_as_absolute_text():
     cls = find_plugins(["mine.py"]).methods["mine"].cls
     settings = resolve_settings(cls, {}, {"weights_dir": "weights"}, "mine")
     assert construct(cls, settings, "mine").weights_dir == str(Path("weights").absolute())
+
+
+def test_a_profiles_value_that_gets_another_type_gets_a_warning():
+    @dataclass
+    class Model:
+        options: dict[str, str] = field(default_factory=dict)
+
+    (warning,) = read_section(Model, {"options": {"steps": 4, "sampler": "ddim"}}).warnings
+    assert warning.startswith("options.steps: 4 is read as '4'")
+
+
+@pytest.mark.usefixtures("workdir", "shared_imports")
+@pytest.mark.parametrize(
+    ("key", "text", "advice"),
+    [
+        ("quantize", "int8", "Write true or false"),
+        ("window", "21", "For the number, write `options.window = 21`"),
+        ("tiled", "off", "For the Boolean, write false"),
+    ],
+)
+def test_text_in_an_untyped_dictionary_reaches_the_method_with_a_warning(key, text, advice):
+    options = "options: dict = field(default_factory=lambda: {'window': 'full', 'quantize': False})"
+    body = f"level = 50; assert self.options[{key!r}] == {text!r}"
+    write({"model.py": define_method("mine", body, "from dataclasses import field\n", options)})
+    command = "run --methods mine --plugin model.py --prompts 1 --frames 20 --metrics scuts --executor serial --quiet"
+    output = bench(*command.split(), "--set", f"methods.mine.options.{key}={text}").output
+    assert f"warning: methods.mine.options.{key} stays the text '{text}'. {advice}" in output

@@ -157,3 +157,12 @@ def test_the_tables_that_give_captions_are_named(tmp_path, capsys):
     message = capsys.readouterr().err
     assert [name in message for name in ("train.csv", "test.csv", "unused.csv")] == [True, True, False]
     assert captions(tmp_path / "ann/train.csv") == {"a.mp4": "a cat"}
+
+
+def test_a_table_in_a_subfolder_adds_no_videos_to_the_folders_own_table(tmp_path):
+    (tmp_path / "splits").mkdir()
+    (tmp_path / "train.csv").write_text("path,caption\na.mp4,a cat\n")
+    (tmp_path / "splits/test.csv").write_text("path,caption\nb.mp4,a dog\n")
+    for name in ("a.mp4", "b.mp4"):
+        (tmp_path / name).touch()
+    assert find_captioned_videos(tmp_path) == {tmp_path / "a.mp4": "a cat"}

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -197,3 +198,21 @@ def test_each_request_to_a_served_program_is_recorded(tmp_path: Path) -> None:
 def test_a_signal_is_named_even_behind_a_shell(script: str, code: int, serve: bool) -> None:
     with pytest.raises(ProgramError, match=rf"ended with exit code {code} \(SIGSEGV\)"):
         generate(shell_program(f"ulimit -c 0; {script}", serve=serve))
+
+
+LOGGING_SCRIPT = """
+echo "saved to $RUN_DIR with $API_KEY"
+for number in 0 1; do printf 'P6 2 2 255 aaaaaazzzzzz' > "$1/$number.ppm"; done
+"""
+
+
+@pytest.mark.usefixtures("workdir")
+def test_a_programs_own_logs_keep_ordinary_variables_and_its_settings_can_be_saved():
+    Path("program.sh").write_text(LOGGING_SCRIPT)
+    program = {"argv": ["sh", "program.sh", "{out_dir}"], "cwd": ".", "result": "out"}
+    command = Command(**program, logs="logs", env={"RUN_DIR": "/data/run7", "API_KEY": "sk-012345"})
+    no_frames = np.zeros((0, 2, 2, 3), np.uint8)
+    request = Request(prompt="a cat", num_frames=2, height=2, width=2, fps=8, seed=0)
+    assert sum(map(len, command.generate(request, InitialChunk(no_frames, no_frames)))) == 2
+    assert [log.read_text() for log in Path("logs").iterdir()] == ["saved to /data/run7 with $API_KEY\n"]
+    assert json.loads(json.dumps(asdict(command)))["logs"] == "logs"

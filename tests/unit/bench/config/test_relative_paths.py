@@ -1,4 +1,4 @@
-"""A plugin that changes the directory gets the user's words as in 0.10.0, and finds relative paths as in 0.11.0."""
+"""A plugin that changes the directory gets the user's words unchanged, and finds the user's relative paths."""
 
 from pathlib import Path
 

@@ -15,8 +15,9 @@ from bench.errors import ConfigError
 from bench.planning.grid import metric_settings, plan
 from tests.releases.sample import METHOD, METRIC
 from tests.support.command_lines import bench
+from tests.support.releases import SAMPLES_FOLDER
 
-SAMPLE = Path(__file__).with_name("48c8033a")
+SAMPLE = SAMPLES_FOLDER / "b9d2ce7c"
 LATER_METRIC_NAMES = sorted({*metrics.BUILT_IN, *metrics.GROUPS} - RESERVED_NAMES)
 
 

@@ -1,20 +1,13 @@
-"""Programs written against 0.11.0 get the same folders, rows, logs and training videos."""
+"""A command finds the default folder and the keys that 0.11.0 gave it."""
 
 from __future__ import annotations
 
-import json
-from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-import numpy as np
 import pytest
 
 from baselines.adapters.program.command import Command
-from bench.config.typed_values import read_section
 from bench.planning.grid import pin_settings
-from generators.api import InitialChunk, Request
-from generators.training_data.captions import find_captioned_videos
-from tests.support.command_lines import bench
 from tests.support.repositories import define_method, get_means, run, write
 
 pytestmark = pytest.mark.usefixtures("shared_imports")
@@ -80,44 +73,3 @@ def test_a_subclass_of_command_may_fix_a_setting():
     write({"model.py": SUBCLASS})
     assert get_means(run("mine", "model.py")).keys() == {"mine"}
     assert pin_settings(Command, {"timeout": 5.0}) == {"timeout": 3600.0}  # A fixed `logs` was never in its keys.
-
-
-def test_a_programs_own_logs_keep_ordinary_variables_and_its_settings_can_be_saved():
-    command = Command(**PROGRAM, logs="logs", env={"RUN_DIR": "/data/run7", "API_KEY": "sk-012345"})
-    no_frames = np.zeros((0, 2, 2, 3), np.uint8)
-    request = Request(prompt="a cat", num_frames=2, height=2, width=2, fps=8, seed=0)
-    assert sum(map(len, command.generate(request, InitialChunk(no_frames, no_frames)))) == 2
-    assert [log.read_text() for log in Path("logs").iterdir()] == ["saved to /data/run7 with $API_KEY\n"]
-    assert json.loads(json.dumps(asdict(command)))["logs"] == "logs"
-
-
-def test_a_table_in_a_subfolder_adds_no_videos_to_the_folders_own_table():
-    write({"data/train.csv": "path,caption\na.mp4,a cat\n", "data/splits/test.csv": "path,caption\nb.mp4,a dog\n"})
-    write({"data/a.mp4": "", "data/b.mp4": ""})
-    assert find_captioned_videos(Path("data")) == {Path("data/a.mp4"): "a cat"}
-
-
-def test_a_profiles_value_that_now_gets_another_type_gets_a_warning():
-    @dataclass
-    class Model:
-        options: dict[str, str] = field(default_factory=dict)
-
-    (warning,) = read_section(Model, {"options": {"steps": 4, "sampler": "ddim"}}).warnings
-    assert warning.startswith("options.steps: 4 is read as '4'")
-
-
-@pytest.mark.parametrize(
-    ("key", "text", "advice"),
-    [
-        ("quantize", "int8", "Write true or false"),
-        ("window", "21", "For the number, write `options.window = 21`"),
-        ("tiled", "off", "For the Boolean, write false"),
-    ],
-)
-def test_text_in_an_untyped_dictionary_reaches_the_method_with_a_warning(key, text, advice):
-    options = "options: dict = field(default_factory=lambda: {'window': 'full', 'quantize': False})"
-    body = f"level = 50; assert self.options[{key!r}] == {text!r}"
-    write({"model.py": define_method("mine", body, "from dataclasses import field\n", options)})
-    command = "run --methods mine --plugin model.py --prompts 1 --frames 20 --metrics scuts --executor serial --quiet"
-    output = bench(*command.split(), "--set", f"methods.mine.options.{key}={text}").output
-    assert f"warning: methods.mine.options.{key} stays the text '{text}'. {advice}" in output

@@ -1,4 +1,4 @@
-"""Programs for 0.9.0 whose script, methods and metrics share values. The values arrive, or a warning says why not."""
+"""A script, its methods and its metrics share values. The values arrive, or a warning says why not."""
 
 import importlib
 import sys

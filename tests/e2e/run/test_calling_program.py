@@ -1,4 +1,4 @@
-"""Programs for 0.8.0 that share a module with their plugin, or whose repository has a module named like ours."""
+"""A program shares a module with its plugin, or its repository has a module named like ours."""
 
 import importlib
 import re
