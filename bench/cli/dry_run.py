@@ -8,6 +8,7 @@ from statistics import fmean
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench.cli.pretrained_plan import PretrainedPlan, needs_pretrained_plan
 from bench.cli.progress import format_duration
+from bench.config.catalog import FIRST_CHUNK
 from bench.errors import StoreError
 from bench.execution.executors.budget import estimate_worker_bytes
 from bench.execution.executors.gpus import ASSUMED_GPU_BYTES
@@ -17,7 +18,7 @@ from bench.execution.redo import resume_redo
 from bench.planning.devices import SCORE_ON_CPU, describe_unusable_device, list_needed_devices
 from bench.planning.estimates.comparable_videos import find_comparable_videos
 from bench.planning.estimates.time_estimate import TimeEstimate
-from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.grid import Grid
 from bench.planning.hardware import Machine, describe_missing_hardware, list_pipeline_memory
 from bench.planning.metric_weights import predict_missing_models
 from bench.planning.prepare import PreparedWork

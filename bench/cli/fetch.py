@@ -233,7 +233,7 @@ def _read_custom_models(names: Sequence[str], overrides: Mapping[str, object]) -
 
 def _select_degradation_variants(custom_models: Mapping[str, str]) -> list[str]:
     """Return the locations of the models that `--set` chooses for degradation, which supports only two."""
-    from bench.planning.variants import VARIANT_METRICS
+    from bench.config.degradation_default import VARIANT_METRICS
     from metrics.stability.variants import DINOV2, SIGLIP
 
     variants = [location for location, metric in custom_models.items() if metric in VARIANT_METRICS]
@@ -247,7 +247,7 @@ def _select_listed_weights(
     names: Sequence[str], custom_models: Mapping[str, str], variants: Sequence[str]
 ) -> list[Weights]:
     """Return the entries of the weights table to download. A custom model replaces its metric's default weights."""
-    from bench.planning.variants import VARIANT_METRICS
+    from bench.config.degradation_default import VARIANT_METRICS
     from generators.weights import find_entry, required_weights
 
     customized = set(custom_models.values())

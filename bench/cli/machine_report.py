@@ -7,16 +7,17 @@ from dataclasses import replace
 from bench._system.console import count_noun
 from bench._system.devices import describe_driver_problem, describe_unsupported_gpu
 from bench._system.portability import is_windows
-from bench.config.catalog import PAPER_MODELS, Catalog
+from bench.config.catalog import FIRST_CHUNK, PAPER_MODELS, Catalog
 from bench.config.presets import list_defined_methods
 from bench.config.profile import Overrides, Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
+from bench.config.resolved_settings import metric_settings
 from bench.config.subclass_review import review_subclass
 from bench.errors import BenchError
 from bench.execution.executors.budget import estimate_worker_bytes
 from bench.execution.executors.local_workers import describe_worker_ram
 from bench.planning.downloads import find_downloads
-from bench.planning.grid import FIRST_CHUNK, Grid, metric_settings, plan
+from bench.planning.grid import Grid, plan
 from bench.planning.hardware import (
     BFLOAT16_CAPABILITY,
     GIGABYTE,

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from bench._system.console import count_noun, join_words
-from bench.config.catalog import Catalog
+from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.profile import load_profile
 from bench.config.protocol import get_protocol, get_requirements
 from bench.execution.executors.local_workers import describe_worker_ram
@@ -17,7 +17,7 @@ from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.inputs.prompt_lists import list_packaged_sets
 from bench.planning.downloads import Downloads, find_downloads
 from bench.planning.estimates.time_estimate import TimeEstimate, estimate_scoring_seconds
-from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.grid import Grid
 from bench.planning.hardware import (
     Machine,
     estimate_gpu_gb,

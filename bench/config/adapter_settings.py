@@ -1,10 +1,17 @@
 """Recognize the adapters for programs and pipelines by their resolved settings, which do not name a method's class."""
 
+import re
 from collections.abc import Mapping
 
 from baselines.adapters.program.command import KEY_VALUES
 from bench.config.sections import Settings
 from generators.supervision.redaction import ENVIRONMENT
+
+INCIDENTAL_SETTINGS = re.compile(
+    r"(\w+_)?(timeout|time_limit|logs?|logging|verbose)(_\w+)?"
+    r"|max_frames|repository|requires|native_fps|lossy_output|result_color_conversion"
+)
+"""Limits, log settings and descriptions of a model. The color conversion has its own note."""
 
 
 def is_program(settings: Settings) -> bool:

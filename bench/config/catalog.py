@@ -175,6 +175,10 @@ RESERVED_NAMES = frozenset(
 )
 """Names reserved since 0.1.0. A plugin takes precedence over every method, metric or group that was added later."""
 
+FIRST_CHUNK = "first_chunk"
+"""The reserved method name of the model that generates the shared first chunks."""
+
+
 RESERVED_GROUPS = (ABLATIONS_GROUP,)
 """Names of method groups reserved since 0.1.0."""
 

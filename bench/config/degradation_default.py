@@ -7,13 +7,29 @@ not change anybody's scores.
 from __future__ import annotations
 
 import os
+from importlib.util import find_spec
 from pathlib import Path
 
+from bench._system.console import join_words, log_message
 from bench.errors import ConfigError
+from generators.weights import MissingWeightsError, resolve_weights
+from metrics.cards import metrics_with_trait
 from metrics.features.cache import default_folder
-from metrics.stability.variants import DINOV2, LABELS, SIGLIP
+from metrics.stability import DEGRADATION, STABLE_TIME
+from metrics.stability.variants import DINOV2, LABELS, SIGLIP, TEXTURE
 
 MARKER_NAMES = {DINOV2: "degradation-dinov2", SIGLIP: "degradation-siglip"}
+
+
+VARIANT_METRICS = (DEGRADATION, STABLE_TIME)
+"""The metrics that have variants. They always use the same one."""
+
+
+DINOV2_METRICS = metrics_with_trait("shares_dinov2")
+"""The metrics that read the DINOv2 features of `degradation`."""
+
+
+REQUIRED_PACKAGES = {DINOV2: ("safetensors",), SIGLIP: ("torch", "transformers")}
 
 
 def marker_path(variant: str = DINOV2) -> Path | None:
@@ -50,3 +66,37 @@ def read_fetched() -> tuple[str, str] | None:
         if marker is not None and os.access(marker, os.R_OK):
             return variant, os.fsdecode(marker.read_bytes())
     return None
+
+
+def choose_fetched_model(weights_dir: str = "") -> str:
+    """Return the `model` setting of the fetched variant, or `texture` with a note if that variant cannot run here."""
+    fetched = read_fetched()
+    if fetched is None:
+        return TEXTURE
+    variant, fetched_dir = fetched
+    note = f"note: degradation uses the {TEXTURE} variant, because"
+    if missing := [package for package in REQUIRED_PACKAGES[variant] if find_spec(package) is None]:
+        log_message(f"{note} {LABELS[variant]} needs {join_words(missing)}. Run `pip install {' '.join(missing)}`.")
+        return TEXTURE
+    if not any(_find_weights(variant, directory) for directory in (weights_dir, fetched_dir)):
+        log_message(
+            f"{note} the fetched {LABELS[variant]} weights are gone. "
+            "Run `python -m bench fetch degradation` to download them again."
+        )
+        return TEXTURE
+    return locate_fetched_weights(variant, weights_dir)
+
+
+def locate_fetched_weights(variant: str, weights_dir: str) -> str:
+    """Return a variant's hub name, or its path if it is only in the directory that `fetch --weights-dir` used."""
+    fetched = read_fetched()
+    if fetched is None or _find_weights(variant, weights_dir):
+        return variant
+    return _find_weights(variant, fetched[1]) or variant
+
+
+def _find_weights(variant: str, weights_dir: str) -> str:
+    try:
+        return str(resolve_weights(variant, weights_dir))
+    except MissingWeightsError:
+        return ""

@@ -40,6 +40,10 @@ NonNegativeInt = Annotated[int, Meta(ge=0)]
 NonNegativeFloat = Annotated[float, Meta(ge=0, le=1e9)]
 
 
+DEFAULT_PROFILE = "paper"
+"""The scoring profile that is used if neither the command nor the results folder names one."""
+
+
 class VideoSettings(Struct, frozen=True, forbid_unknown_fields=True):
     """The length, resolution and frame rate of a run's videos. `num_frames` includes the shared first chunk."""
 

@@ -31,7 +31,6 @@ from bench.errors import (
     interruptible,
     wrap_errors,
 )
-from bench.execution.contracts import NO_REASON, validate_score
 from bench.execution.frame_mistakes import describe_frame_mistake
 from bench.execution.isolation import isolated_state
 from bench.execution.method_process import MethodProcess, Setup
@@ -39,6 +38,7 @@ from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMe
 from bench.execution.retries import RetryingMethod
 from bench.identity.comparison import is_checkpoint, strip_location
 from bench.identity.plugin import Identity
+from bench.store.score_validation import NO_REASON, validate_score
 from generators.api import Frames, InitialChunk, MethodInfo, Request
 from generators.frames import fit
 from generators.weights import MissingWeightsError

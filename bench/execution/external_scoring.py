@@ -12,8 +12,8 @@ from bench.config.sections import Settings
 from bench.errors import MethodFailure, TransientStorageError, format_traceback, raise_if_transient, wrap_errors
 from bench.execution.scorer import Scorer
 from bench.failures.causes import find_cause
+from bench.formats.common_format import exceeds_frame_limit
 from bench.inputs.timing import Timing
-from bench.planning.common_format import exceeds_frame_limit
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.external_videos import (
     ASSUMED_RATE_FLAG,

@@ -17,6 +17,7 @@ from baselines.adapters.diffusers_pipeline.modular import list_supported_offload
 from baselines.adapters.independent_calls import makes_independent_calls
 from bench._system.global_settings import plugin_step
 from bench._system.processes import describe_exit
+from bench.config.catalog import FIRST_CHUNK
 from bench.config.importing.scopes import get_scope
 from bench.config.sections import Settings
 from bench.config.settings import OFFLOAD, construct
@@ -26,7 +27,6 @@ from bench.execution.cost import CostMeter
 from bench.execution.isolation import seeded_generators
 from bench.failures.causes import describe_first_error, find_cause, find_killing_signal, has_broken_gpu_context
 from bench.identity.plugin import Identity
-from bench.planning.grid import FIRST_CHUNK
 from bench.planning.readiness import explain_skipped_method
 from bench.store.ffv1 import frames_digest
 from bench.store.records import ChunkTime, Failure, Stage

@@ -8,12 +8,13 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import count_noun, escape_text, log_message
+from bench.config.catalog import FIRST_CHUNK
 from bench.errors import StoreError, TransientStorageError
 from bench.execution.executors.pool import Pool
 from bench.execution.slow_tasks import RunningTasks
 from bench.failures.policy import RepeatedFailures, decide
-from bench.planning.conversions.native_formats import UnplannedConversions
-from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.grid import Grid
+from bench.planning.native_formats import UnplannedConversions
 from bench.planning.schedule import FIRST_PASS, Schedule, expect_seconds, has_large_models
 from bench.planning.task import Outcome, Task, TaskPlanner, store_failure
 from bench.store.records import Failure, Record

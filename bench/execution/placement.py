@@ -22,11 +22,11 @@ values. For any other method, a warning names the libraries that it shares with 
 
 from __future__ import annotations
 
-from bench.config.catalog import Catalog
+from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.importing.scopes import get_scope, list_plugin_folders
 from bench.identity.lost_values import Plugins, warn_about_lost_values
 from bench.identity.plugin import Identity
-from bench.planning.grid import FIRST_CHUNK, Grid, Placement
+from bench.planning.grid import Grid, Placement
 
 
 def place_plugins(grid: Grid, catalog: Catalog, *, is_command_line: bool) -> Placement:

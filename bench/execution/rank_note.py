@@ -8,8 +8,9 @@ from collections.abc import Sequence
 from bench._system.console import abbreviate
 from bench._system.containers import group_by
 from bench._system.devices import VISIBLE_DEVICES_VARIABLE
+from bench.config.catalog import FIRST_CHUNK
 from bench.execution.executors.ray import choose_address
-from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.grid import Grid
 from bench.planning.task import Task
 from generators.supervision.launchers import get_launcher_rank, leave_process_group
 

@@ -13,9 +13,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from bench._system.console import abbreviate
+from bench.identity.keys import content_key
 from bench.identity.named_files import select_inputs
 from bench.identity.plugin import Identity
-from bench.planning.grid import Grid, content_key
+from bench.planning.grid import Grid
 from bench.planning.prepare import PreparedWork
 from bench.store.coordination import REDO_PREFIX, Redo
 from bench.store.records import Record

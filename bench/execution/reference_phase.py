@@ -14,16 +14,12 @@ from dataclasses import replace
 from functools import partial
 
 from bench._system.resources import count_usable_cores
+from bench.analysis.records.reference_scores import describe_uncompared
 from bench.config.catalog import Catalog
 from bench.execution.executors import open_pool
-from bench.execution.reference_scoring import (
-    NO_PARTNER,
-    PairScorer,
-    describe_uncompared,
-    reference_identity,
-    save_scores,
-)
-from bench.planning.common_format import crop_warning
+from bench.execution.reference_scoring import PairScorer, save_scores
+from bench.formats.common_format import crop_warning
+from bench.inputs.reference_comparison import NO_PARTNER, reference_identity
 from bench.planning.grid import Grid
 from bench.planning.references import ReferencePairs, needs_reference
 from bench.planning.task import Task, TaskPlanner, store_failure

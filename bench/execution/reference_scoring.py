@@ -7,42 +7,28 @@ computed again when that video changes. `bench.inputs.references` decides which 
 from __future__ import annotations
 
 import threading
-from collections import Counter
-from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterable, Mapping
 from concurrent.futures import CancelledError
 from contextlib import closing
 from dataclasses import replace
-from typing import NamedTuple
 
 from bench._system.console import log_message
 from bench.config.catalog import Catalog
 from bench.config.settings import construct, require_secrets, score_settings, with_local_weights
 from bench.errors import BenchError, MetricFailure, TransientStorageError, format_traceback, wrap_errors
-from bench.execution.contracts import validate_score
 from bench.execution.scorer import MISSING_WEIGHTS_ERRORS
 from bench.failures.causes import find_cause
 from bench.identity.plugin import Identity
-from bench.inputs.references import VideoIdentity, match_all_models
+from bench.inputs.reference_comparison import DecodedVideo, compare, reference_identity
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
 from bench.store.cell import Cell
-from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
+from bench.store.score_validation import validate_score
 from bench.store.store import Store
 from generators.api import Frames
-from metrics.api import AssumedFps, Score
 from metrics.errors import explain_missing_packages
-from metrics.reference.fidelity import Fidelity, Reference
-
-NO_PARTNER = "none"
-"""The value of `StoredScore.reference` if the reference model has no finished video to compare with."""
-
-
-class DecodedVideo(NamedTuple):
-    """A video's record, and its frames in chunks."""
-
-    record: Record
-    chunks: Generator[Frames, None, None]
+from metrics.reference.fidelity import Fidelity
 
 
 class PairScorer:
@@ -141,63 +127,3 @@ def save_scores(cell: Cell, scores: Mapping[str, StoredScore], store: Store) -> 
     with store.lock(cell, wait=True):
         if scores and (record := store.find(cell)) is not None:
             store.save_changes(record.with_scores(scores), record)
-
-
-def reference_identity(reference: Record) -> str:
-    """Return `StoredScore.reference` for a score against this video."""
-    revision = f" {reference.reader_revision}" if reference.reader_revision else ""
-    return f"{reference.key} {reference.video_sha256}{revision}"
-
-
-def compare(metric: Fidelity, video: DecodedVideo, reference: DecodedVideo) -> Score:
-    """Score a video against its reference. Reading stops early if the videos turn out not to be comparable."""
-    record, chunks = video
-    reference_record, reference_chunks = reference
-    fps = stated_rate(record) or AssumedFps(record.fps)
-    reference_fps = stated_rate(reference_record) or None
-    with closing(chunks), closing(reference_chunks):
-        accumulator = metric.beside(Reference(reference_chunks, reference_fps), fps)  # `begin`, with a given reference
-        for chunk in chunks:
-            accumulator.update(chunk)
-            if accumulator.refused:
-                break
-        return accumulator.compute()
-
-
-def describe_uncompared(records: Iterable[Record], reference: str) -> Iterator[str]:
-    """Explain why videos have no fidelity score although a reference is set. Yield one note per model and reason."""
-    counts = Counter(
-        (record.title, reason)
-        for record in records
-        for reason in {
-            score.reason
-            for score in record.scores.values()
-            if score.reference and score.status == "ok" and score.value is None
-        }
-    )
-    for (title, reason), count in sorted(counts.items()):
-        videos = "1 video is" if count == 1 else f"{count} videos are"
-        yield f"{title}: {videos} not compared with {reference}: {reason}."
-
-
-def drop_outdated_scores(records: Sequence[Record], reference: str) -> tuple[list[Record], list[str]]:
-    """Remove scores against reference videos that were since replaced, and return a note per affected model."""
-    if not reference:
-        return list(records), []
-    current = {"", NO_PARTNER, *map(reference_identity, records)}
-    outdated = {
-        record.key for record in records if any(stored.reference not in current for stored in record.scores.values())
-    }
-    finished = [VideoIdentity.from_record(record) for record in records if record.status == "ok"]
-    outdated &= match_all_models(finished, reference).keys()
-    cleaned = [
-        replace(record, scores={name: score for name, score in record.scores.items() if score.reference in current})
-        if record.key in outdated
-        else record
-        for record in records
-    ]
-    titles = dict.fromkeys(record.title for record in records if record.key in outdated)
-    advice = "Run `score` or `run` again with --reference"
-    return cleaned, [
-        f"{title}: scores against replaced videos of {reference} are omitted. {advice}." for title in titles
-    ]

@@ -9,14 +9,14 @@ from functools import partial
 from typing import TypeVar
 
 from bench._system.resources import available_memory, count_usable_cores
-from bench.config.catalog import Catalog
+from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.sections import Settings
 from bench.execution.method_process import MethodProcess, Setup
 from bench.execution.methods import AttemptFailed, LoadedMethod, MethodRunner, release_free_memory
 from bench.execution.retries import RetryingMethod
 from bench.execution.thread_pools import PoolLimit
 from bench.failures.policy import is_loss
-from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.grid import Grid
 from generators.supervision.launchers import leave_process_group
 
 IDLE_MEMORY_FRACTION = 0.2

@@ -21,11 +21,11 @@ from bench.config.prompt import serialize_prompt, serialize_switches
 from bench.config.sections import Settings
 from bench.config.settings import construct, reads_frame_rate, require_secrets, score_settings, with_local_weights
 from bench.errors import MetricFailure, format_traceback, wrap_errors
-from bench.execution.contracts import validate_score
 from bench.failures.causes import find_cause
+from bench.identity.keys import content_key
 from bench.identity.plugin import Identity
-from bench.planning.grid import content_key
 from bench.store.records import StoredScore
+from bench.store.score_validation import validate_score
 from generators.weights import MissingWeightsError
 from metrics.api import Frames, Metric
 from metrics.errors import WeightsError, explain_missing_packages

@@ -17,10 +17,11 @@ from bench._system.console import abbreviate, count_noun, escape_text, join_word
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import join_arguments
 from bench._system.time_limits import format_longer_limit
+from bench.config.catalog import FIRST_CHUNK
 from bench.execution.broken_videos import describe_broken_output
 from bench.execution.redo import list_redo_ids
 from bench.failures.policy import decide, generalize_error
-from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.grid import Grid
 from bench.planning.metric_weights import explain_missing_models
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import NO_TORCH

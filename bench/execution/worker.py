@@ -18,7 +18,7 @@ from pathlib import Path
 import numpy as np
 
 from bench._system.console import log_message
-from bench.config.catalog import find_plugins
+from bench.config.catalog import FIRST_CHUNK, find_plugins
 from bench.errors import CorruptFileError, MetricFailure, StoreError, interruptible, storage_errors
 from bench.execution.cost import describe_machine
 from bench.execution.external_scoring import score_external
@@ -30,7 +30,7 @@ from bench.execution.scorer import Scorer
 from bench.execution.thread_pools import OPENCV_VARIABLES, read_user_size
 from bench.failures.causes import has_broken_gpu_context
 from bench.failures.policy import decide, needs_new_process, revise_cause
-from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, failed_record
+from bench.planning.grid import Grid, empty_record, failed_record
 from bench.planning.task import Outcome, Task, TaskPlanner
 from bench.store.cell import Cell
 from bench.store.ffv1 import VideoWriter, read_verified_video

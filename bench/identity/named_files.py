@@ -27,7 +27,7 @@ from generators.supervision.redaction import ENVIRONMENT
 MAX_FOLDER_FILES = 256
 """The number of files and subfolders that are read in a folder. A checkpoint has fewer; a dataset takes too long."""
 
-IGNORED_SETTINGS = frozenset({"device", "dtype", "weights_dir", ENVIRONMENT})
+INCIDENTAL_SETTINGS = frozenset({"device", "dtype", "weights_dir", ENVIRONMENT})
 
 CONFIGURATION_EXTENSIONS = frozenset({".cfg", ".conf", ".ini", ".json", ".sh", ".toml", ".yaml", ".yml"})
 MAX_CONFIGURATION_BYTES = 2**18
@@ -70,7 +70,7 @@ def without_outputs(files: Mapping[str, Path]) -> dict[str, Path]:
 def find_setting_files(settings: Settings, own_folders: Sequence[Path]) -> dict[str, Path]:
     """Return the files and folders that settings name, in the working directory or else in the plugin's own folders."""
     files: dict[str, Path] = {}
-    for value in list_strings([value for name, value in settings.items() if name not in IGNORED_SETTINGS]):
+    for value in list_strings([value for name, value in settings.items() if name not in INCIDENTAL_SETTINGS]):
         found = _find_named_files(value, Path())
         for folder in own_folders if not found and not isabs(value) else ():
             candidates = _find_named_files(value, folder)

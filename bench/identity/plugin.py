@@ -33,7 +33,7 @@ from bench.identity.comparison import (
     list_differences,
     strip_location,
 )
-from bench.identity.named_files import IGNORED_SETTINGS, find_program_files, find_setting_files, without_outputs
+from bench.identity.named_files import INCIDENTAL_SETTINGS, find_program_files, find_setting_files, without_outputs
 from bench.identity.program_libraries import select_program_libraries
 from generators.paths import is_dir
 from metrics.api import MetricInfo
@@ -118,7 +118,7 @@ class Identity:
 
     def list_texts(self) -> list[str]:
         """Return the strings in the settings and in the plugin's source, without defaults that settings replace."""
-        values = [value for name, value in self._settings.items() if name not in IGNORED_SETTINGS]
+        values = [value for name, value in self._settings.items() if name not in INCIDENTAL_SETTINGS]
         return list(dict.fromkeys([*list_setting_strings(values), *self._list_literals()]))
 
     def list_mentioned_checkpoints(self) -> dict[str, Path]:

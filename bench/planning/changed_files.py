@@ -6,20 +6,13 @@ from functools import partial
 from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text
-from bench.config.catalog import Catalog, Plugin
+from bench.config.catalog import FIRST_CHUNK, Catalog, Plugin
 from bench.config.discovery import UserModule, list_python_files
 from bench.config.method_source import locate_method
 from bench.config.prompt import Prompt
 from bench.identity.mixtures import describe_mixed_scores, describe_mixed_videos
 from bench.identity.plugin import Identity
-from bench.planning.grid import (
-    FIRST_CHUNK,
-    Grid,
-    first_chunk_class,
-    identify_generator,
-    resolve_start_settings,
-    video_keys,
-)
+from bench.planning.grid import Grid, first_chunk_class, identify_generator, resolve_start_settings, video_keys
 from bench.planning.reuse.moved_project import relocate_fingerprints
 from bench.store.records import Record
 from bench.store.store import Store

@@ -9,9 +9,10 @@ from bench._system.devices import check_device_name, describe_device_problem, ge
 from bench.config.catalog import Catalog
 from bench.config.environment import OUR_PACKAGES
 from bench.config.profile import Overrides, Profile, RunSettings, merge_overrides
+from bench.config.resolved_settings import metric_settings
 from bench.config.sections import Settings, as_section
 from bench.errors import ConfigError
-from bench.planning.grid import Grid, first_chunk_class, metric_settings
+from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.readiness import list_torch_networks, missing_weights
 from bench.planning.task import Task
 from bench.planning.unusable_metrics import lacks_network

@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 
 from bench._system.console import count_noun
 from bench._system.devices import describe_device_problem, get_device_type
-from bench.config.catalog import Catalog
-from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.config.catalog import FIRST_CHUNK, Catalog
+from bench.planning.grid import Grid
 from bench.planning.programs import program_skip_reasons
 from bench.planning.readiness import list_blocking_weights, methods_without_torch, missing_weights
 from bench.store.cell import Cell

@@ -11,16 +11,17 @@ from bench._system.containers import group_by
 from bench._system.portability import make_relative
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
+from bench.config.resolved_settings import metric_settings
 from bench.errors import ConfigError, CorruptFileError, StoreError, raise_if_transient
+from bench.formats.common_format import VideoSpec, describe_differences, nearly_equal, suggest_format_options
 from bench.inputs.assignment import Assignment, assign_standalone, assign_to_run, reject_duplicates
 from bench.inputs.known_lists import identify_known_list
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.prompt_schedules import Generator
 from bench.inputs.switch_frames import SourceVideo, resolve_switches
-from bench.planning.common_format import VideoSpec, describe_differences, nearly_equal, suggest_format_options
 from bench.planning.copied_videos import find_originals, find_unfinished_models
 from bench.planning.exact_flow import without_unrequested_flow
-from bench.planning.grid import Grid, external_key, metric_settings
+from bench.planning.grid import Grid, external_key
 from bench.planning.model_names import ModelNames, find_moved_models, name_models
 from bench.planning.options import ScoreOptions
 from bench.planning.reuse.earlier_options import keep_stated_rates

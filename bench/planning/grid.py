@@ -10,8 +10,6 @@ Example:
 """
 
 import dataclasses
-import hashlib
-import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
@@ -22,23 +20,22 @@ import msgspec
 
 from baselines.adapters.program.command import KEY_VALUES, Command
 from bench._system.console import escape_text
-from bench._system.time_limits import TimeLimitExceeded, format_longer_limit, time_limit
-from bench.config.catalog import Catalog, Plugin, find_section, strip_description
+from bench.config.catalog import FIRST_CHUNK, Catalog, Plugin, find_section
 from bench.config.method_source import MethodSource, locate_class, locate_method
-from bench.config.profile import Profile, RunSettings
+from bench.config.profile import Profile
 from bench.config.prompt import Prompt, PromptSet
 from bench.config.provenance import collect_provenance, current_release
+from bench.config.resolved_settings import metric_settings, resolve_and_validate
 from bench.config.sections import CLASS_KEY, Settings, as_section
 from bench.config.settings import (
     cache_key_settings,
     construct,
     drop_added_defaults,
     list_unkeyed_names,
-    resolve_settings,
-    shared_settings,
 )
 from bench.errors import ConfigError
 from bench.failures.policy import decide
+from bench.identity.keys import content_key
 from bench.planning.prompt_selection import choose_prompts, warn_about_late_switches
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.records import Failure, Record, Status
@@ -58,9 +55,6 @@ from generators.first_chunk import FirstChunk
 from generators.native_format import NativeFormat, needs_crop
 from generators.seeds import LARGEST_SEED
 from generators.supervision.redaction import Secrets
-
-FIRST_CHUNK = "first_chunk"
-"""The reserved method name of the model that generates the shared first chunks."""
 
 
 @dataclass(frozen=True)
@@ -187,12 +181,6 @@ class Grid:
         return models
 
 
-def content_key(parts: Settings) -> str:
-    """Return a hash of `parts` as 16 hex digits. The order of the dictionary keys does not matter."""
-    text = json.dumps(parts, sort_keys=True, ensure_ascii=False, separators=(",", ":"), default=list)
-    return hashlib.sha256(text.encode()).hexdigest()[:16]
-
-
 def external_key(video: ExternalVideo, row: str, prompt: str | list[object], seed: int) -> str:
     """Return the cache key of an external video. `row` is the model's name and `prompt` is `Prompt.identity`."""
     seams: object
@@ -301,7 +289,7 @@ def plan(
     warn_about_late_switches(prompt_set, profile.video.num_frames)
     start, start_identity = resolve_start_settings(catalog, profile)
     method_settings = {
-        name: _resolve_and_validate(
+        name: resolve_and_validate(
             catalog.methods[name].cls, find_section(catalog.methods[name], profile), profile.run, f"methods.{name}"
         )
         for name in names
@@ -344,16 +332,6 @@ def plan(
         keeps_methods_loaded=profile.together,
         sources=sources,
     )
-
-
-def metric_settings(catalog: Catalog, profile: Profile) -> dict[str, Settings]:
-    """Return the resolved settings of the profile's metrics in table order. Raise ConfigError if any are invalid."""
-    return {
-        name: _resolve_and_validate(
-            catalog.metrics[name].cls, find_section(catalog.metrics[name], profile), profile.run, f"metrics.{name}"
-        )
-        for name in catalog.choose_metrics(profile.run.metrics)
-    }
 
 
 def with_plugin_metrics(profile: Profile, catalog: Catalog, named: bool) -> tuple[Profile, list[str]]:
@@ -462,24 +440,10 @@ def select_shard(grid: Grid, shard: tuple[int, int]) -> Grid:
     return dataclasses.replace(grid, cells=grid.cells[number - 1 :: shards])
 
 
-def _resolve_and_validate(cls: type[Any], section: Settings, run: RunSettings, where: str) -> Settings:
-    """Resolve the settings of a profile section, and construct the class once so that invalid settings fail early."""
-    settings = resolve_settings(cls, strip_description(section), shared_settings(run), where)
-    try:
-        with time_limit(run.timeout):
-            construct(cls, settings, where)
-    except TimeLimitExceeded:
-        raise ConfigError(
-            f"{where}: its constructor timed out after {run.timeout:g} s (run.timeout). Load the weights on first use, "
-            f"or pass {format_longer_limit(run.timeout)}"
-        ) from None
-    return settings
-
-
 def resolve_start_settings(catalog: Catalog, profile: Profile) -> tuple[Settings, Settings]:
     """Return the settings of the first-chunk model, and the part of them that enters cache keys."""
     cls = first_chunk_class(catalog, profile)
-    settings = _resolve_and_validate(cls, profile.first_chunk, profile.run, "first_chunk")
+    settings = resolve_and_validate(cls, profile.first_chunk, profile.run, "first_chunk")
     class_setting = {CLASS_KEY: profile.first_chunk[CLASS_KEY]} if CLASS_KEY in profile.first_chunk else {}
     return settings, cache_key_settings(drop_added_defaults(cls, settings)) | class_setting
 

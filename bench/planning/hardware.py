@@ -12,6 +12,7 @@ from typing import Self
 
 from bench._system.devices import describe_driver_problem, describe_unsupported_gpu
 from bench.config.adapter_settings import is_pipeline
+from bench.config.catalog import FIRST_CHUNK
 from bench.config.profile import VideoSettings
 from bench.config.sections import Settings
 from bench.config.settings import OFFLOAD, list_weight_locations
@@ -22,7 +23,7 @@ from bench.planning.estimates.pipeline_memory import (
     name_section,
     suggest_tiles,
 )
-from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.planning.grid import Grid
 from generators.weights import (
     Weights,
     companion_weights,

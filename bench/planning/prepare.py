@@ -18,21 +18,30 @@ from typing import Any
 from bench._system.console import log_message, muted_messages, split_commas
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import quote_argument
-from bench.config.catalog import ABLATED_MODEL, ABLATIONS_GROUP, Catalog, Plugin, find_plugins, find_section
+from bench.config.catalog import (
+    ABLATED_MODEL,
+    ABLATIONS_GROUP,
+    FIRST_CHUNK,
+    Catalog,
+    Plugin,
+    find_plugins,
+    find_section,
+)
 from bench.config.profile import Overrides, Profile, is_set_by_user, load_profile, merge_overrides
+from bench.config.resolved_settings import metric_settings
 from bench.config.sections import Settings
 from bench.config.settings import review_settings
 from bench.config.subclass_review import review_subclass
 from bench.config.typed_names import find_metric_names, resolve_overrides
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
+from bench.inputs.prompt_languages import describe_unreadable_prompts
 from bench.inputs.reference_paths import select_reference_videos
 from bench.planning.changed_files import (
     describe_unused_plugins,
     describe_unverified_scores,
     note_changed_packages,
 )
-from bench.planning.conversions.native_formats import describe_cropped_files, with_native_formats
 from bench.planning.devices import (
     SCORE_ON_CPU,
     apply_worker_options,
@@ -43,21 +52,12 @@ from bench.planning.devices import (
     without_unusable_device,
 )
 from bench.planning.external import note_replaced_videos, plan_external
-from bench.planning.grid import (
-    FIRST_CHUNK,
-    Grid,
-    first_chunk_class,
-    metric_settings,
-    parse_shard,
-    plan,
-    select_shard,
-    with_plugin_metrics,
-)
+from bench.planning.grid import Grid, first_chunk_class, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.ignored_settings import describe_ignored_run_settings
+from bench.planning.native_formats import describe_cropped_files, with_native_formats
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.planned_run import PlannedRun, default_folder
 from bench.planning.programs import describe_incomplete_programs
-from bench.planning.prompt_languages import predict_unreadable_prompts
 from bench.planning.prompt_selection import note_default_prompts
 from bench.planning.readiness import describe_load_problems
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
@@ -86,6 +86,7 @@ from bench.store.records import Record
 from bench.store.renaming import rename_in_run_info
 from bench.store.run_info import RunInfo, list_aliases
 from bench.store.store import Store, open_store
+from metrics.alignment.languages import reads_only_english
 from metrics.names import find_name, pair_aliases
 from metrics.reference.fidelity import NO_REFERENCE
 from metrics.registry import GROUPS
@@ -348,7 +349,7 @@ def _check_plugins(grid: Grid, catalog: Catalog, store: Store) -> None:
         log_message(message)
     for warning in (*describe_unused_plugins(grid), *describe_unverified_scores(grid, catalog, store)):
         log_message(f"warning: {warning}")
-    for warning in predict_unreadable_prompts(grid, catalog):
+    for warning in _predict_unreadable_prompts(grid, catalog):
         log_message(f"warning: {warning}")
 
 
@@ -438,3 +439,11 @@ def find_external_reference(grid: Grid, run: RunInfo | None, reference: str) -> 
         return methods.pop()
     stored_titles = {} if run is None else {name: info.title for name, info in run.method_infos.items()}
     return find_reference_method(reference, {**stored_titles, **grid.titles}, {} if run is None else list_aliases(run))
+
+
+def _predict_unreadable_prompts(grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield a warning for each metric that is about to score prompts in a script that it cannot read."""
+    for name, settings in grid.metrics.items():
+        plugin = catalog.metrics[name]
+        if plugin.is_built_in and reads_only_english(name, settings):
+            yield from describe_unreadable_prompts(plugin.info.title, (cell.prompt for cell in grid.cells))

@@ -13,7 +13,7 @@ from baselines.adapters.diffusers_pipeline.load_problems import list_load_proble
 from bench._system.console import join_words
 from bench._system.portability import quote_argument
 from bench.config.adapter_settings import is_pipeline
-from bench.config.catalog import Catalog
+from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.damaged_weights import (
     describe_damaged_weights,
     find_incomplete_downloads,
@@ -25,7 +25,7 @@ from bench.config.provenance import installed_version
 from bench.config.sections import Settings
 from bench.config.settings import list_weight_locations
 from bench.planning.estimates.pipeline_memory import name_section
-from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
+from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.hardware import Machine, describe_missing_hardware
 from generators.weights import (
     MissingWeightsError,

@@ -9,9 +9,9 @@ from bench.config.catalog import Catalog
 from bench.config.environment import OUR_PACKAGES
 from bench.config.sections import Settings
 from bench.config.settings import construct, list_weight_locations
+from bench.inputs.toy_vocabulary import find_unknown_words
 from bench.planning.grid import Grid
 from bench.planning.readiness import list_blocking_weights, methods_without_torch
-from bench.planning.toy_vocabulary import find_unknown_words
 from generators.api import Request, UnsupportedRequestError
 
 

@@ -16,6 +16,7 @@ from bench._system.console import abbreviate, escape_text, join_words, log_messa
 from bench._system.devices import describe_device_problem, is_available_gpu, is_device_name
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import (
+    DEFAULT_PROFILE,
     Overrides,
     Profile,
     RunSettings,
@@ -27,10 +28,10 @@ from bench.config.profile import (
     restore_profile,
 )
 from bench.config.protocol import VideoRequirements, get_requirements
+from bench.config.resolved_settings import metric_settings
 from bench.config.sections import Settings, as_section
 from bench.config.settings import COLOR_CONVERSION, construct, with_local_weights
 from bench.errors import BenchError, ConfigError
-from bench.planning.grid import metric_settings
 from bench.planning.options import ScoreOptions
 from bench.planning.variants import select_variant
 from bench.store.run_info import RunInfo, UnusedSection, external_methods, generated_methods, get_run_color_conversion
@@ -46,10 +47,6 @@ from metrics.registry import BUILT_IN, GROUPS
 
 MAX_SEAM_FRAME = 1_000_000
 """The end of the range of seams that `--chunk` defines. Seams after a video's last frame are ignored."""
-
-
-DEFAULT_PROFILE = "paper"
-"""The scoring profile that is used if neither the command nor the results folder names one."""
 
 
 def parse_seams(seams: str, chunk: int | None, first: int | None) -> Sequence[int]:

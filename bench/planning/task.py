@@ -15,15 +15,15 @@ from typing import Any, Literal
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.containers import group_by
 from bench._system.garbage_collection import gc_disabled
-from bench.config.catalog import Catalog
+from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.prompt import serialize_prompt, serialize_switches
 from bench.config.sections import Settings
 from bench.config.settings import get_color_conversion, matches_settings, reads_frame_rate, score_settings
 from bench.errors import CorruptFileError
 from bench.failures.policy import decide, is_loss, is_retried, merge_failures, needs_new_process
+from bench.formats.common_format import exceeds_frame_limit
 from bench.identity.plugin import Identity
-from bench.planning.common_format import exceeds_frame_limit
-from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, external_key, failed_record
+from bench.planning.grid import Grid, empty_record, external_key, failed_record
 from bench.planning.metric_weights import can_compute_optional_part
 from bench.planning.programs import program_skip_reasons
 from bench.planning.readiness import skip_reasons

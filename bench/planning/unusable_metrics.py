@@ -13,13 +13,12 @@ from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog, Plugin
 from bench.config.importing.scopes import use_modules_of
 from bench.config.pretrained_weights import list_named_weights
-from bench.config.profile import load_profile
+from bench.config.profile import DEFAULT_PROFILE, load_profile
 from bench.config.provenance import installed_version
 from bench.config.sections import Settings
 from bench.config.settings import construct, list_weight_locations, resolve_settings, with_local_weights
 from bench.errors import MetricFailure, wrap_errors
 from bench.planning.readiness import find_optional_part, list_torch_networks, missing_weights
-from bench.planning.scoring_settings import DEFAULT_PROFILE
 from generators.weights import (
     MissingWeightsError,
     Weights,

@@ -12,31 +12,24 @@ If a command uses DINOv2 and the default metrics, it also scores the metrics tha
 """
 
 from collections.abc import Sequence
-from importlib.util import find_spec
 
 import msgspec
 
-from bench._system.console import join_words, log_message
 from bench._system.devices import describe_device_problem, is_device_name
 from bench.config.catalog import Catalog
-from bench.config.degradation_default import read_fetched
+from bench.config.degradation_default import (
+    DINOV2_METRICS,
+    VARIANT_METRICS,
+    choose_fetched_model,
+    locate_fetched_weights,
+)
 from bench.config.profile import Overrides, Profile, merge_overrides
 from bench.config.sections import Settings, as_section
 from bench.errors import ConfigError
 from bench.store.run_info import RunInfo
-from generators.weights import MissingWeightsError, resolve_weights
-from metrics.cards import metrics_with_trait
 from metrics.registry import FAILURE_GROUP
-from metrics.stability import DEGRADATION, STABLE_TIME
-from metrics.stability.variants import BUNDLED, DINOV2, LABELS, SIGLIP, TEXTURE, variant_of
-
-VARIANT_METRICS = (DEGRADATION, STABLE_TIME)
-"""The metrics that have variants. They always use the same one."""
-
-DINOV2_METRICS = metrics_with_trait("shares_dinov2")
-"""The metrics that read the DINOv2 features of `degradation`."""
-
-REQUIRED_PACKAGES = {DINOV2: ("safetensors",), SIGLIP: ("torch", "transformers")}
+from metrics.stability import DEGRADATION
+from metrics.stability.variants import BUNDLED, DINOV2, SIGLIP, TEXTURE, variant_of
 
 
 def select_variant(
@@ -103,7 +96,7 @@ def _share_dinov2(profile: Profile, metric: str, names: Sequence[str]) -> Profil
     if _uses_dinov2(profile, names):
         shared = dict(profile.metrics[names[0]])
     else:
-        shared = {"model": _locate_weights(DINOV2, profile.run.weights_dir)}
+        shared = {"model": locate_fetched_weights(DINOV2, profile.run.weights_dir)}
     section = _with_defaults(profile, metric, shared)
     return msgspec.structs.replace(profile, metrics={**profile.metrics, metric: section})
 
@@ -127,7 +120,7 @@ def _set_model(
     if not model:
         model = choose_fetched_model(profile.run.weights_dir) if use_fetched else TEXTURE
     if model in (DINOV2, SIGLIP):
-        model = _locate_weights(str(model), profile.run.weights_dir)
+        model = locate_fetched_weights(str(model), profile.run.weights_dir)
     sections = {name: as_section(profile.metrics.get(name, {})) | {"model": model} for name in names}
     devices = [section["device"] for section in sections.values() if "device" in section]
     if devices:  # with equal settings, both metrics share one pass through the network
@@ -158,37 +151,3 @@ def _folder_model(run: RunInfo | None, names: Sequence[str]) -> object:
     sections = run.settings.get("metrics", {})
     used = [metric.name for metric in run.metrics if metric.name in names]
     return next((sections[name]["model"] for name in used if "model" in sections.get(name, {})), "")
-
-
-def choose_fetched_model(weights_dir: str = "") -> str:
-    """Return the `model` setting of the fetched variant, or `texture` with a note if that variant cannot run here."""
-    fetched = read_fetched()
-    if fetched is None:
-        return TEXTURE
-    variant, fetched_dir = fetched
-    note = f"note: degradation uses the {TEXTURE} variant, because"
-    if missing := [package for package in REQUIRED_PACKAGES[variant] if find_spec(package) is None]:
-        log_message(f"{note} {LABELS[variant]} needs {join_words(missing)}. Run `pip install {' '.join(missing)}`.")
-        return TEXTURE
-    if not any(_find_weights(variant, directory) for directory in (weights_dir, fetched_dir)):
-        log_message(
-            f"{note} the fetched {LABELS[variant]} weights are gone. "
-            "Run `python -m bench fetch degradation` to download them again."
-        )
-        return TEXTURE
-    return _locate_weights(variant, weights_dir)
-
-
-def _locate_weights(variant: str, weights_dir: str) -> str:
-    """Return a variant's hub name, or its path if it is only in the directory that `fetch --weights-dir` used."""
-    fetched = read_fetched()
-    if fetched is None or _find_weights(variant, weights_dir):
-        return variant
-    return _find_weights(variant, fetched[1]) or variant
-
-
-def _find_weights(variant: str, weights_dir: str) -> str:
-    try:
-        return str(resolve_weights(variant, weights_dir))
-    except MissingWeightsError:
-        return ""

@@ -59,7 +59,7 @@ def log_planned_warnings(work: PreparedWork) -> None:
     pending = {cell.method for cell in work.part.cells if work.grid.redo or cell.key not in finished}
     pending &= {cell.method for cell in runnable.grid.cells}
     if pending:
-        from bench.analysis.sentences.predicted import predict_warnings  # It imports pandas.
+        from bench.reporting.predicted_warnings import predict_warnings  # It imports pandas.
 
         for warning in warn_of_unfused_attention(pending, work.grid):
             log_message(f"warning: {warning}")
@@ -69,8 +69,8 @@ def log_planned_warnings(work: PreparedWork) -> None:
     protocol = get_protocol(work.grid.profile)
     if protocol is None:
         return
-    from bench.analysis.protocols.deviations import predict_deviations  # It imports pandas.
+    from bench.reporting.predicted_warnings import predict_protocol_deviations  # It imports pandas.
 
-    if deviations := list(predict_deviations(protocol, work.grid, work.catalog)):
+    if deviations := list(predict_protocol_deviations(protocol, work.grid, work.catalog)):
         heading = f"note: this run deviates from its protocol ({escape_text(protocol.title)}):"
         log_message("\n".join([heading, *(f"- {escape_text(deviation)}" for deviation in deviations)]))

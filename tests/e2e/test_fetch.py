@@ -25,9 +25,9 @@ from baselines.svd import Svd
 from bench.cli import cli, main
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
+from bench.config.resolved_settings import metric_settings
 from bench.config.settings import with_local_weights
 from bench.errors import ConfigError
-from bench.planning.grid import metric_settings
 from bench.planning.readiness import missing_weights
 from generators.api import InitialChunk, Request
 from generators.weights import MissingWeightsError, Weights, find_weights, required_weights, resolve_weights

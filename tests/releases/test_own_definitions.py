@@ -10,9 +10,10 @@ from baselines.adapters.program.installation import Requirement, find_missing_fi
 from bench.config.catalog import find_plugins
 from bench.config.presets import load_presets
 from bench.config.profile import load_profile
+from bench.config.resolved_settings import metric_settings
 from bench.errors import PluginError
 from bench.planning import prepare
-from bench.planning.grid import metric_settings, plan
+from bench.planning.grid import plan
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from bench.planning.programs import program_skip_reasons

@@ -55,7 +55,7 @@ from bench.analysis.sentences.scope import describe_shortening
 from bench.analysis.sentences.unfinished import qualify_if_unfinished
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
-from bench.planning.scoring_settings import DEFAULT_PROFILE
+from bench.config.profile import DEFAULT_PROFILE
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_methods
 from metrics.aggregation.drift import DRIFTS

@@ -6,10 +6,10 @@ therefore focuses on short windows at the start of the videos. The score of the 
 
 import pandas as pd
 
+from bench.analysis.records.reference_scores import describe_uncompared
 from bench.analysis.results import Results
 from bench.analysis.sentences.names import format_range
 from bench.analysis.temporal.windows import SPANS
-from bench.execution.reference_scoring import describe_uncompared
 from metrics.reference.fidelity import IDENTICAL_PSNR
 
 MIN_MATCHING_PSNR = 25.0

@@ -11,7 +11,7 @@ from bench.analysis.records.selection import list_selected_names
 from bench.analysis.records.sources import Sources
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.planning.grid import metric_settings
+from bench.config.resolved_settings import metric_settings
 from bench.store.bundles import LISTING_FILE
 from bench.store.run_info import RunInfo
 from bench.store.store import Store

@@ -17,15 +17,15 @@ from bench.analysis.protocols.local_weights import identify_local_weights
 from bench.analysis.result_files.imports import is_imported, is_measured
 from bench.analysis.result_files.suites import OTHER_SUITES, get_suite
 from bench.analysis.temporal.derived_scores import source_metric
-from bench.config.catalog import Catalog, find_plugins
+from bench.config.catalog import find_plugins
 from bench.config.pretrained_weights import DREAMSIM
 from bench.config.profile import load_profile, packaged_profiles
 from bench.config.prompt import DIMENSION_PREFIX, Prompt
 from bench.config.protocol import Column, Protocol, VideoRequirements
+from bench.config.resolved_settings import metric_settings
 from bench.config.sections import Settings
 from bench.config.settings import CLIP_ENCODING, get_added_defaults, get_color_conversion, resolve_key_settings
 from bench.inputs.known_lists import fingerprint_prompt_list
-from bench.planning.grid import Grid, metric_settings
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
@@ -90,21 +90,28 @@ def find_deviations(
     yield from _setting_deviations(protocol, _list_used_settings(records))
 
 
-def predict_deviations(protocol: Protocol, grid: Grid, catalog: Catalog) -> Iterator[str]:
+def predict_deviations(
+    protocol: Protocol,
+    prompts: Sequence[Prompt],
+    num_seeds: int,
+    shape: VideoShape,
+    color_conversions: Set[str],
+    key_settings: Mapping[str, Settings],
+) -> Iterator[str]:
     """Yield the clauses of `find_deviations` that follow from a run's options, before it has any video.
 
     The ways in which our computation always differs from the source are left out, because no option changes them.
+    `key_settings` has the settings that the scores of each metric are going to store.
     """
-    video = grid.profile.video
-    counts = Counter(prompt.text_hash for prompt in grid.prompts for _ in grid.seeds)
-    yield from _prompt_deviations(protocol.asked, grid.prompts, counts)
-    yield from _all_video_deviations(protocol, [(video.num_frames, video.fps, (video.width, video.height))])
-    yield from _dimension_deviations(protocol, grid.prompts)
+    counts = Counter(prompt.text_hash for prompt in prompts for _ in range(num_seeds))
+    yield from _prompt_deviations(protocol.asked, prompts, counts)
+    yield from _all_video_deviations(protocol, [shape])
+    yield from _dimension_deviations(protocol, prompts)
     columns = [column for column in protocol.columns.values() if column.metric]
-    if unmeasured := [column.title for column in columns if source_metric(column.metric) not in grid.metrics]:
+    if unmeasured := [column.title for column in columns if source_metric(column.metric) not in key_settings]:
         yield f"not measured: {', '.join(unmeasured)}"
-    yield from _color_deviations(protocol, {native.color_conversion for native in grid.native_formats.values()})
-    used = {name: [resolve_key_settings(catalog.metrics[name], settings)] for name, settings in grid.metrics.items()}
+    yield from _color_deviations(protocol, color_conversions)
+    used = {name: [settings] for name, settings in key_settings.items()}
     yield from _setting_deviations(protocol, used, verb="is")
 
 

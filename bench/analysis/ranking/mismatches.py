@@ -23,8 +23,8 @@ from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_r
 from bench.config.importing.file_versions import get_best_hash
 from bench.config.sections import Settings
 from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
+from bench.formats.common_format import nearly_equal
 from bench.identity.comparison import list_mixed_files
-from bench.planning.common_format import nearly_equal
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.cards import metrics_with_trait

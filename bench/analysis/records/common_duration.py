@@ -18,7 +18,7 @@ from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import cap_time_to_failure, with_time_to_failure
 from bench.analysis.titles import display_title
 from bench.errors import PluginError
-from bench.planning.common_format import nearly_equal
+from bench.formats.common_format import nearly_equal
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo

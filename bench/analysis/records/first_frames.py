@@ -22,10 +22,10 @@ from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.analysis.titles import display_title
 from bench.config.importing.scopes import use_modules_of
 from bench.errors import ConfigError, PluginError, wrap_errors
-from bench.execution.contracts import validate_score
-from bench.planning.common_format import nearly_equal
+from bench.formats.common_format import nearly_equal
 from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Record, StoredScore
+from bench.store.score_validation import validate_score
 from metrics.aggregation.drift import window_value
 from metrics.api import AssumedFps, Metric, Part, Prefix, Score, Series, SupportsPrefix, onset_parts
 from metrics.motion.mawe import Mawe, summarize_series

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from bench._system.containers import group_by
 from bench.analysis.records.results_folder import RunRecords
-from bench.planning.grid import content_key
+from bench.identity.keys import content_key
 from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.records import Record
 

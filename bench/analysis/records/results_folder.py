@@ -12,10 +12,10 @@ from typing import NamedTuple
 
 from bench._system.console import escape_surrogates, pluralize, to_one_line
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.records.reference_scores import drop_outdated_scores
 from bench.analysis.records.setting_titles import RowDefinition, define_rows
 from bench.analysis.result_files.imports import name_suites
 from bench.analysis.result_files.video_matching import ModelResults
-from bench.execution.reference_scoring import drop_outdated_scores
 from bench.identity.comparison import without_local_paths
 from bench.inputs.known_lists import identify_known_list
 from bench.store.cell_names import format_cell_name, get_key, get_method

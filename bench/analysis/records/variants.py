@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from bench._system.console import join_words
-from bench.planning.variants import VARIANT_METRICS
+from bench.config.degradation_default import VARIANT_METRICS
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
 from metrics.stability.variants import LABELS, PIXELS, list_variants, view_variant

@@ -11,8 +11,7 @@ from bench._system.console import join_words, pluralize
 from bench.analysis.records.comparison_scores import list_versions
 from bench.analysis.results import Results
 from bench.analysis.titles import display_title
-from bench.config.profile import load_profile
-from bench.planning.scoring_settings import DEFAULT_PROFILE
+from bench.config.profile import DEFAULT_PROFILE, load_profile
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
 

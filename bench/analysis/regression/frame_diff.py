@@ -16,7 +16,7 @@ from bench.analysis.results import Results
 from bench.analysis.stats.significance import PairedTest
 from bench.config.settings import construct, with_local_weights
 from bench.errors import ConfigError
-from bench.execution.reference_scoring import DecodedVideo, compare
+from bench.inputs.reference_comparison import DecodedVideo, compare
 from bench.inputs.references import VideoIdentity, match_all_models
 from bench.store.records import Record
 from metrics.api import MetricInfo, Score

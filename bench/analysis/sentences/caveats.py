@@ -25,11 +25,11 @@ from bench.analysis.sentences.scope import describe_toys, uses_toy_network
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
 from bench.config.sections import Settings
+from bench.formats.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
+from bench.formats.conversions import describe_converted_videos, describe_stretched_videos
 from bench.identity.mixtures import describe_mixed_videos
-from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
-from bench.planning.conversions.sentences import describe_converted_videos, describe_stretched_videos
-from bench.planning.prompt_languages import describe_unreadable_prompts
-from bench.planning.toy_vocabulary import find_unknown_words
+from bench.inputs.prompt_languages import describe_unreadable_prompts
+from bench.inputs.toy_vocabulary import find_unknown_words
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.alignment.languages import reads_only_english

@@ -9,9 +9,9 @@ from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.setting_titles import shows_setting
 from bench.analysis.records.sources import Sources
+from bench.config.adapter_settings import INCIDENTAL_SETTINGS
+from bench.config.catalog import FIRST_CHUNK
 from bench.config.sections import CLASS_KEY, Settings
-from bench.planning.grid import FIRST_CHUNK
-from bench.planning.reuse.unkeyed_settings import IGNORED_SETTINGS
 from bench.store.records import Record
 from bench.store.run_info import without_limits
 from bench.store.setting_labels import label_settings
@@ -84,7 +84,7 @@ def _read_models(rows: Sequence[tuple[Sources, str, str]]) -> Iterator[_Model]:
 def _select_frame_settings(settings: Settings, unkeyed_names: Sequence[str] | None, record: Record) -> Settings:
     """Return the settings of a method that can change a frame."""
     if unkeyed_names is None:  # Up to 0.19.0, only the records name such settings, and they omit limits and logs.
-        unkeyed_names = [*record.unkeyed_settings, *filter(IGNORED_SETTINGS.fullmatch, settings)]
+        unkeyed_names = [*record.unkeyed_settings, *filter(INCIDENTAL_SETTINGS.fullmatch, settings)]
     omitted = {*NOT_INHERITED, *unkeyed_names}
     selected = {
         name: value

@@ -7,34 +7,12 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
-from baselines.adapters.diffusers_pipeline.method import DiffusersVideo, count_pipeline_frames
-from baselines.adapters.independent_calls import makes_independent_calls
-from baselines.adapters.program.command import Command, count_program_frames
 from bench._system.console import join_words
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.sources import Sources
 from bench.analysis.sentences.names import format_range
-from bench.config.catalog import Catalog
 from bench.config.sections import Settings
-from bench.config.settings import construct
-from bench.planning.grid import Grid
 from bench.store.records import Record
-
-
-def predict_joined_clips(grid: Grid, catalog: Catalog) -> Iterator[str]:
-    """Yield the sentences of `describe_joined_clips` for the planned videos."""
-    counts = {}
-    for name, settings in grid.methods.items():
-        cls = catalog.methods[name].cls
-        if not issubclass(cls, Command | DiffusersVideo) or name in grid.unsupported_sizes:
-            continue
-        adapter = construct(cls, settings, name)
-        if not makes_independent_calls(adapter):
-            continue
-        clip_frames = count_program_frames(adapter) if isinstance(adapter, Command) else count_pipeline_frames(adapter)
-        if clip_frames > 0:
-            counts[grid.titles[name]] = [math.ceil(grid.profile.video.num_frames / clip_frames)]
-    return _describe_counts(counts)
 
 
 def describe_joined_clips(run: Sources) -> Iterator[str]:
@@ -43,7 +21,7 @@ def describe_joined_clips(run: Sources) -> Iterator[str]:
     for record in run.records:
         if record.has_independent_calls and record.status == "ok" and record.method in run.definitions:
             counts[record.title].append(_count_clips(record, run.definitions[record.method].settings))
-    return _describe_counts(counts)
+    return describe_clip_counts(counts)
 
 
 def _count_clips(record: Record, settings: Settings) -> int:
@@ -57,7 +35,8 @@ def _count_clips(record: Record, settings: Settings) -> int:
     return max(1, len(record.calls))
 
 
-def _describe_counts(counts_by_title: Mapping[str, Sequence[int]]) -> Iterator[str]:
+def describe_clip_counts(counts_by_title: Mapping[str, Sequence[int]]) -> Iterator[str]:
+    """Yield a sentence for each group of models whose videos consist of equally many clips."""
     titles_by_count = defaultdict(list)
     for title, counts in counts_by_title.items():
         if max(counts) > 1:

@@ -5,7 +5,7 @@ from pathlib import Path
 from pkgutil import resolve_name
 
 from bench.analysis.temporal.breaks import Break, find_breaks
-from bench.planning.variants import DINOV2_METRICS, VARIANT_METRICS, choose_fetched_model
+from bench.config.degradation_default import DINOV2_METRICS, VARIANT_METRICS, choose_fetched_model
 from metrics.api import AssumedFps
 from metrics.features.networks import transnet_version
 from metrics.files import ScoredFile, score_file

@@ -6,7 +6,8 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from bench.planning.grid import FIRST_CHUNK, Grid
+from bench.config.catalog import FIRST_CHUNK
+from bench.planning.grid import Grid
 from bench.planning.hardware import GIGABYTE, estimate_gpu_gb, estimate_ram_gb
 
 BYTES_PER_PIXEL = 600

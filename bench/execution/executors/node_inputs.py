@@ -25,7 +25,7 @@ from typing import ClassVar, Literal, NamedTuple
 from baselines.adapters.program.command import Command
 from bench._system.console import abbreviate
 from bench._system.file_state import FileState, read_state
-from bench.config.catalog import Catalog
+from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.discovery import list_user_modules
 from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.file_versions import FileVersion, Fingerprint, has_same_content
@@ -36,7 +36,7 @@ from bench.config.settings import construct, list_weight_locations
 from bench.execution.executors.ray_actor import Installation, locate_caches
 from bench.identity.comparison import is_checkpoint
 from bench.identity.plugin import Identity, read_versions
-from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
+from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.task import Task
 from bench.store.external_videos import video_digest
 from bench.store.store import Store, open_store

@@ -10,18 +10,11 @@ from dataclasses import replace
 from pathlib import Path, PurePath
 from typing import Any
 
-from bench.config.catalog import Catalog
+from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.sections import Settings
 from bench.identity.comparison import Fingerprints
 from bench.identity.plugin import Identity
-from bench.planning.grid import (
-    FIRST_CHUNK,
-    Grid,
-    first_chunk_class,
-    identify_generator,
-    resolve_start_settings,
-    with_keys,
-)
+from bench.planning.grid import Grid, first_chunk_class, identify_generator, resolve_start_settings, with_keys
 from bench.store.run_info import EarlierPaths, RunInfo, VideoSet, list_video_sets, without_limits
 from bench.store.store import Store
 from generators.paths import exists

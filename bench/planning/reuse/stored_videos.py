@@ -20,8 +20,9 @@ from baselines.adapters.program.command import KEY_VALUES, Command
 from bench.config.catalog import Catalog
 from bench.config.sections import CLASS_KEY, Settings
 from bench.errors import ConfigError, CorruptFileError, StoreError
+from bench.identity.keys import content_key
 from bench.planning.changed_files import ignore_new_folders
-from bench.planning.grid import Grid, content_key, identify_generator, pin_settings, resolve_start_settings, with_keys
+from bench.planning.grid import Grid, identify_generator, pin_settings, resolve_start_settings, with_keys
 from bench.planning.planned_run import default_folder
 from bench.planning.reuse.earlier_keys.corrected_settings import explain_regenerated_videos
 from bench.planning.reuse.earlier_keys.own_first_frames import keep_own_first_frames

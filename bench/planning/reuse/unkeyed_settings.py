@@ -1,6 +1,5 @@
 """Find the kept videos that were generated with another value of a setting outside their key, such as `python`."""
 
-import re
 import shutil
 from collections import Counter
 from collections.abc import Iterator
@@ -10,7 +9,7 @@ from typing import Any
 
 from baselines.adapters.program.installation import select_interpreter
 from bench._system.console import count_noun, escape_text
-from bench.config.adapter_settings import is_program
+from bench.config.adapter_settings import INCIDENTAL_SETTINGS, is_program
 from bench.config.sections import Settings
 from bench.config.settings import OFFLOAD, list_unkeyed_names
 from bench.errors import CorruptFileError
@@ -20,17 +19,11 @@ from bench.store.run_info import RunInfo
 from bench.store.store import Store
 from generators.supervision.redaction import HIDDEN, redact_settings
 
-IGNORED_SETTINGS = re.compile(
-    r"(\w+_)?(timeout|time_limit|logs?|logging|verbose)(_\w+)?"
-    r"|max_frames|repository|requires|native_fps|lossy_output|result_color_conversion"
-)
-"""Limits, log settings and descriptions of a model. The color conversion has its own note."""
-
 
 def select_unkeyed_settings(cls: type[Any], settings: Settings) -> dict[str, str]:
     """Return the value of `Record.unkeyed_settings` for a method's new videos. Secrets are hidden."""
     unkeyed = (*list_unkeyed_names(cls), OFFLOAD, "weights_dir")
-    names = [name for name in unkeyed if not IGNORED_SETTINGS.fullmatch(name)]
+    names = [name for name in unkeyed if not INCIDENTAL_SETTINGS.fullmatch(name)]
     return {name: str(value) for name, value in redact_settings(settings).items() if name in names}
 
 

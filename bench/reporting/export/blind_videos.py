@@ -18,7 +18,7 @@ from av import VideoFrame
 from av.video.reformatter import VideoReformatter
 
 from bench.errors import StoreError
-from bench.planning.common_format import nearly_equal
+from bench.formats.common_format import nearly_equal
 from bench.reporting.html.previews import STRIP_HEIGHT, Preview, choose_strip_frames, collect_thumbnails, draw_strip
 from bench.reporting.html.transcode import decode_plain_video, encode_preview
 from bench.store.records import Record

@@ -12,7 +12,7 @@ from bench.analysis.records.common_duration import find_common_lengths
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.sentences.detector import advise_on_detector
 from bench.analysis.sentences.formulas import explain_formulas, with_formula
-from bench.planning.common_format import advise_on_formats
+from bench.formats.common_format import advise_on_formats
 from bench.reporting.tables.display import name_formulas
 from bench.reporting.tables.table_1_text import add_table_1_answer
 from bench.reporting.terminal import scores_table

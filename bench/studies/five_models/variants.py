@@ -9,7 +9,7 @@ import pandas as pd
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.records.sources import Sources
-from bench.planning.variants import VARIANT_METRICS
+from bench.config.degradation_default import VARIANT_METRICS
 from bench.store.records import Record
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.stability.variants import BUNDLED, DINOV2, LABELS, view_variant

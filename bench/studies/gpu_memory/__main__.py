@@ -19,11 +19,10 @@ from typing import Any
 
 import numpy as np
 
-from bench.config.catalog import find_plugins
+from bench.config.catalog import FIRST_CHUNK, find_plugins
 from bench.config.profile import Profile, load_profile
 from bench.config.settings import construct, resolve_settings, shared_settings
 from bench.planning.estimates.pipeline_memory import name_section
-from bench.planning.grid import FIRST_CHUNK
 from bench.studies.gpu_memory.full_size import full_size_networks
 from bench.studies.gpu_memory.meta_gpu import DEVICE, FusedAttention, MetaGpu
 from generators.api import InitialChunk, Request, TextChange

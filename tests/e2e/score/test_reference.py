@@ -21,7 +21,7 @@ from bench.analysis.records.sources import gather
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
-from bench.execution.reference_scoring import compare
+from bench.inputs.reference_comparison import compare
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION
 from bench.reporting.tables.latex import format_results_latex
 from bench.store.records import Record, StoredScore

@@ -23,8 +23,8 @@ from bench.cli import cli
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.protocol import get_protocol
+from bench.config.resolved_settings import metric_settings
 from bench.inputs.prompt_lists import load_prompts
-from bench.planning.grid import metric_settings
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.mini.grammar import parse

@@ -26,12 +26,11 @@ from typing import Any
 
 from bench._system.console import count_noun, escape_text, join_words
 from bench._system.portability import join_arguments
-from bench.config.catalog import Catalog
+from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.sections import CLASS_KEY, Settings
 from bench.config.settings import cache_key_settings, drop_added_defaults
 from bench.errors import CorruptFileError
 from bench.planning.grid import (
-    FIRST_CHUNK,
     Grid,
     first_chunk_class,
     identify_generator,

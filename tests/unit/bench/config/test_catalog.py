@@ -11,8 +11,9 @@ import metrics.registry
 from bench import load
 from bench.config.catalog import RESERVED_NAMES, find_plugins
 from bench.config.profile import load_profile
+from bench.config.resolved_settings import metric_settings
 from bench.errors import ConfigError
-from bench.planning.grid import metric_settings, plan
+from bench.planning.grid import plan
 from tests.releases.sample import METHOD, METRIC
 from tests.support.command_lines import bench
 from tests.support.releases import SAMPLES_FOLDER

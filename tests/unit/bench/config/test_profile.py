@@ -10,8 +10,8 @@ import pytest
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile, packaged_profiles
 from bench.config.protocol import packaged_protocols
+from bench.config.resolved_settings import metric_settings
 from bench.errors import ConfigError
-from bench.planning.grid import metric_settings
 from metrics.vbench.totals import QUALITY
 from tests.conftest import REPOSITORY
 

@@ -8,8 +8,8 @@ import pytest
 from bench.config import settings
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
+from bench.config.resolved_settings import metric_settings
 from bench.config.settings import score_settings, with_local_weights
-from bench.planning.grid import metric_settings
 
 
 @pytest.mark.parametrize(("resolution", "num_reads"), [(-1, 1), (60, 2)], ids=["settled", "just written"])

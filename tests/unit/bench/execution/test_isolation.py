@@ -27,8 +27,8 @@ from bench.errors import (
     sanitize,
     wrap_errors,
 )
-from bench.execution.contracts import validate_score
 from bench.execution.isolation import isolated_state
+from bench.store.score_validation import validate_score
 from metrics.api import Score
 
 

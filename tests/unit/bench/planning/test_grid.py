@@ -22,7 +22,8 @@ from bench.config.settings import (
     with_local_weights,
 )
 from bench.errors import ConfigError, PluginError
-from bench.planning.grid import Grid, content_key, plan, run_name
+from bench.identity.keys import content_key
+from bench.planning.grid import Grid, plan, run_name
 from bench.planning.hardware import Machine
 from bench.planning.prepare import note_if_too_short
 from bench.planning.prompt_selection import choose_prompts

@@ -11,8 +11,8 @@ from bench.cli import listing
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
+from bench.config.resolved_settings import metric_settings
 from bench.execution.scorer import Scorer
-from bench.planning.grid import metric_settings
 from bench.planning.metric_weights import explain_missing_models
 from bench.planning.readiness import describe_skipped_metrics
 from bench.planning.task import TaskPlanner

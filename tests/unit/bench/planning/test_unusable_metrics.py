@@ -11,9 +11,9 @@ from safetensors.numpy import save
 from bench.cli.machine_report import describe_scoring
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
+from bench.config.resolved_settings import metric_settings
 from bench.execution.scorer import Scorer
 from bench.planning import unusable_metrics
-from bench.planning.grid import metric_settings
 from bench.planning.unusable_metrics import find_unusable_metrics, lacks_network
 from bench.store.ffv1 import VideoWriter
 from generators.weights import required_weights

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from bench.planning.common_format import VideoSpec, suggest_format_options
+from bench.formats.common_format import VideoSpec, suggest_format_options
 from metrics.decoding import FrameFormat, VideoReader, probe, read_frames
 from metrics.decoding.delays import build_timeline
 from metrics.decoding.headers import read_frame_times, read_header

@@ -10,9 +10,9 @@ from bench.analysis.protocols.deviations import CLIP_NOTE, find_deviations, get_
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.protocol import get_protocol, packaged_protocols
+from bench.config.resolved_settings import metric_settings
 from bench.config.settings import score_settings
 from bench.identity.plugin import Identity
-from bench.planning.grid import metric_settings
 from bench.store.records import StoredScore
 from generators.weights import find_entry
 from tests.support.stores import PROMPTS, info, record

@@ -12,7 +12,7 @@ from bench.analysis.dataframes.breaks import summarize_break_kinds
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.sentences.signs import NOT_COMPARED
 from bench.config.prompt import Prompt
-from bench.planning.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE
+from bench.formats.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.data_files import tabulate_mean_scores, tabulate_results
 from bench.reporting.tables.latex import format_results_latex

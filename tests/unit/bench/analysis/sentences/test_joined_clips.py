@@ -8,13 +8,14 @@ import pytest
 
 from baselines.adapters.independent_calls import makes_independent_calls
 from bench.analysis.records.sources import gather
-from bench.analysis.sentences.joined_clips import describe_joined_clips, predict_joined_clips
+from bench.analysis.sentences.joined_clips import describe_joined_clips
 from bench.config.catalog import find_plugins
 from bench.config.presets import load_presets
 from bench.config.profile import load_profile
 from bench.config.settings import construct
 from bench.planning.grid import plan
 from bench.planning.requests import find_unsupported_sizes
+from bench.reporting.predicted_warnings import predict_joined_clips
 from bench.store.store import Store
 from generators.supervision.video_context import ProgramCall
 from tests.support.copying_program import NUM_FRAMES, write_clip, write_profile

@@ -21,10 +21,10 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.prompt import prompts_fingerprint
 from bench.config.protocol import VideoRequirements, packaged_protocols, read_protocol
+from bench.config.resolved_settings import metric_settings
 from bench.config.settings import score_settings
 from bench.errors import ConfigError
 from bench.inputs import known_lists
-from bench.planning.grid import metric_settings
 from bench.reporting import write_report
 from bench.reporting.tables.protocol import describe_comparability, lay_out_protocol
 from bench.store.records import ChunkTime, StoredScore

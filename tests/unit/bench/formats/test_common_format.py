@@ -12,7 +12,7 @@ import pytest
 import bench
 from bench.cli import main
 from bench.config.prompt import Prompt
-from bench.planning.common_format import VideoSpec, advise_on_formats, common_spec, suggest_format_options
+from bench.formats.common_format import VideoSpec, advise_on_formats, common_spec, suggest_format_options
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import Record
 from bench.store.store import Store

@@ -1,19 +1,26 @@
 """Predict a report's warnings before any video exists, from the planned formats and the settings of the metrics."""
 
+import math
 from collections.abc import Iterator
 from dataclasses import replace
 
+from baselines.adapters.diffusers_pipeline.method import DiffusersVideo, count_pipeline_frames
+from baselines.adapters.independent_calls import makes_independent_calls
+from baselines.adapters.program.command import Command, count_program_frames
 from bench.analysis.metric_names import EXPOSURE, STILLNESS
+from bench.analysis.protocols.deviations import predict_deviations
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import table_rows
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.analysis.sentences.caveats import Scoring, write_warnings
 from bench.analysis.sentences.footnotes import explain_flags
-from bench.analysis.sentences.joined_clips import predict_joined_clips
+from bench.analysis.sentences.joined_clips import describe_clip_counts
 from bench.analysis.sentences.scope import describe_toy_weights
-from bench.config.settings import resolve_key_settings
-from bench.planning.grid import empty_record, run_info
+from bench.config.catalog import Catalog
+from bench.config.protocol import Protocol
+from bench.config.settings import construct, resolve_key_settings
+from bench.planning.grid import Grid, empty_record, run_info
 from bench.planning.prepare import PreparedWork
 from bench.store.findings.hidden_videos import find_foreign_records
 from bench.store.records import Record
@@ -40,6 +47,31 @@ def predict_warnings(work: PreparedWork) -> Iterator[str]:
     # The note of a baseline or of the ground truth only explains its row in the table.
     flagged = [row for row in rows if row.method in work.grid.methods and not row.reference_note]
     yield from (note.text for note in explain_flags(flagged))
+
+
+def predict_joined_clips(grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield the sentences of `describe_joined_clips` for the planned videos."""
+    counts = {}
+    for name, settings in grid.methods.items():
+        cls = catalog.methods[name].cls
+        if not issubclass(cls, Command | DiffusersVideo) or name in grid.unsupported_sizes:
+            continue
+        adapter = construct(cls, settings, name)
+        if not makes_independent_calls(adapter):
+            continue
+        clip_frames = count_program_frames(adapter) if isinstance(adapter, Command) else count_pipeline_frames(adapter)
+        if clip_frames > 0:
+            counts[grid.titles[name]] = [math.ceil(grid.profile.video.num_frames / clip_frames)]
+    return describe_clip_counts(counts)
+
+
+def predict_protocol_deviations(protocol: Protocol, grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield the ways in which the planned videos and scores are going to deviate from a protocol."""
+    video = grid.profile.video
+    shape = video.num_frames, video.fps, (video.width, video.height)
+    conversions = {native.color_conversion for native in grid.native_formats.values()}
+    settings = {name: resolve_key_settings(catalog.metrics[name], own) for name, own in grid.metrics.items()}
+    return predict_deviations(protocol, grid.prompts, len(grid.seeds), shape, conversions, settings)
 
 
 def _plan_scoring(work: PreparedWork, methods: list[str]) -> Scoring:

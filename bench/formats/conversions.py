@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.config.protocol import VideoRequirements
-from bench.planning.common_format import nearly_equal
+from bench.formats.common_format import nearly_equal
 from bench.store.records import Record
 from generators.native_format import NativeFormat
 

@@ -8,10 +8,10 @@ from dataclasses import replace
 
 from baselines.adapters.program.command import Command
 from bench._system.console import escape_text, join_words
-from bench.config.catalog import Catalog
+from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.protocol import get_protocol
 from bench.config.settings import construct
-from bench.planning.conversions.sentences import (
+from bench.formats.conversions import (
     FIRST_CHUNK_TITLE,
     Conversion,
     describe_stretched_videos,
@@ -19,7 +19,7 @@ from bench.planning.conversions.sentences import (
 )
 from bench.planning.estimates.video_shapes import sample_shapes
 from bench.planning.external import SAMPLED_HEADERS
-from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class
+from bench.planning.grid import Grid, first_chunk_class
 from bench.store.records import Record
 from bench.store.store import Store
 from generators.native_format import NativeFormat, find_crop, find_native_format, needs_crop

@@ -3,10 +3,8 @@
 from collections.abc import Iterable, Iterator
 
 from bench._system.console import count_noun
-from bench.config.catalog import Catalog
 from bench.config.prompt import Prompt
-from bench.planning.grid import Grid
-from metrics.alignment.languages import describe_unreliable_metric, is_mostly_non_latin, reads_only_english
+from metrics.alignment.languages import describe_unreliable_metric, is_mostly_non_latin
 
 
 def describe_unreadable_prompts(title: str, prompts: Iterable[Prompt], *, advise: bool = True) -> Iterator[str]:
@@ -15,11 +13,3 @@ def describe_unreadable_prompts(title: str, prompts: Iterable[Prompt], *, advise
     if count := sum(map(is_mostly_non_latin, texts.values())):
         advice = " Pass English translations with `--score-prompt`." if advise else ""
         yield f"{describe_unreliable_metric(title, count_noun(count, 'prompt'))}.{advice}"
-
-
-def predict_unreadable_prompts(grid: Grid, catalog: Catalog) -> Iterator[str]:
-    """Yield the warning for each metric that a command is about to score."""
-    for name, settings in grid.metrics.items():
-        plugin = catalog.metrics[name]
-        if plugin.is_built_in and reads_only_english(name, settings):
-            yield from describe_unreadable_prompts(plugin.info.title, (cell.prompt for cell in grid.cells))

@@ -1,1 +1,0 @@
-"""Conversions between the models' own formats and the format of a run."""
