@@ -13,13 +13,13 @@ Example:
 
 from __future__ import annotations
 
-import contextlib
 import dataclasses
 import difflib
 import hashlib
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import reduce
 from importlib.metadata import EntryPoint
 from pathlib import Path
 from typing import Any, Generic, TypeVar
@@ -28,10 +28,10 @@ from bench._system.console import split_commas, to_one_line
 from bench._system.processes import announce_crash
 from bench.config.discovery import UserModule, list_user_modules
 from bench.config.environment import PACKAGE_ROOT
-from bench.config.importing.file_versions import locate_cache_entry
 from bench.config.importing.loading import import_entry_point, import_plugin_file, import_user_module
 from bench.config.importing.scopes import forget_outdated_modules
 from bench.config.inheritance import BUILT_IN_PREFIXES, inherit_from_base
+from bench.config.plugin_trust import trust_plugin
 from bench.config.presets import MODERN_PROFILE, load_presets
 from bench.config.profile import Profile, convert_setting
 from bench.config.sections import CLASS_KEY, Settings, as_section, inherit_section
@@ -416,12 +416,18 @@ def find_plugins(files: Sequence[str] = (), *, user_methods: bool = True) -> Cat
     unusable_methods = entries.keys() - methods.keys()
     if user_methods:
         unusable_methods |= _add_user_modules(methods, broken)
-    for file in files:
-        found_methods, found_metrics = load_plugin_file(file)
-        _add_plugins(methods, found_methods, file)
-        _add_plugins(metrics, found_metrics, file)
     _check_group_names(methods)
-    return Catalog(methods, metrics, broken, classes, frozenset(unusable_methods))
+    return reduce(add_plugin_file, files, Catalog(methods, metrics, broken, classes, frozenset(unusable_methods)))
+
+
+def add_plugin_file(catalog: Catalog, file: str) -> Catalog:
+    """Return a catalog with the methods and metrics of one more file. Raise PluginError if it cannot be used."""
+    found_methods, found_metrics = load_plugin_file(file)
+    methods, metrics = dict(catalog.methods), dict(catalog.metrics)
+    _add_plugins(methods, found_methods, file)
+    _add_plugins(metrics, found_metrics, file)
+    _check_group_names(methods)
+    return replace(catalog, methods=methods, metrics=metrics)
 
 
 def _add_user_modules(methods: dict[str, Plugin[MethodInfo]], broken: dict[str, str]) -> set[str]:
@@ -493,10 +499,7 @@ def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[M
     except OSError as cause:
         raise PluginError(f"plugin {file}: cannot be read ({cause.strerror}); check the path") from cause
     digest = hashlib.sha256(source).hexdigest()
-    if (marker := _trust_marker_path(path, digest)) is not None:
-        with contextlib.suppress(OSError):  # Without the marker, the user must pass the file to `report`.
-            marker.parent.mkdir(parents=True, exist_ok=True)
-            marker.touch()
+    trust_plugin(path, digest)
     described = [(cls, vars(cls).get("info")) for cls in import_plugin_file(file, source, digest)]
     methods = [
         Plugin(cls, _validate_info(info, file), file, digest, code=source)
@@ -533,26 +536,6 @@ def is_from_plugin_file(metric: MetricInfo) -> bool:
 def strip_file_hash(version: str) -> str:
     """Return a metric's version as its author declared it, without the hash of a plugin file."""
     return version.partition("+")[0]
-
-
-def is_trusted_plugin(file: str) -> bool:
-    """Return whether this user has loaded a plugin file before, at the same path and with the same content.
-
-    A run.json lists plugin files too, but it may come from someone else, and importing a file executes it.
-    """
-    path = Path(file)
-    if not path.is_absolute() or not path.is_file():
-        return False
-    try:
-        marker = _trust_marker_path(path, hashlib.sha256(path.read_bytes()).hexdigest())
-    except OSError:
-        return False
-    return marker is not None and marker.is_file()
-
-
-def _trust_marker_path(path: Path, digest: str) -> Path | None:
-    """Return the path of the empty file that marks a plugin file as trusted, or None without a cache directory."""
-    return locate_cache_entry("plugins", f"{path.resolve()}\n{digest}")
 
 
 def _load_entry_points(kind: str, entries: Iterable[EntryPoint], broken: dict[str, str]) -> dict[str, Any]:

@@ -13,11 +13,12 @@ from bench._system.containers import group_by
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.records.formula_scores import add_formula_score, build_formula_class
+from bench.analysis.records.plugins import load_usable_plugins
 from bench.analysis.records.reviews import REVIEWED_METRIC
 from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.windows import can_read_series, restore_metric
-from bench.config.catalog import find_plugins, is_trusted_plugin
 from bench.config.importing.scopes import use_modules_of
+from bench.config.plugin_trust import is_trusted_plugin
 from bench.errors import ConfigError
 from bench.store.store import Store, read_record_file
 from metrics.api import MetricInfo
@@ -72,7 +73,8 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
     files: list[str] = []
     for store in stores:
         files.extend(filter(is_trusted_plugin, store.info().plugins))
-    plugin = find_plugins(list(dict.fromkeys(files))).metrics.get(name)
+    catalog, errors = load_usable_plugins(files)
+    plugin = catalog.metrics.get(name)
     if plugin is None and (formula := get_formula_by_metric(name)):
         return build_formula_class(formula)
     if plugin is None and name == TIME_TO_FAILURE.name:
@@ -80,7 +82,8 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
     if plugin is None and name == REVIEWED_METRIC:
         raise ConfigError(f"{name} describes a whole video, and has no values over time. `summarize` gives its means.")
     if plugin is None:
-        raise ConfigError(f"the metric {name!r} is not installed. `series({name!r})` returns its stored series.")
+        cause = "".join(f" ({error})" for error in errors.values())
+        raise ConfigError(f"the metric {name!r} is not installed{cause}. `series({name!r})` returns its stored series.")
     return plugin.cls
 
 
