@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -18,6 +19,7 @@ import pytest
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
+from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest
 from bench.store.records import Record, StoredScore
@@ -25,6 +27,8 @@ from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store
 from generators.api import MethodInfo
 from metrics.api import MetricInfo
+from tests.support import sample_run
+from tests.support.stable_runs import stability_run, stability_scores
 
 if TYPE_CHECKING:
     from selenium.webdriver import Chrome
@@ -40,6 +44,7 @@ PROMPTS = (
     Prompt("rtl", "قطة تركض \u202e123\u202c 纸鹤在雪中飞"),
     Prompt("plain", "A paper crane over the sea"),
 )
+LONG_DESCRIPTION = ". The camera follows a red balloon that drifts along an abandoned street" * 9
 METHODS = ("streaming_t2v", "freenoise", "mine", "still")
 STAMPS = {
     "streaming_t2v": MethodInfo("streaming_t2v", "StreamingT2V", "", "none", True),
@@ -115,6 +120,36 @@ def report(run: Store) -> Path:
 
 
 @pytest.fixture(scope="session")
+def study(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The page of two models with failures, on three prompts of a real length. Both blind archives are beside it."""
+    store = Store(tmp_path_factory.mktemp("study") / "run")
+    steady = [stability_scores(), *[stability_scores(stagnation=4.0)] * 2]
+    info, records = stability_run({"blurry": [stability_scores(3.0)] * 3, "steady": steady})
+    prompts = {prompt.id: replace(prompt, text=prompt.text + LONG_DESCRIPTION) for prompt in info.prompts}
+    store.open(replace(info, prompts=tuple(prompts.values())))
+    for number, record in enumerate(records):
+        store.save(sample_run.write_video(store, replace(record, prompt=prompts[record.prompt.id]), blue=10 * number))
+    return write_report(store, options=ReportOptions(review_prompts=3))
+
+
+@pytest.fixture(scope="session")
+def archives(study: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
+    """The pages of the unpacked blind archives."""
+    folder = tmp_path_factory.mktemp("archives")
+    names = {"review": REVIEW_ARCHIVE, "comparison": COMPARISON_ARCHIVE}
+    for name, archive in names.items():
+        shutil.unpack_archive(study.parent / archive, folder / name)
+    return {name: folder / name / "index.html" for name in names}
+
+
+@pytest.fixture(params=["file", "served"])
+def locate(request: pytest.FixtureRequest) -> Iterator[Callable[[Path], str]]:
+    """A function that returns the URL of a page. The test runs once on files, and once on a server."""
+    with ExitStack() as servers:
+        yield Path.as_uri if request.param == "file" else lambda page: servers.enter_context(serve(page))
+
+
+@pytest.fixture(scope="session")
 def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
     """A headless browser that reaches only servers on this machine."""
     selenium = pytest.importorskip("selenium.webdriver")
@@ -161,9 +196,11 @@ def serve(report: Path) -> Iterator[str]:
             server.shutdown()
 
 
-def open_page(browser: Chrome, report: Path | str, hash_: str = "", width: int = 1400, dark: bool = False) -> Chrome:
-    """Open a file or a URL at the given width and color scheme, and return the browser."""
-    metrics = {"width": width, "height": 1000, "deviceScaleFactor": 1, "mobile": False}
+def open_page(
+    browser: Chrome, report: Path | str, hash_: str = "", width: int = 1400, dark: bool = False, height: int = 1000
+) -> Chrome:
+    """Open a file or a URL at the given size and color scheme, and return the browser."""
+    metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
     browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
     scheme = [{"name": "prefers-color-scheme", "value": "dark" if dark else "light"}]
     browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": scheme})
@@ -171,3 +208,9 @@ def open_page(browser: Chrome, report: Path | str, hash_: str = "", width: int =
     browser.get_log("browser")  # Reading the log clears the errors of earlier pages.
     browser.get((report.as_uri() if isinstance(report, Path) else report) + hash_)
     return browser
+
+
+def open_study(browser: Chrome, report: Path | str, hash_: str = "", **window: int) -> Chrome:
+    """Open a page as `open_page` does, but without the answers and names of earlier tests."""
+    open_page(browser, report).execute_script("localStorage.clear(); sessionStorage.clear()")
+    return open_page(browser, report, hash_, **window)

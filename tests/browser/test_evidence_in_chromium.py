@@ -11,8 +11,8 @@ import pytest
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.store.store import Store
-from tests.browser.conftest import open_page, serve
-from tests.support.browser import texts, wait_for_script
+from tests.browser.conftest import open_page
+from tests.support.browser import ESCAPE, click, find, press, texts, wait_for_script
 from tests.support.sample_run import write_video
 from tests.support.stable_runs import stability_run, stability_scores
 
@@ -41,12 +41,6 @@ def index(tmp_path_factory):
         return write_report(store)
 
 
-def click(page, selector):
-    element = page.find_element("css selector", selector)
-    page.execute_script("arguments[0].scrollIntoView({block: 'center'})", element)
-    element.click()
-
-
 def wait_for_playback(page):
     """Return the time at which the only player started, and the length of its video."""
     script = """
@@ -68,22 +62,25 @@ def test_a_row_opens_its_failures_with_cause_time_file_and_frames(browser, index
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
 
 
-def test_a_failure_plays_from_just_before_it_with_or_without_a_clip(browser, index):
-    page = open_page(browser, index, "#failures-blurry")
+def test_a_failure_plays_from_just_before_it_with_or_without_a_clip(browser, index, locate):
+    page = open_page(browser, locate(index), "#failures-blurry")
     click(page, "[data-key=blurry-p0] .play")
     assert wait_for_playback(page) == pytest.approx([0, 6.5])  # The clip has the frames from 2 s to 8 s.
     click(page, "[data-key=blurry-p1] .play")
     assert wait_for_playback(page) == pytest.approx([5, 12])
 
 
-def test_a_failure_plays_from_just_before_it_on_a_server_without_range_requests(browser, index):
-    with serve(index) as url:
-        page = open_page(browser, url, "#failures-blurry")
-        click(page, "[data-key=blurry-p1] .play")
-        assert wait_for_playback(page) == pytest.approx([5, 12])
-        click(page, "#videos summary")
-        click(page, "#videos a.bad")
-        assert wait_for_playback(page) == pytest.approx([4, 12])
+@pytest.mark.parametrize("width", [1280, 390])
+def test_the_list_of_videos_has_low_rows_and_a_large_player(browser, study, locate, width):
+    page = open_page(browser, locate(study), "#videos", width=width)
+    assert max(row.size["height"] for row in page.find_elements("css selector", "#videos tr")) < 130
+    click(page, "#videos a.bad")
+    assert wait_for_playback(page) == pytest.approx([2, 12])
+    assert find(page, ".playback video").size["width"] > min(700, 0.8 * width)
+    press(page, ESCAPE)
+    wait_for_script(page, "return !document.querySelector('.playback')")
+    click(page, "#videos .clamped")
+    assert find(page, "#videos tbody tr").size["height"] > 300
 
 
 @pytest.mark.parametrize("width", [1400, 390])

@@ -1,87 +1,103 @@
-"""Test the blind review and the archives of both blind studies in a browser, by keyboard."""
+"""Operate the blind review with real clicks and keys, in the report and in its archive."""
 
 from __future__ import annotations
 
 import json
-import shutil
 
 import pytest
 
-from bench.analysis.human_eval.judgements import read_judgements
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.records.sources import gather
-from bench.reporting import write_report
-from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.store.reviews import read_review, restore_answers
 from bench.store.store import Store
-from tests.browser.conftest import AXE, open_page, serve, skip_or_fail
-from tests.support.browser import read_settled_times, wait_for_script
-from tests.support.sample_run import FPS, write_video
-from tests.support.stable_runs import stability_run, stability_scores
+from tests.browser.conftest import AXE, open_study, skip_or_fail
+from tests.support.browser import (
+    END,
+    ENTER,
+    ESCAPE,
+    HOME,
+    LEFT,
+    PAGE_DOWN,
+    PAGE_UP,
+    RIGHT,
+    SHIFT,
+    SPACE,
+    act,
+    click,
+    download,
+    drag,
+    find,
+    is_in_window,
+    press,
+    read_settled_times,
+    texts,
+    wait_for_script,
+)
+from tests.support.sample_run import FPS, NUM_FRAMES
 
 pytestmark = pytest.mark.slow
 
-ENTER, HOME, PAGE_UP, PAGE_DOWN, RIGHT = "\ue007", "\ue011", "\ue00e", "\ue00f", "\ue014"
-
 SPEED = "return document.querySelector('#review video').playbackRate"
-
-EXPORT = """
-let file = null;
-const create = URL.createObjectURL;
-URL.createObjectURL = (blob) => { file = blob; return create(blob); };
-document.querySelector("#review-export, .judging #judge-export").click();
-return file.text();
-"""
+IS_PLAYING = "return !document.querySelector('#review video').paused"
 
 
-@pytest.fixture(scope="module")
-def index(tmp_path_factory):
-    store = Store(tmp_path_factory.mktemp("review") / "run")
-    info, records = stability_run({"blurry": [stability_scores(3.0)] * 2, "steady": [stability_scores()] * 2})
-    store.open(info)
-    for number, record in enumerate(records):
-        store.save(write_video(store, record, blue=10 * number))
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("bench.reporting.write.draw_figures", lambda report, folder: {})
-        patch.setattr("bench.reporting.write.draw_time_curves", lambda report, table, folder: {})
-        return write_report(store, options=ReportOptions(review_prompts=2))
+@pytest.fixture
+def review(browser, archives, locate):
+    """The archive's page, which shows its first video to the reviewer Cy."""
+    page = open_study(browser, locate(archives["review"]))
+    press(page, "Cy")
+    click(page, "#review-start button")
+    return page
 
 
-def press(page, *keys):
-    page.switch_to.active_element.send_keys(*keys)
-    return page.find_element("id", "review-progress").text
+def enter(page, *keys):
+    """Type keys, and return the reviewer's progress."""
+    press(page, *keys)
+    return find(page, "#review-progress").text
 
 
-def test_a_review_by_keyboard_is_blind_and_survives_undo_and_a_reload(browser, index, tmp_path):
-    with serve(index) as url:
-        page = open_page(browser, url, "#review")
-        assert press(page, "Ann", ENTER) == "Finished prompts: 0 of 2 · video 1 of 2"
-        seen = page.title + page.find_element("tag name", "body").text
-        seen += page.find_element("id", "review").get_attribute("outerHTML")
-        assert not any(word in seen.lower() for word in ("blurry", "steady", "synthetic", "onset_"))
+def read_frame(page):
+    (seconds,) = read_settled_times(page, "#review video")
+    frame = int(find(page, "#review-scrub").get_property("value"))
+    assert seconds == pytest.approx((frame + 0.5) / FPS)
+    assert find(page, "#review-time").text == f"{frame / FPS:.1f} s"
+    return frame
 
-        assert press(page, ENTER, PAGE_DOWN).endswith("video 1 of 2")  # No video can be skipped.
-        read_settled_times(page, "#review video")  # Loading a video resets its speed.
-        press(page, "4")
-        assert page.execute_script(SPEED) == 4
-        press(page, HOME, "2")  # A video that is paused, or has ended on a busy machine, takes a new speed too.
-        assert page.execute_script(SPEED) == 2
-        press(page, RIGHT, RIGHT, RIGHT, "s")
-        assert read_settled_times(page, "#review video") == [3.5 / FPS]
-        press(page, "c")
-        assert press(page, "a new dog", ENTER).endswith("video 2 of 2")
-        press(page, "n", ENTER, "b", ENTER)
-        assert press(page, "u") == "Finished prompts: 1 of 2 · video 1 of 2"
 
-        page.refresh()
-        assert press(page, PAGE_UP) == "Finished prompts: 1 of 2 · video 2 of 2"
-        assert page.find_element("id", "review-save").text.endswith("Save: no failure")
-        press(page, RIGHT, "a", ENTER)
-        (tmp_path / "review.json").write_text(page.execute_script(EXPORT))
-        videos = json.loads(page.find_element("id", "review-data").get_attribute("textContent"))["prompts"]
+def export(page, folder):
+    with download(page, folder / "review.json"):
+        click(page, "#review-export")
+    return [(answer.kind, answer.frame, answer.comment) for answer in read_review(folder / "review.json").answers]
 
-        page.find_element("id", "review-reviewer").click()
-        assert press(page, "Bob", ENTER) == "Finished prompts: 0 of 2 · video 1 of 2"
+
+def test_a_review_by_keyboard_is_blind_and_survives_undo_and_a_reload(browser, study, locate, tmp_path):
+    page = open_study(browser, locate(study), "#review")
+    assert enter(page, "Ann", ENTER) == "Finished prompts: 0 of 3 · video 1 of 2"
+    seen = page.title + page.find_element("tag name", "body").text
+    seen += page.find_element("id", "review").get_attribute("outerHTML")
+    assert not any(word in seen.lower() for word in ("blurry", "steady", "synthetic", "onset_"))
+
+    assert enter(page, ENTER, PAGE_DOWN).endswith("video 1 of 2")  # No video can be skipped.
+    read_settled_times(page, "#review video")  # Loading a video resets its speed.
+    enter(page, "4")
+    assert page.execute_script(SPEED) == 4
+    enter(page, HOME, "2")  # A video that is paused, or has ended on a busy machine, takes a new speed too.
+    assert page.execute_script(SPEED) == 2
+    enter(page, RIGHT, RIGHT, RIGHT, "s")
+    assert read_settled_times(page, "#review video") == [3.5 / FPS]
+    enter(page, "c")
+    assert enter(page, "a new dog", ENTER).endswith("video 2 of 2")
+    enter(page, "n", ENTER, "b", ENTER)
+    assert enter(page, "u") == "Finished prompts: 1 of 3 · video 1 of 2"
+
+    page.refresh()
+    assert enter(page, PAGE_UP) == "Finished prompts: 1 of 3 · video 2 of 2"
+    assert page.find_element("id", "review-save").text.endswith("Save: no failure")
+    enter(page, RIGHT, "a", ENTER)
+    with download(page, tmp_path / "review.json"):
+        press(page, "e")
+    videos = json.loads(page.find_element("id", "review-data").get_attribute("textContent"))["prompts"]
+
+    page.find_element("id", "review-reviewer").click()
+    assert enter(page, "Bob", ENTER) == "Finished prompts: 0 of 3 · video 1 of 2"
 
     review = read_review(tmp_path / "review.json")
     assert review.reviewer == "Ann"
@@ -92,14 +108,14 @@ def test_a_review_by_keyboard_is_blind_and_survives_undo_and_a_reload(browser, i
     ]
 
 
-def test_the_review_opens_from_the_report_and_is_accessible_on_a_phone(browser, index):
+def test_the_review_opens_from_the_report_and_is_accessible_on_a_phone(browser, study):
     if not AXE.is_file():
         skip_or_fail("axe-core")
-    page = open_page(browser, index, "#start-review", width=390, dark=True)
-    page.find_element("link text", "Review 2 prompts").click()
+    page = open_study(browser, study, "#start-review", width=390, dark=True)
+    page.find_element("link text", "Review 3 prompts").click()
     wait_for_script(page, "return document.activeElement.id === 'review-name'")
-    press(page, "Ann", ENTER)
-    press(page, "d")
+    enter(page, "Ann", ENTER)
+    enter(page, "d")
     assert page.execute_script("return document.documentElement.scrollWidth") <= 390
     page.execute_script(AXE.read_text(encoding="utf-8"))
     found = page.execute_async_script("axe.run().then(arguments[0])")
@@ -108,39 +124,81 @@ def test_the_review_opens_from_the_report_and_is_accessible_on_a_phone(browser, 
     wait_for_script(page, "return document.body.innerText.includes('Steady') && document.title.includes('synthetic')")
 
 
-def test_the_archive_of_the_review_opens_in_the_study(browser, index, tmp_path):
-    shutil.unpack_archive(index.parent / REVIEW_ARCHIVE, tmp_path)
-    page = open_page(browser, tmp_path / "index.html")
-    page.execute_script("localStorage.clear(); sessionStorage.clear()")
-    page.refresh()
-    assert press(page, "Cy", ENTER) == "Finished prompts: 0 of 2 · video 1 of 2"
-    press(page, HOME, RIGHT, RIGHT, "l")
-    assert read_settled_times(page, "#review video") == [2.5 / FPS]
-    assert press(page, ENTER, *["n", ENTER] * 3) == "Finished prompts: 2 of 2"
-    assert not page.find_elements("css selector", "#review-done a")
-    (tmp_path / "review.json").write_text(page.execute_script(EXPORT))
-    assert not page.get_log("browser")
+def test_every_control_of_the_player_selects_a_frame_or_a_speed(review):
+    drag(review, "#review-scrub", 0.1, 0.51)
+    assert read_frame(review) == NUM_FRAMES // 2
+    click(review, "#review-frames a:nth-child(4)")
+    assert read_frame(review) == 9
+    click(review, "[data-step='1']", "[data-step='1']", "[data-step='-1']")
+    assert read_frame(review) == 10
+    act(review).key_down(SHIFT).send_keys(LEFT).key_up(SHIFT).perform()
+    assert read_frame(review) == 10 - FPS
+    for key, frame in ((END, NUM_FRAMES - 1), (LEFT, NUM_FRAMES - 2), (HOME, 0)):
+        press(review, key)
+        assert read_frame(review) == frame
+    for speed in (4, 2, 1):
+        click(review, f"[data-speed='{speed}']")
+        assert review.execute_script(SPEED) == speed
+    for toggle in (
+        lambda: click(review, "#review-play"),
+        lambda: click(review, "#review video"),
+        lambda: press(review, SPACE),
+    ):
+        toggle()
+        wait_for_script(review, IS_PLAYING)
+        toggle()
+        assert not review.execute_script(IS_PLAYING)
+        read_frame(review)
 
-    records = Store(index.parents[1]).records()
+
+def test_every_kind_of_failure_has_a_button_and_a_key(browser, archives):
+    page = open_study(browser, archives["review"])
+    press(page, "Cy", ENTER)
+    buttons = page.find_elements("css selector", "[data-kind]")
+    assert len(buttons) == 13
+    for choose in (lambda button: button.click(), lambda button: press(page, button.get_attribute("data-shortcut"))):
+        for button in buttons:
+            choose(button)
+            assert page.find_elements("css selector", "[data-kind][aria-pressed=true]") == [button]
+
+
+def test_a_review_by_mouse_counts_for_the_videos_of_the_run(review, study, tmp_path):
+    click(review, "#review-frames a:nth-child(4)", "[data-kind=loop]", "#review-comment")
+    press(review, "again", ESCAPE)
+    click(review, "#review-save", *["[data-kind=none]", "#review-save"] * 5)
+    assert texts(review, "#review-progress") == ["Finished prompts: 3 of 3"]
+    assert not review.find_elements("css selector", "#review-done a")
+    click(review, "#review-undo", "[data-kind=broken]", "#review-save", "#review-done button")
+    assert find(review, "#review-save").text.endswith("Save: broken start at 0.0 s")
+    click(review, ".caption [data-move='-1']", ".caption [data-move='-1']", ".caption [data-move='1']")
+    assert find(review, "#review-progress").text.endswith("video 1 of 2")
+    assert export(review, tmp_path) == [("loop", 9, "again"), *[("none", None, "")] * 4, ("broken", 0, "")]
+    assert [entry for entry in review.get_log("browser") if "favicon" not in entry["message"]] == []
+
+    records = Store(study.parents[1]).records()
     answers = restore_answers(read_review(tmp_path / "review.json"), records).answers
-    assert [answer.frame for answer in answers] == [2, None, None, None]
     assert {answer.video for answer in answers} == {record.video_sha256 for record in records}
 
 
-def test_the_archive_of_the_comparison_takes_answers_only_with_its_videos(browser, index, tmp_path):
-    shutil.unpack_archive(index.parent / COMPARISON_ARCHIVE, tmp_path / "whole")
-    shutil.copy(tmp_path / "whole" / "index.html", tmp_path)
-    page = open_page(browser, tmp_path / "index.html")
-    page.find_element("id", "judge-start").click()
-    wait_for_script(page, "return document.getElementById('judge-warning').textContent.includes('Unpack')")
-    page.switch_to.active_element.send_keys("a")
-    assert page.find_element("id", "judge-count").text == "0 answered"
+def test_a_mark_that_was_not_saved_is_kept_unless_it_is_undone(review, tmp_path):
+    press(review, "n", ENTER, "n", ENTER, "c", "no mark yet", ESCAPE)
+    press(review, PAGE_UP, RIGHT, "f", PAGE_UP, RIGHT, RIGHT, "l", "u", PAGE_DOWN, PAGE_DOWN)
+    assert find(review, "#review-comment").get_property("value") == "no mark yet"
+    press(review, "b")
+    review.refresh()
+    press(review, "n")
+    assert export(review, tmp_path) == [
+        ("none", None, ""),
+        ("freeze", 1, ""),
+        ("broken", 0, "no mark yet"),
+        ("none", None, ""),
+    ]
 
-    page = open_page(browser, tmp_path / "whole" / "index.html")
-    page.find_element("id", "judge-start").click()
-    page.switch_to.active_element.send_keys("b", "t")
-    assert page.find_element("id", "judge-count").text == "2 answered, no pair left"
-    (tmp_path / "judged.json").write_text(page.execute_script(EXPORT))
-    run = index.parents[1]
-    judgements = read_judgements(tmp_path / "judged.json", gather([Store(run)]), run)
-    assert [judgement.answer for judgement in judgements] == ["b", "tie"]
+
+@pytest.mark.parametrize(("width", "height"), [(390, 664), (844, 390)])
+def test_the_video_and_the_buttons_fit_on_a_phone(browser, archives, width, height):
+    page = open_study(browser, archives["review"], width=width, height=height)
+    press(page, "Cy", ENTER, "s")
+    controls = page.find_elements("css selector", "#review video, #review-player button, #review-answer button")
+    assert len(controls) == 21
+    assert [control.text for control in controls if not is_in_window(page, control)] == []

@@ -79,9 +79,8 @@ def format_human_evaluation(evaluation: HumanEvaluation, titles: Mapping[str, st
     """Format the strengths, outcomes and agreements as terminal lines. `titles` covers both methods and metrics."""
     lines = []
     for method, strength in evaluation.strengths.items():
-        interval = "" if strength.low is None else f" [{strength.low:.2f}, {strength.high:.2f}]"
-        value = round(strength.value, 2) + 0.0  # Adding 0.0 turns -0.0 into 0.0.
-        lines.append(f"{titles[method]}: {value:+.2f}{interval}, {strength.judgements} judgements")
+        interval = "" if strength.low is None else f" [{strength.low:z.2f}, {strength.high:z.2f}]"
+        lines.append(f"{titles[method]}: {strength.value:+z.2f}{interval}, {strength.judgements} judgements")
     for (first, second), outcomes in evaluation.pairs.items():
         lines.append(f"{titles[first]} against {titles[second]}: {_format_outcomes(outcomes)}")
     for metric, accuracy in evaluation.agreements.items():

@@ -25,6 +25,9 @@ STRENGTH_RESAMPLES = 500
 MIN_INTERVAL_WIDTH = 1e-6
 """A narrower interval means that all resamples are equal up to rounding."""
 
+STRENGTH_DECIMALS = 9
+"""Further digits are rounding errors, which would put equally strong models in an order."""
+
 LEVEL = 0.95
 """The confidence level of the intervals."""
 
@@ -71,7 +74,7 @@ def fit_strengths(won: Array) -> Array:
         s += step
         if np.abs(step).max(initial=0.0) < 1e-10:
             break
-    return np.asarray(s - s.mean(axis=-1, keepdims=True))
+    return np.asarray(s - s.mean(axis=-1, keepdims=True)).round(STRENGTH_DECIMALS)
 
 
 def estimate_strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[str, Strength]:

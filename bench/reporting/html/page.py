@@ -45,7 +45,7 @@ from bench.store.records import describe_status
 from metrics.api import MetricInfo
 from metrics.cards import MetricCard, load_cards
 
-SCRIPTS = ("tables.js", "players.js", "failures.js", "compare.js", "judge.js", "review.js")
+SCRIPTS = ("tables.js", "players.js", "failures.js", "compare.js", "storage.js", "judge.js", "review.js", "links.js")
 """The page's scripts in execution order. They are not ES modules, which browsers do not load from disk."""
 
 MAX_TABLE_ROWS = 500
@@ -142,6 +142,7 @@ def render_page(
         "has_borderline_videos": any(strip.is_borderline for group in filmstrips for strip in group.strips),
         "has_faint_jumps": any(strip.faint_jumps for group in filmstrips for strip in group.strips),
         "listed_videos": [record for record in report.results.sources.records if record.key in sampled_keys],
+        "video_columns": [column for column in report.columns if _has_any_value(report, column)],
         "sampling_note": sampling_note,
         "viewer": to_script_json(build_viewer_data(report, previews)),
         # The other parts of the page
@@ -174,7 +175,7 @@ def _render(template: str, variables: Mapping[str, object]) -> str:
 def render_study_page(study: Literal["review", "judge"], form: Mapping[str, object]) -> str:
     """Return the HTML of a page that has only the blind review or the blind comparison, given its form's variables."""
     template = create_environment(autoescape=True).get_template("study.html.j2")
-    scripts = [_read_asset("players.js"), _read_asset(f"{study}.js")]
+    scripts = [_read_asset(script) for script in ("players.js", "storage.js", f"{study}.js")]
     return template.render(study=study, css=_read_asset("page.css"), scripts=scripts, review_sample=None, **form)
 
 
@@ -260,6 +261,10 @@ def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFig
         else:
             sections["more"].append(figure)
     return sections
+
+
+def _has_any_value(report: Report, column: MetricInfo) -> bool:
+    return any(values.get(column.name) is not None for values in report.values.values())
 
 
 def _format_timestamp(time: str) -> str:

@@ -12,6 +12,7 @@ if (pageData) {
   const clock = new Clock(onFrame);
   let items = [];
   let sliderItems = [];
+  let userInteracted = false;
 
   const titles = pageData.methods.map((method) => [method.name, method.title]);
   const listOpenStrips = () => [...document.querySelectorAll(".filmstrips[open] .filmstrip")];
@@ -35,7 +36,7 @@ if (pageData) {
   setOptions($("prompt"), groups.map((group) => [group.dataset.prompt, group.querySelector("summary").textContent]));
   for (const method of pageData.methods) {
     const box = createElement("input", { type: "checkbox", value: method.name });
-    box.addEventListener("change", () => {
+    onControl(box, "change", () => {
       if (box.checked) state.methods.add(method.name);
       else state.methods.delete(method.name);
       draw();
@@ -135,11 +136,7 @@ if (pageData) {
     const playhead = createVerticalLine("head", 0, 0, 40);
     svg.append(playhead);
     playheads.set(playhead, video);
-    svg.addEventListener("pointerdown", (event) => {
-      clock.pause();
-      clock.seek(toClockFrame(video, findClickedFrame(video, svg, event)));
-      saveToUrl();
-    });
+    onControl(svg, "click", (event) => clock.pause(toClockFrame(video, findClickedFrame(video, svg, event))));
     return svg;
   }
 
@@ -155,7 +152,7 @@ if (pageData) {
 
   // Convert a frame index of one video to the clock's frame index. The two can have different frame rates.
   const toClockFrame = (video, frame) => Math.floor(((frame + 0.5) * clock.fps) / video.fps);
-  const toVideoFrame = (video, frame) => Math.min(Math.floor(((frame + 0.5) * video.fps) / (clock.fps || 1)), video.frames - 1);
+  const toVideoFrame = (video, frame) => Math.min(Math.floor(((frame + 0.5) * video.fps) / clock.fps), video.frames - 1);
 
   // Show the prompt that applies to the current frame of the longest video, and highlight it in the list of prompts.
   function showActivePrompt(frame) {
@@ -185,21 +182,25 @@ if (pageData) {
       $("wipe").replaceChildren(...sliderItems.map((item) => item.element));
       if (sliderItems.length > 1) $("wipe").append(createElement("div", { class: "line" }));
     }
-    const edge = Number($("edge").value);
-    if (sliderItems.length > 1) {
-      sliderItems[1].element.style.clipPath = `inset(0 ${100 - edge}% 0 0)`;
-      $("wipe").querySelector(".line").style.left = `${edge}%`;
-    }
+    const lacking = names.find((name) => !findVideos([name]).length);
+    $("wipe-note").textContent = lacking ? `${new Map(titles).get(lacking)} has no video of this prompt.` : "";
+    placeDivider();
     const all = [...items, ...sliderItems];
     if (!haveSameElements(all, clock.items)) clock.show(all);
-    $("scrub").max = Math.max(0, (clock.frames || 1) - 1);
-    saveToUrl();
+    $("scrub").max = clock.frames - 1;
     onFrame(clock.frame);
+  }
+
+  function placeDivider() {
+    if (sliderItems.length < 2) return;
+    const edge = Number($("edge").value);
+    sliderItems[1].element.style.clipPath = `inset(0 ${100 - edge}% 0 0)`;
+    $("wipe").querySelector(".line").style.left = `${edge}%`;
   }
 
   function onFrame(frame) {
     $("scrub").value = frame;
-    $("time").textContent = `${(frame / (clock.fps || 1)).toFixed(1)} s`;
+    $("time").textContent = `${(frame / clock.fps).toFixed(1)} s`;
     for (const [line, video] of playheads) {
       const videoFrame = toVideoFrame(video, frame) + 0.5;
       line.setAttribute("x1", videoFrame);
@@ -210,38 +211,39 @@ if (pageData) {
   }
 
   // Store the prompt, seed, models, metric, frame and slider in the URL, so that a shared link restores the view.
-  let userInteracted = location.hash.startsWith("#compare?");
+  // Browsers limit the rate of such changes, so a drag is stored only when it ends.
   function saveToUrl() {
-    if (!userInteracted) return;
     const methods = [...state.methods].join(",");
     const params = new URLSearchParams({ p: state.promptIndex, s: state.seed, m: methods, k: state.metric, f: clock.frame });
     if ($("wipe-box").open) params.set("w", [$("wipe-a").value, $("wipe-b").value, $("edge").value].join(","));
-    history.replaceState(null, "", `#compare?${params}`);
+    history.replaceState(history.state, "", `#compare?${params}`);
   }
 
   function restoreFromUrl() {
     if (!location.hash.startsWith("#compare?")) return false;
     const params = new URLSearchParams(location.hash.slice("#compare?".length));
+    userInteracted = true;
     const video = pageData.videos.find((v) => v.key === params.get("v"));
     if (video) Object.assign(state, { promptIndex: video.prompt, seed: video.seed });
     if (pageData.prompts[params.get("p")]) state.promptIndex = Number(params.get("p"));
     if (seeds.includes(params.get("s"))) state.seed = params.get("s");
     const names = (params.get("m") || "").split(",").filter((name) => methodNames.includes(name));
-    if (names.length) state.methods = new Set(names);
+    if (params.has("m")) state.methods = new Set(names);
     if (video) state.methods.add(pageData.methods[video.method].name);
     if (curveMetrics.some((metric) => metric.name === params.get("k"))) state.metric = params.get("k");
     const [a, b, edge] = (params.get("w") || "").split(",");
     if (methodNames.includes(a) && methodNames.includes(b)) {
       $("wipe-a").value = a;
       $("wipe-b").value = b;
-      $("edge").value = Number(edge) || 50;
+      $("edge").value = edge;
       $("wipe-box").open = true;
+    } else if (!video) {
+      $("wipe-box").open = false;
     }
     draw();
-    clock.pause();
     // Links that name a video count that video's frames. URLs written by saveToUrl count the clock's frames.
     const frame = Number(params.get("f")) || 0;
-    clock.seek(video ? toClockFrame(video, frame) : frame);
+    clock.pause(video ? toClockFrame(video, frame) : frame);
     saveToUrl();
     if (params.has("around")) clock.playAround(Number(params.get("around")));
     const strip = video && listOpenStrips().find((candidate) => candidate.dataset.key === video.key);
@@ -261,56 +263,52 @@ if (pageData) {
     observer.observe($("grid"));
   }
 
-  function onControl(id, eventType, action) {
-    $(id).addEventListener(eventType, () => {
+  function onControl(element, eventType, action) {
+    element.addEventListener(eventType, (event) => {
       userInteracted = true;
-      action();
+      action(event);
+      if (eventType !== "input") saveToUrl();
     });
   }
-  const togglePlayback = () => (clock.playing ? clock.pause() : clock.play());
-  onControl("prompt", "change", () => selectPrompt($("prompt").value));
-  onControl("curve", "change", () => {
+  onControl($("prompt"), "change", () => selectPrompt($("prompt").value));
+  onControl($("curve"), "change", () => {
     state.metric = $("curve").value;
     draw();
   });
-  for (const id of ["wipe-a", "wipe-b"]) onControl(id, "change", drawSlider);
-  onControl("edge", "input", drawSlider);
-  $("wipe-box").addEventListener("toggle", () => {
-    userInteracted = userInteracted || $("wipe-box").open;
-    drawSlider();
-  });
-  const drag = (event) => {
+  for (const id of ["wipe-a", "wipe-b"]) onControl($(id), "change", drawSlider);
+  onControl($("edge"), "input", placeDivider);
+  onControl($("scrub"), "input", () => clock.pause(Number($("scrub").value)));
+  for (const id of ["edge", "scrub"]) $(id).addEventListener("change", saveToUrl);
+  onControl($("wipe-box"), "toggle", drawSlider);
+  function dragDivider(event) {
     const box = $("wipe").getBoundingClientRect();
     $("edge").value = (100 * (event.clientX - box.left)) / box.width;
-    userInteracted = true;
-    drawSlider();
-  };
-  $("wipe").addEventListener("pointerdown", drag);
-  $("wipe").addEventListener("pointermove", (event) => event.buttons && drag(event));
-  const transportButtons = { play: togglePlayback, back: () => clock.step(-1), forth: () => clock.step(1) };
-  for (const [id, action] of Object.entries(transportButtons)) {
-    onControl(id, "click", () => {
-      action();
-      saveToUrl();
-    });
+    placeDivider();
   }
-  onControl("scrub", "input", () => {
-    clock.pause();
-    clock.seek(Number($("scrub").value));
-    saveToUrl();
+  $("wipe").addEventListener("pointerdown", (event) => {
+    $("wipe").setPointerCapture(event.pointerId);
+    dragDivider(event);
   });
-  onControl("speed", "change", () => clock.setRate(Number($("speed").value)));
-  onControl("loop", "change", () => { clock.loop = $("loop").checked; });
-  $("grid").addEventListener("pointerdown", () => (userInteracted = true), true);
+  $("wipe").addEventListener("pointermove", (event) => $("wipe").hasPointerCapture(event.pointerId) && dragDivider(event));
+  onControl($("wipe"), "pointerup", dragDivider);
+  onControl($("play"), "click", () => clock.toggle());
+  onControl($("back"), "click", () => clock.step(-1));
+  onControl($("forth"), "click", () => clock.step(1));
+  onControl($("speed"), "change", () => clock.setRate(Number($("speed").value)));
+  onControl($("loop"), "change", () => (clock.loop = $("loop").checked));
+
+  // Return whether a key is meant for the players, and neither for the focused element nor for scrolling.
+  function isForPlayers({ key, target }) {
+    const consumers = key === " " ? "input:not([type=range]), select, button, summary" : "input, select, .scroll";
+    if (target.closest(`${consumers}, .playback`)) return false;
+    const hasComeToPlayers = scrollY > 0 || $("compare").contains(target);
+    return hasComeToPlayers && (target === $("scrub") || clock.items.some(({ element }) => isInView(element)));
+  }
   addEventListener("keydown", (event) => {
-    const box = $("compare").getBoundingClientRect();
-    const visible = box.top < innerHeight && box.bottom > 0;
-    // Leave a key to the focused element if that element uses it: Space on any control, arrows in form fields.
-    const keyConsumers = event.key === " " ? "input, select, textarea, button, summary, a" : "input, select, textarea";
-    if (!visible || event.target.closest(keyConsumers) || event.ctrlKey || event.metaKey || event.altKey) return;
-    const action = { " ": togglePlayback, ArrowLeft: () => clock.step(-1), ArrowRight: () => clock.step(1) }[event.key];
-    if (!action) return;
+    const action = { " ": () => clock.toggle(), ArrowLeft: () => clock.step(-1), ArrowRight: () => clock.step(1) }[event.key];
+    if (!action || hasModifier(event) || !isForPlayers(event)) return;
     event.preventDefault();
+    if (event.repeat && event.key === " ") return;
     userInteracted = true;
     action();
     saveToUrl();
@@ -318,13 +316,12 @@ if (pageData) {
   // Without scripts, a frame or a mark links to that moment of its preview. With scripts, it seeks all players.
   $("filmstrips").addEventListener("click", (event) => {
     const link = event.target.closest("a[data-frame]");
-    if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
+    if (!link || opensElsewhere(event)) return;
     event.preventDefault();
     const { key } = link.closest("[data-key]").dataset;
     const video = pageData.videos.find((candidate) => candidate.key === key);
     userInteracted = true;
-    clock.pause();
-    clock.seek(toClockFrame(video, Number(link.dataset.frame)));
+    clock.pause(toClockFrame(video, Number(link.dataset.frame)));
     saveToUrl();
     items.find((item) => item.video === video)?.element.parentElement.scrollIntoView({ block: "nearest" });
   });

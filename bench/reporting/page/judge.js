@@ -1,61 +1,41 @@
 // Blind comparison: shows unlabeled pairs of videos in random order, stores the answers and exports them as JSON.
 "use strict";
 if (document.getElementById("judge-data")) {
-  const $ = (id) => document.getElementById(id);
+  const $ = (name) => document.getElementById(`judge-${name}`);
   // Each group has the videos of one prompt and seed. In a blind archive, they have no key, and the run has no name.
-  const { study, run, groups } = JSON.parse($("judge-data").textContent);
+  const { study, run, groups } = JSON.parse($("data").textContent);
   const getName = (video) => video.key ?? video.id;
-  const storageKey = `longvideo-bench judgements of ${study}`;
-  const undoneKey = `${storageKey}, taken back`;
+  // An answer that comes sooner after a pair appears is the second half of a double click or of a repeated key.
+  const MIN_VIEWING_MS = 500;
+  const answerButtons = document.querySelectorAll("#judge [data-answer]");
   const idsFromThisTab = new Set();
-  let storageWorks = true;
-  let answers = [];
-  let undoneIds = [];
-  let pairs = [];
-  let pair = null;
-  let started = false;
-  let pairShownAt = 0;
   const clock = new Clock(() => {});
+  let started = false;
+  let pair = null;
+  let pairShownAt = 0;
+  let acceptsAnswer = false;
 
-  // Prefer localStorage to this tab's copy, because another tab may have added or undone answers.
-  function loadAnswers() {
-    if (!storageWorks) return answers;
-    try {
-      const stored = JSON.parse(localStorage.getItem(storageKey));
-      return Array.isArray(stored) ? stored : answers;
-    } catch {
-      return answers;
-    }
+  // Read the storage every time, because another tab may have changed it.
+  const ANSWERS_KEY = `longvideo-bench judgements of ${study}`;
+  const TAKEN_BACK_KEY = `${ANSWERS_KEY}, taken back`;
+  const JUDGE_KEY = `${ANSWERS_KEY}, judge`;
+  const EXPORTERS_KEY = `${ANSWERS_KEY}, exported by`;
+  const loadAnswers = () => readStorage("localStorage", ANSWERS_KEY) ?? [];
+  const loadTakenBack = () => readStorage("localStorage", TAKEN_BACK_KEY) ?? [];
+
+  const joinNames = (a, b) => [a, b].sort().join(" ");
+  const identifyPair = (videos) => joinNames(...videos.map(getName));
+  const identifyAnswer = (answer) => joinNames(answer.a, answer.b);
+
+  // Store the latest answer on each pair. An earlier export may have any other answer, so the next one takes it back.
+  function saveAnswers(answers) {
+    const kept = [...new Map(answers.map((answer) => [identifyAnswer(answer), answer])).values()];
+    const keptIds = new Set(kept.map(({ id }) => id));
+    const droppedIds = loadAnswers().map(({ id }) => id).filter((id) => !keptIds.has(id));
+    if (droppedIds.length) writeStorage("localStorage", TAKEN_BACK_KEY, [...loadTakenBack(), ...droppedIds]);
+    writeStorage("localStorage", ANSWERS_KEY, kept);
   }
-  function loadUndoneIds() {
-    try {
-      return JSON.parse(localStorage.getItem(undoneKey)) || undoneIds;
-    } catch {
-      return undoneIds;
-    }
-  }
-  // Record an undone answer. An earlier export may contain it, so the next export has to retract it.
-  function saveUndoneId(id) {
-    undoneIds = [...loadUndoneIds(), id];
-    try {
-      localStorage.setItem(undoneKey, JSON.stringify(undoneIds));
-    } catch {
-      storageWorks = false;
-    }
-  }
-  function saveAnswers(changed) {
-    answers = changed;
-    try {
-      localStorage.setItem(storageKey, JSON.stringify(answers));
-    } catch {
-      storageWorks = false; // Browsers may deny localStorage to file: pages. The export still has every answer.
-    }
-    updateCount();
-  }
-  function updateCount() {
-    $("judge-count").textContent = `${answers.length} answered`;
-    for (const id of ["judge-export", "judge-undo", "judge-forget"]) $(id).disabled = !answers.length;
-  }
+
   function shuffle(list) {
     for (let i = list.length - 1; i > 0; i -= 1) {
       const j = Math.floor(Math.random() * (i + 1));
@@ -63,44 +43,62 @@ if (document.getElementById("judge-data")) {
     }
     return list;
   }
-  const getPairId = (a, b) => [a, b].sort().join(" ");
-  function listUnjudgedPairs() {
-    const judged = new Set(loadAnswers().map((answer) => getPairId(answer.a, answer.b)));
-    const unjudged = [];
-    for (const videos of groups) {
-      for (const [index, a] of videos.entries()) {
-        for (const b of videos.slice(index + 1)) {
-          if (!judged.has(getPairId(getName(a), getName(b)))) unjudged.push(shuffle([a, b]));
-        }
-      }
-    }
-    return shuffle(unjudged);
+  const pairs = groups.flatMap((videos) => videos.flatMap((a, index) => videos.slice(index + 1).map((b) => [a, b])));
+  const shufflePairs = () => shuffle(pairs).forEach(shuffle);
+  function listOpenPairs() {
+    const answered = new Set(loadAnswers().map(identifyAnswer));
+    return pairs.filter((videos) => !answered.has(identifyPair(videos)));
   }
-  function showNextPair() {
-    pair = pairs.pop() || null;
+
+  function showProgress() {
+    const count = loadAnswers().length;
+    $("count").textContent = `${count} answered${started && !pair ? ", no pair left" : ""}`;
+    $("undo").disabled = $("forget").disabled = !count;
+    $("export").disabled = !count && !loadTakenBack().length;
+  }
+  function acceptAnswers(accepts) {
+    acceptsAnswer = accepts;
+    for (const button of answerButtons) button.setAttribute("aria-disabled", !accepts); // Unlike `disabled`, it keeps the focus.
+  }
+  // Accept an answer shortly after both videos have appeared.
+  async function waitForViewing(elements) {
+    await Promise.all(elements.map((element) => new Promise((done) => element.addEventListener("loadeddata", done))));
+    await new Promise((done) => setTimeout(done, MIN_VIEWING_MS));
+    if (elements[0].isConnected) acceptAnswers(true);
+  }
+  function showPair(videos = listOpenPairs()[0]) {
+    pair = (started && videos) || null;
     clock.pause();
-    $("judge-stage").hidden = !pair;
-    if (!pair) {
-      $("judge-count").textContent = `${answers.length} answered, no pair left`;
-      return;
-    }
+    acceptAnswers(false);
+    showProgress();
+    $("stage").hidden = !pair;
+    $("warning").textContent = describeStorageProblem();
+    if (!pair) return;
     const items = pair.map((video, side) => ({ video, element: createVideoElement(video, side ? "Video B" : "Video A") }));
-    $("judge-a").replaceChildren(createElement("h3", {}, "A"), items[0].element);
-    $("judge-b").replaceChildren(createElement("h3", {}, "B"), items[1].element);
-    $("judge-prompt").textContent = pair[0].texts.map(([, text]) => text).join(" → ");
-    $("judge-warning").textContent = "";
+    $("a").replaceChildren(createElement("h3", {}, "A"), items[0].element);
+    $("b").replaceChildren(createElement("h3", {}, "B"), items[1].element);
+    $("prompt").textContent = pair[0].texts.map(([, text]) => text).join(" → ");
     for (const { element } of items) {
       element.addEventListener("error", () => {
-        if (element.isConnected) $("judge-warning").textContent = UNPLAYABLE_MESSAGE;
+        if (element.isConnected) $("warning").textContent = UNPLAYABLE_MESSAGE;
       });
     }
+    waitForViewing(items.map(({ element }) => element));
     clock.show(items);
     clock.seek(0);
     clock.play();
     pairShownAt = performance.now();
   }
+
+  function start() {
+    started = true;
+    shufflePairs();
+    showPair();
+    $("stage").focus({ preventScroll: true });
+    $("stage").scrollIntoView({ block: "nearest" });
+  }
   function submitAnswer(choice) {
-    if (!pair || clock.items.some(({ element }) => element.error)) return;
+    if (!pair || !acceptsAnswer || clock.items.some(({ element }) => element.error)) return;
     const randomBytes = [...crypto.getRandomValues(new Uint8Array(8))];
     const id = randomBytes.map((byte) => byte.toString(16).padStart(2, "0")).join("");
     const seconds = Math.round((performance.now() - pairShownAt) / 100) / 10;
@@ -108,51 +106,55 @@ if (document.getElementById("judge-data")) {
     const [a, b] = pair;
     const content = a.key ? { a_video: a.id, b_video: b.id } : {}; // A key may later belong to another video.
     saveAnswers([...loadAnswers(), { id, a: getName(a), b: getName(b), answer: choice, seconds, ...content }]);
-    showNextPair();
+    showPair();
   }
   // Undo this tab's last answer, or the last stored answer if this tab has none, and show its pair again.
   function undo() {
     const stored = loadAnswers();
-    const last = stored.filter((answer) => idsFromThisTab.has(answer.id)).at(-1) || stored.at(-1);
+    const last = stored.findLast((answer) => idsFromThisTab.has(answer.id)) ?? stored.at(-1);
     saveAnswers(stored.filter((answer) => answer !== last));
-    if (!last) return;
-    saveUndoneId(last.id);
-    const undone = [last.a, last.b].map((name) => groups.flat().find((video) => getName(video) === name));
-    if (!started || !undone[0] || !undone[1]) return;
-    if (pair) pairs.push(pair);
-    pairs = pairs.filter(([a, b]) => getPairId(getName(a), getName(b)) !== getPairId(last.a, last.b));
-    pairs.push(undone);
-    showNextPair();
+    showPair(last && pairs.find((videos) => identifyPair(videos) === identifyAnswer(last)));
   }
+  function deleteAnswers() {
+    const question =
+      `Delete all ${loadAnswers().length} answers? If you have already sent them, ` +
+      "your next export under the same name takes them back.";
+    if (!confirm(question)) return;
+    saveAnswers([]);
+    shufflePairs();
+    showPair();
+  }
+  // The next person at this browser must not take back the answers that were exported under another name.
   function exportAnswers() {
-    downloadJson("judgements.json", {
-      format: "longvideo-bench judgements 1",
-      run,
-      judge: $("judge-name").value.trim(),
-      answers: loadAnswers(),
-      taken_back: loadUndoneIds().join(" "),
-    });
+    saveAnswers(loadAnswers());
+    const judge = $("name").value.trim();
+    const person = judge.toLowerCase();
+    const answers = loadAnswers();
+    const exporters = readStorage("localStorage", EXPORTERS_KEY) ?? {};
+    for (const { id } of answers) exporters[id] = person;
+    writeStorage("localStorage", EXPORTERS_KEY, exporters);
+    const takenBack = loadTakenBack().filter((id) => !exporters[id] || exporters[id] === person);
+    downloadJson("judgements.json", { format: "longvideo-bench judgements 1", run, judge, answers, taken_back: takenBack.join(" ") });
+    showProgress();
   }
-  $("judge-start").addEventListener("click", () => {
-    started = true;
-    pairs = listUnjudgedPairs();
-    showNextPair();
-  });
-  for (const button of document.querySelectorAll("#judge [data-answer]")) {
-    button.addEventListener("click", () => submitAnswer(button.dataset.answer));
-  }
-  $("judge-export").addEventListener("click", exportAnswers);
-  $("judge-undo").addEventListener("click", undo);
-  $("judge-forget").addEventListener("click", () => {
-    if (confirm(`Delete all ${loadAnswers().length} answers? Answers that you have not exported will be lost.`)) saveAnswers([]);
-  });
+  const showName = () => ($("name").value = readStorage("localStorage", JUDGE_KEY) ?? "");
+
+  const actions = { start, undo, forget: deleteAnswers, export: exportAnswers };
+  for (const [name, action] of Object.entries(actions)) $(name).addEventListener("click", action);
+  for (const button of answerButtons) button.addEventListener("click", () => submitAnswer(button.dataset.answer));
+  $("name").addEventListener("input", () => writeStorage("localStorage", JUDGE_KEY, $("name").value));
+  $("name").addEventListener("keydown", (event) => event.key === "Enter" && !event.isComposing && start());
   addEventListener("keydown", (event) => {
-    const choice = { a: "a", b: "b", t: "tie" }[event.key.toLowerCase()];
-    if (!choice || !pair || event.repeat || event.ctrlKey || event.metaKey || event.altKey) return;
-    const box = $("judge-stage").getBoundingClientRect();
-    const visible = box.top < innerHeight && box.bottom > 0;
-    if (visible && !event.target.closest("input, select")) submitAnswer(choice);
+    const choice = { a: "a", b: "b", t: "tie" }[readShortcut(event)];
+    if (!choice || event.repeat || hasModifier(event) || event.target.closest("input, select")) return;
+    if (isInView($("a"))) submitAnswer(choice);
   });
-  answers = loadAnswers();
-  updateCount();
+  // Follow the other tabs. If one of them has answered the shown pair, go on to the next.
+  addEventListener("storage", ({ key }) => {
+    if (key === JUDGE_KEY) showName();
+    if (pair && listOpenPairs().includes(pair)) showProgress();
+    else showPair();
+  });
+  showName();
+  showProgress();
 }

@@ -20,6 +20,24 @@ function downloadJson(fileName, content) {
   URL.revokeObjectURL(link.href);
 }
 
+// Return whether the middle of an element is on the screen.
+function isInView(element) {
+  const { top, height } = element.getBoundingClientRect();
+  const middle = top + height / 2;
+  return middle > 0 && middle < innerHeight && !element.closest("details:not([open])");
+}
+
+// Return a key in lower case. On a keyboard without Latin letters, or with digits only under Shift, its position counts.
+function readShortcut(event) {
+  const isPlain = /^[a-z0-9]$/i.test(event.key) || !/^(Key|Digit)/.test(event.code);
+  return (isPlain ? event.key : event.code.at(-1)).toLowerCase();
+}
+
+const hasModifier = (event) => event.ctrlKey || event.metaKey || event.altKey;
+
+// Return whether a click asks the browser to open a link in another tab or window, or to save it.
+const opensElsewhere = (event) => hasModifier(event) || event.shiftKey;
+
 const isServed = location.protocol.startsWith("http");
 const blobUrls = new FinalizationRegistry((url) => URL.revokeObjectURL(url));
 
@@ -68,6 +86,8 @@ class Clock {
   constructor(onFrame) {
     this.items = [];
     this.onFrame = onFrame;
+    this.fps = 1;
+    this.frames = 1;
     this.time = 0;
     this.rate = 1;
     this.loop = true;
@@ -90,7 +110,7 @@ class Clock {
     return this.frames / this.fps;
   }
   get frame() {
-    return Math.min(Math.floor(this.time * (this.fps || 1) + 1e-6), (this.frames || 1) - 1);
+    return Math.min(Math.floor(this.time * this.fps + 1e-6), this.frames - 1);
   }
   // Seek to the middle of a frame, so that rounding never shows an adjacent one.
   seek(frame) {
@@ -102,8 +122,7 @@ class Clock {
     element.currentTime = Math.min(this.time, element.duration || this.time);
   }
   step(frames) {
-    this.pause();
-    this.seek(this.frame + frames);
+    this.pause(this.frame + frames);
   }
   setRate(rate) {
     this.rate = rate;
@@ -127,11 +146,16 @@ class Clock {
     this.seek(from);
     this.play();
   }
-  pause() {
+  // Stop at a frame. Videos run ahead of the clock between two ticks, so they seek even to the current frame.
+  pause(frame = this.frame) {
     this.playing = false;
     this.loopRange = null;
     for (const { element } of this.items) element.pause();
-    this.onFrame(this.frame);
+    this.seek(frame);
+  }
+  toggle() {
+    if (this.playing) this.pause();
+    else this.play();
   }
   tick() {
     if (!this.playing) return;

@@ -7,29 +7,16 @@ if (document.getElementById("review-data")) {
   const videos = prompts.flat();
   const clock = new Clock(showFrame);
   clock.loop = false;
-  const unsaved = new Map(); // What the browser refused to store.
+  const unsavedComments = new Map(); // By video. Only an answer can store a comment.
   const REVIEWER_KEY = "longvideo-bench reviewer";
   let reviewer = "";
   let position = 0;
   let mark = null;
+  let storedForm = ""; // The value of `readForm` when the video was shown or saved.
   const isOpen = () => document.documentElement.classList.contains("reviewing");
 
   // Answers are stored by reviewer and video content, so they also survive a new report on the same videos.
   const getStorageKey = () => `longvideo-bench review by ${reviewer.toLowerCase()}`;
-  function readStorage(storage, key) {
-    try {
-      return unsaved.get(key) ?? JSON.parse(window[storage].getItem(key));
-    } catch {
-      return null;
-    }
-  }
-  function writeStorage(storage, key, value) {
-    try {
-      window[storage].setItem(key, JSON.stringify(value));
-    } catch {
-      unsaved.set(key, value);
-    }
-  }
   // Read the storage every time, because another tab may have changed it.
   const loadAnswers = () => readStorage("localStorage", getStorageKey()) || {};
   function listAnswers() {
@@ -52,6 +39,19 @@ if (document.getElementById("review-data")) {
     const time = new Date(Math.max(Date.now(), latest + 1)).toISOString();
     answers[video.id] = { video: video.id, frames: video.frames, ...content, time };
     writeStorage("localStorage", getStorageKey(), answers);
+  }
+
+  const readForm = () => ({ ...mark, comment: $("comment").value.trim() });
+  const hasChangedMark = () => mark !== null && JSON.stringify(readForm()) !== storedForm;
+  function storeMark() {
+    storeAnswer(videos[position], readForm());
+    storedForm = JSON.stringify(readForm());
+    unsavedComments.delete(videos[position]);
+  }
+  // Keep what the reviewer has entered without saving it.
+  function keepChanges() {
+    if (hasChangedMark()) storeMark();
+    else if (!mark && videos[position]) unsavedComments.set(videos[position], $("comment").value);
   }
 
   const formatTime = (video, frame) => `${(frame / video.fps).toFixed(1)}\u00a0s`;
@@ -78,6 +78,7 @@ if (document.getElementById("review-data")) {
     if (isFailure) label += ` at ${formatTime(video, mark.frame)}`;
     $("save").lastElementChild.textContent = label;
     $("save").disabled = !mark;
+    showProgress();
   }
 
   function showProgress() {
@@ -87,9 +88,9 @@ if (document.getElementById("review-data")) {
     const parts = [`Finished prompts: ${finished} of ${prompts.length}`];
     if (prompt) parts.push(`video ${prompt.indexOf(videos[position]) + 1} of ${prompt.length}`);
     $("progress").textContent = parts.join(" · ");
-    $("undo").disabled = !videos.some((video) => isAnswered(video, answers));
-    $("export").disabled = !listAnswers().length;
-    $("warning").textContent = unsaved.size ? "This browser cannot store your answers. Export them before you leave." : "";
+    $("undo").disabled = !mark && !videos.some((video) => isAnswered(video, answers));
+    $("export").disabled = !mark && !listAnswers().length;
+    $("warning").textContent = describeStorageProblem();
   }
 
   function createThumbnail(video, frame, index) {
@@ -100,7 +101,7 @@ if (document.getElementById("review-data")) {
     const link = createElement("a", { href: "#review", "data-time": time, "aria-label": time, tabindex: "-1" }, image);
     link.addEventListener("click", (event) => {
       event.preventDefault();
-      seek(frame);
+      clock.pause(frame);
     });
     return link;
   }
@@ -113,6 +114,7 @@ if (document.getElementById("review-data")) {
   function showVideo(index) {
     clock.pause();
     position = index;
+    mark = null;
     const video = videos[position];
     $("stage").hidden = !video;
     $("done").hidden = Boolean(video);
@@ -131,7 +133,8 @@ if (document.getElementById("review-data")) {
     const answer = isAnswered(video, answers) ? answers[video.id] : null;
     mark = answer && { kind: answer.kind, frame: answer.frame };
     if (mark && mark.frame >= video.frames) mark = { kind: "none", frame: null }; // It was marked in a longer preview.
-    $("comment").value = answer?.comment || "";
+    $("comment").value = answer?.comment || unsavedComments.get(video) || "";
+    storedForm = JSON.stringify(readForm());
     showMark();
     clock.show([{ video, element }]);
     clock.seek(mark?.frame ?? 0);
@@ -140,27 +143,27 @@ if (document.getElementById("review-data")) {
     scrollTo(0, 0);
   }
 
-  function seek(frame) {
-    clock.pause();
-    clock.seek(frame);
-  }
   function chooseSpeed(speed) {
     clock.setRate(speed);
     for (const button of findAll("[data-speed]")) button.setAttribute("aria-pressed", Number(button.dataset.speed) === speed);
   }
   function setMark(kind) {
     if (clock.items[0].element.error) return;
-    seek(kind === "broken" ? 0 : clock.frame);
+    clock.pause(kind === "broken" ? 0 : clock.frame);
     mark = { kind, frame: kind === "none" ? null : clock.frame };
     showMark();
   }
   function save() {
     if (!mark) return;
-    storeAnswer(videos[position], { ...mark, comment: $("comment").value.trim() });
+    storeMark();
     showVideo(findFirstUnanswered());
   }
-  // Withdraw the latest answer, and show its video again.
+  // Discard a mark that is not saved. Without one, withdraw the latest answer, and show its video again.
   function undo() {
+    if (hasChangedMark()) {
+      showVideo(position);
+      return;
+    }
     const answers = loadAnswers();
     const getTime = (video) => Date.parse(answers[video.id].time);
     const [latest] = videos.filter((video) => isAnswered(video, answers)).sort((a, b) => getTime(b) - getTime(a));
@@ -170,15 +173,22 @@ if (document.getElementById("review-data")) {
   }
   // No video can be skipped, because the finished prompts would no longer be a random sample.
   function move(steps) {
+    keepChanges();
+    showProgress();
     const index = Math.max(0, Math.min(position + steps, findFirstUnanswered()));
     if (index !== position) showVideo(index);
   }
   function exportAnswers() {
+    keepChanges();
+    showProgress();
     const answers = listAnswers();
     if (answers.length) downloadJson(`review-${reviewer.replace(/[^\p{L}\p{N}]+/gu, "-")}.json`, { format, reviewer, answers });
   }
 
   function setReviewer(name) {
+    keepChanges();
+    mark = null;
+    unsavedComments.clear();
     reviewer = name.normalize("NFC").trim().replace(/\s+/g, " ");
     writeStorage("sessionStorage", REVIEWER_KEY, reviewer);
     $("reviewer").textContent = `Reviewer: ${reviewer}`;
@@ -192,13 +202,14 @@ if (document.getElementById("review-data")) {
     $("stage").hidden = $("done").hidden = true;
     $("progress").textContent = "";
     $("name").focus();
+    $("name").select();
   }
 
-  const togglePlayback = () => (clock.playing ? seek(clock.frame) : clock.play());
+  const togglePlayback = () => clock.toggle();
   const actions = { reviewer: () => setReviewer(""), undo, export: exportAnswers, play: togglePlayback, save };
   for (const [name, action] of Object.entries(actions)) $(name).addEventListener("click", action);
   $("screen").addEventListener("click", togglePlayback);
-  $("scrub").addEventListener("input", () => seek(Number($("scrub").value)));
+  $("scrub").addEventListener("input", () => clock.pause(Number($("scrub").value)));
   $("start").addEventListener("submit", (event) => {
     event.preventDefault();
     setReviewer($("name").value);
@@ -215,9 +226,7 @@ if (document.getElementById("review-data")) {
   });
 
   function findShortcut(event) {
-    // On a keyboard without Latin letters, or with digits only under Shift, the position of the key counts.
-    const isPlain = /^[a-z0-9]$/i.test(event.key) || !/^(Key|Digit)/.test(event.code);
-    const key = (isPlain ? event.key : event.code.at(-1)).toLowerCase();
+    const key = readShortcut(event);
     const general = { u: undo, e: exportAnswers, pageup: () => move(-1), pagedown: () => move(1) };
     if (!videos[position]) return general[key];
     const step = event.shiftKey ? Math.round(clock.fps) : 1;
@@ -226,8 +235,8 @@ if (document.getElementById("review-data")) {
       " ": togglePlayback,
       arrowleft: () => clock.step(-step),
       arrowright: () => clock.step(step),
-      home: () => seek(0),
-      end: () => seek(clock.frames - 1),
+      home: () => clock.pause(0),
+      end: () => clock.pause(clock.frames - 1),
       c: () => $("comment").focus(),
       enter: save,
     };
@@ -236,7 +245,7 @@ if (document.getElementById("review-data")) {
     return shortcuts[key];
   }
   addEventListener("keydown", (event) => {
-    if (!isOpen() || !reviewer || event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
+    if (!isOpen() || !reviewer || hasModifier(event) || event.isComposing) return;
     if (event.target === $("comment")) {
       if (event.key === "Enter" || event.key === "Escape") $("stage").focus({ preventScroll: true });
       if (event.key !== "Enter") return;
@@ -249,10 +258,12 @@ if (document.getElementById("review-data")) {
   });
 
   function openOrClose() {
+    keepChanges();
     if (isOpen()) setReviewer(readStorage("sessionStorage", REVIEWER_KEY) || "");
     else clock.pause();
   }
   addEventListener("hashchange", openOrClose);
   addEventListener("load", openOrClose); // Any earlier, the jump to #review would take the focus away.
+  addEventListener("pagehide", keepChanges);
   chooseSpeed(1);
 }

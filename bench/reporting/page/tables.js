@@ -43,14 +43,3 @@ function sortRows(body, column, sign) {
   });
   body.append(...rows);
 }
-
-// Expand a collapsed section when a link points to it. A hash with "?" holds the state of the players instead.
-function openTarget() {
-  if (location.hash.length <= 1 || location.hash.includes("?")) return;
-  const target = document.getElementById(location.hash.slice(1));
-  if (!target) return;
-  if (target.tagName === "DETAILS") target.open = true;
-  target.scrollIntoView();
-}
-addEventListener("hashchange", openTarget);
-addEventListener("load", openTarget);

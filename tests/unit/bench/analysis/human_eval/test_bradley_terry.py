@@ -31,3 +31,9 @@ def test_confidence_intervals_resample_whole_prompts() -> None:
     assert sure.low > 0 > unsure.low
     assert unsure.high > 0
     assert estimate_strengths({"p": {("a", "b"): 1.0}})["a"].low is None
+
+
+def test_rounding_errors_put_no_equal_models_in_an_order() -> None:
+    wins = np.array([[0, 3, 3, 3], [1, 0, 2, 3], [1, 2, 0, 3], [1, 1, 1, 0]], float)
+    _, second, third, _ = fit_strengths(wins)
+    assert second == third == 0

@@ -1,0 +1,22 @@
+// The browser's storage for the answers of the blind studies. Browsers may deny it, as some do to pages opened from disk.
+"use strict";
+const unstoredValues = new Map();
+
+function readStorage(storage, key) {
+  try {
+    return unstoredValues.get(key) ?? JSON.parse(window[storage].getItem(key));
+  } catch {
+    return null;
+  }
+}
+
+function writeStorage(storage, key, value) {
+  try {
+    window[storage].setItem(key, JSON.stringify(value));
+  } catch {
+    unstoredValues.set(key, value);
+  }
+}
+
+const describeStorageProblem = () =>
+  unstoredValues.size ? "This browser cannot store your answers. Export them before you leave." : "";
