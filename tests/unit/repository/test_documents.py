@@ -1,6 +1,5 @@
-"""The documentation is accurate: links resolve, and the files, commands and options that it mentions exist."""
+"""The documentation is accurate: links resolve, and the files that it mentions exist."""
 
-import ast
 import re
 import shlex
 import tomllib
@@ -11,19 +10,9 @@ import pytest
 from bench.studies.references import render_references
 from metrics.cards import QUESTIONS, load_cards, metrics_for_question
 from tests.conftest import REPOSITORY
-from tests.support.command_lines import unknown_words
+from tests.support.documented_names import COMMAND, PAGES, find_unknown_commands
 
-PAGES = [
-    REPOSITORY / "README.md",
-    REPOSITORY / "CHANGELOG.md",
-    REPOSITORY / "CONTRIBUTING.md",
-    REPOSITORY / "baselines/README.md",
-    REPOSITORY / "prompts/README.md",
-    REPOSITORY / "tests/README.md",
-    *sorted(REPOSITORY.glob("docs/**/*.md")),
-]
 CODE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
-COMMAND = re.compile(r"python -m ((?:bench|baselines|generators|metrics)[\w.]*)((?:'[^'\n]*'|[^`'\n|;&#…])*)")
 FILE = re.compile(r"`((?:bench|baselines|generators|metrics|prompts|tests)/[\w/.-]+)")
 BUILT = ("generators/mini/cache", "baselines/slide.py", "baselines/zoom.py", "baselines/color_match.py")
 """Files that the training scripts or the reader create."""
@@ -44,7 +33,7 @@ def anchors(page: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(REPOSITORY)))
-def test_page_has_valid_links_files_and_commands(page: Path) -> None:
+def test_page_has_valid_links_and_files(page: Path) -> None:
     text = page.read_text(encoding="utf-8")
     broken_links = []
     for target in re.findall(r"\]\(([^)\s]+)\)", CODE.sub("", text)):
@@ -55,18 +44,19 @@ def test_page_has_valid_links_files_and_commands(page: Path) -> None:
     broken_links += [
         file for file in FILE.findall(text) if not (REPOSITORY / file).exists() and not file.startswith(BUILT)
     ]
-    for module, line in COMMAND.findall(text.replace("\\\n", " ")):
-        broken_links += unknown_words(module, shlex.split(re.sub(r"\[[A-Z]+\]", "", line)))
     broken_links += re.findall(r"pip install longvideo-bench.*", text)  # not on PyPI; extras use the installed copy
-    for language, code in CODE.findall(text):
+    for _, code in CODE.findall(text):
         broken_links += (
             ["sbatch refuses a script without #!"] if "#SBATCH" in code and not code.startswith("#!/") else []
         )
-        for node in ast.walk(ast.parse(code)) if language == "python" else ():
-            if isinstance(node, ast.ImportFrom):
-                module = __import__(str(node.module), fromlist=[name.name for name in node.names])
-                broken_links += [f"{node.module}.{name.name}" for name in node.names if not hasattr(module, name.name)]
     assert broken_links == []
+
+
+@pytest.mark.parametrize(
+    "page", ["CHANGELOG.md", "CONTRIBUTING.md", "tests/README.md", "docs/upgrading.md", "docs/upgrading-older.md"]
+)
+def test_the_commands_outside_the_manual_are_valid(page: str) -> None:
+    assert find_unknown_commands((REPOSITORY / page).read_text(encoding="utf-8")) == []
 
 
 def test_different_reports_of_the_manual_have_different_folders() -> None:

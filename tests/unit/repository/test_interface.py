@@ -1,31 +1,65 @@
-"""`docs/interface.md` is accurate: its Python names can be imported, and its entry point groups exist."""
+"""Programs that follow the manual keep working: every Python name, flag and setting in it exists."""
 
 from __future__ import annotations
 
 import re
 from importlib.metadata import entry_points
-from pkgutil import resolve_name
 
 import pytest
 
 from tests.conftest import REPOSITORY
+from tests.support.documented_names import ENTRY_POINT_GROUPS, PAGES, find_missing_names
 
-PAGE = (REPOSITORY / "docs" / "interface.md").read_text("utf-8")
+HISTORY = ("CHANGELOG.md", "upgrading.md", "upgrading-older.md")
+"""These pages also name what a release has removed."""
+
+DEVELOPER_PAGES = ("CONTRIBUTING.md", "tests/README.md")
+
+OTHER_NAMES = {
+    *("--dev_flag", "--output_path", "--static_filter_flag"),  # VBench
+    *("--no-deps", "--ntasks", "--open-mode", "write_video"),  # pip, Slurm and torchvision
+    *("annotator_email", "api_key", "load_model", "start_frame", "worker_id"),  # examples of the reader's own names
+}
 
 
-def first_column(heading: str) -> list[str]:
-    """Return the code spans in the first column of the table under a heading."""
-    table = PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    return [word for cell in re.findall(r"^\| (`.*?) \|", table, re.MULTILINE) for word in re.findall(r"`(.+?)`", cell)]
+def test_every_name_flag_and_setting_in_the_manual_exists() -> None:
+    missing = {}
+    for page in PAGES:
+        path = page.relative_to(REPOSITORY).as_posix()
+        if page.name not in HISTORY and path not in DEVELOPER_PAGES:
+            missing[path] = [name for name in find_missing_names(page.read_text("utf-8")) if name not in OTHER_NAMES]
+    assert "docs/interface.md" in missing
+    assert {path: names for path, names in missing.items() if names} == {}
 
 
-@pytest.mark.parametrize("name", first_column("Python"))
-def test_python_names_can_be_imported(name: str) -> None:
-    assert resolve_name(name) is not None
+@pytest.mark.parametrize(
+    ("template", "existing"),
+    [
+        ("`bench.Monitor.{}`", "log"),
+        ("`metrics.{}`", "read_frames"),
+        ("```python\nfrom generators.api import {}\n```", "InitialChunk"),
+        ("```python\nimport bench\nbench.score('videos', {}=8)\n```", "frames"),
+        ("`python -m bench.studies.{}`", "references"),
+        ("```bash\npython -m bench score videos --{} out\n```", "out"),
+        ("`report --{}`", "all-runs"),
+        ("`--{} N`", "held-out"),
+        ("`--set run.{}=60`", "timeout"),
+        ("`--set methods.svd.{}=none`", "offload"),
+        ("`--set metrics.mawe.{}=dis`", "flow"),
+        ('```toml\n[methods.mine]\nclass = "command"\n{} = "image"\n```', "conditioning"),
+        ("```toml\n[video]\n{} = 8\n```", "fps"),
+        ("`lora_{} = 1`", "scale"),
+    ],
+)
+def test_a_missing_name_is_found(template: str, existing: str) -> None:
+    assert find_missing_names(template.format(existing)) == []
+    (missing,) = find_missing_names(template.format("vanished"))
+    assert "vanished" in missing
 
 
 def test_entry_point_groups_are_listed() -> None:
-    ours = {entry.group for entry in entry_points(name="still")}
-    ours |= {"bench.metrics", "bench.method_classes", "bench.profiles"}
-    assert set(first_column("Plugins")) == ours
-    assert all(entry_points(group=group) for group in ours - {"bench.metrics"})  # built-in metrics need no entry point
+    page = (REPOSITORY / "docs/interface.md").read_text("utf-8")
+    table = page.split("\n## Plugins\n")[1].split("\n## ")[0]
+    assert set(re.findall(r"^\| `(.+?)` \|", table, re.MULTILINE)) == ENTRY_POINT_GROUPS
+    # The built-in metrics need no entry point.
+    assert all(entry_points(group=group) for group in ENTRY_POINT_GROUPS - {"bench.metrics"})
