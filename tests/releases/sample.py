@@ -132,11 +132,10 @@ def _fill(folder: Path) -> None:
     shutil.copyfile(folder / "run/report/table1.csv", folder / "table1.csv")
     _write_lines(folder / "tables.txt", tables_of(folder / "run/report"))
     shutil.rmtree(folder / "run/report")
-    if "--bundle" in _bench(folder, "report", "--help"):
-        _bench(folder, "report", "run", "--out", "page", "--bundle", "whole.zip")
-        _without_pictures(folder / "whole.zip", folder / "bundle.zip")
-        shutil.rmtree(folder / "page")
-        _write_judgements(folder)
+    _bench(folder, "report", "run", "--out", "page", "--bundle", "whole.zip")
+    _without_pictures(folder / "whole.zip", folder / "bundle.zip")
+    shutil.rmtree(folder / "page")
+    _write_judgements(folder)
 
 
 def tables_of(report: Path) -> dict[str, list[str]]:
@@ -149,12 +148,11 @@ def _write_lines(file: Path, words: dict[str, list[str]]) -> None:
     file.write_text("".join(" ".join((name, *own)) + "\n" for name, own in words.items()))
 
 
-def _bench(folder: Path, *arguments: str) -> str:
+def _bench(folder: Path, *arguments: str) -> None:
     command = [sys.executable, "-m", "bench", *arguments]
-    said = subprocess.run(command, cwd=folder, check=True, stdout=subprocess.PIPE, text=True).stdout
+    subprocess.run(command, cwd=folder, check=True, stdout=subprocess.DEVNULL)
     for path in folder.glob("*/run.json"):
         path.write_text(path.read_text().replace(platform.platform(terse=True), "Linux"))
-    return said
 
 
 def _without_pictures(whole: Path, small: Path) -> None:
