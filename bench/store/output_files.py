@@ -49,6 +49,11 @@ def _has_fields(names: set[str], path: Path) -> bool:
     return isinstance(content, dict) and names <= content.keys()
 
 
+def _is_scores_json(path: Path) -> bool:
+    """Return whether a file has videos and their summaries, under either name that `score --json` has used."""
+    return any(_has_fields({summaries, "videos"}, path) for summaries in ("rows", "groups"))
+
+
 def _has_text(pattern: str, path: Path) -> bool:
     return re.fullmatch(pattern, path.read_text(encoding="utf-8")) is not None
 
@@ -63,7 +68,7 @@ def _is_bundle(path: Path) -> bool:
     return False
 
 
-SCORES_JSON = OutputKind("score", "--json", ".json", partial(_has_fields, {"format", "rows", "videos"}))
+SCORES_JSON = OutputKind("score", "--json", ".json", _is_scores_json)
 COMPARISON_JSON = OutputKind("compare", "--json", ".json", partial(_has_fields, {"old", "new", "pairs", "passed"}))
 COMPARISON_JUNIT = OutputKind("compare", "--junit", ".xml", partial(_has_text, JUNIT_PATTERN))
 COMPARISON_MARKDOWN = OutputKind("compare", "--markdown", ".md", partial(_has_text, MARKDOWN_PATTERN))
