@@ -29,7 +29,8 @@ def test_every_name_flag_and_setting_in_the_manual_exists() -> None:
         if page.name not in HISTORY and path not in DEVELOPER_PAGES:
             missing[path] = [name for name in find_missing_names(page.read_text("utf-8")) if name not in OTHER_NAMES]
     assert "docs/interface.md" in missing
-    assert {path: names for path, names in missing.items() if names} == {}
+    findings = [f"{path}: {name}" for path, names in missing.items() for name in names]
+    assert not findings, "\n".join(findings)
 
 
 @pytest.mark.parametrize(
