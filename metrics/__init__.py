@@ -12,7 +12,7 @@ Example: score a folder of images. DIS optical flow needs no pretrained weights.
     >>> from metrics.motion.mawe import Mawe
     >>> scores = score(folder, prompt="a texture moves left", metrics=[Mawe(flow="dis", size=0), "scuts"])
     >>> sorted(scores), scores["scuts"].value, round(scores["mawe"].parts["mean_motion"], 1)
-    (['mawe', 'scuts'], 0.0, 2.0)
+    (['mawe', 'mawe_script', 'scuts'], 0.0, 2.0)
 
 `score_frames` scores an array, a tensor, a list of images or an iterator of frames:
     >>> frames = (texture[:128, 2 * i : 2 * i + 128] for i in range(4))
@@ -66,6 +66,7 @@ def score(
             `GROUPS`; installed packages can add more. Built-in metrics default to their published settings. None
             selects the metrics of `profile`, or MAWE and SCuts. "time_to_failure" selects the four metrics from which
             it is derived, as `python -m bench score` configures them. The result has it whenever it has all four.
+            "mawe" has the paper's formula, and the result then also has "mawe_script".
         seams: The first frame of every chunk except the first, if the video was generated in chunks.
         num_frames: Score at most this many frames (at least 2) from the start. None scores all frames.
         cache: Whether to cache optical flow statistics and CLIP features on disk, which makes rescoring take seconds.

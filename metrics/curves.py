@@ -13,7 +13,6 @@ from metrics.aggregation.pair_windows import align_window
 from metrics.api import Metric, MetricInfo, Series
 from metrics.cards import load_cards
 from metrics.errors import SettingError
-from metrics.motion.mawe_formulas import get_formula_by_mode, name_formula
 from metrics.per_frame import SeriesMean
 from metrics.stability.stable_time import StableTime
 
@@ -89,13 +88,8 @@ def align_curves(curves: Sequence[pd.DataFrame]) -> pd.DataFrame:
     return table.sort_index().interpolate(method="index", limit_area="inside")
 
 
-def plot_curves(
-    curves: Mapping[str, Sequence[pd.DataFrame]], info: MetricInfo, ax: Axes | None, mode: str | None = None
-) -> Axes:
-    """Plot one line per label: the mean of its videos' curves, which may be sampled at different times.
-
-    `mode` is given for MAWE, whose axis names the formula.
-    """
+def plot_curves(curves: Mapping[str, Sequence[pd.DataFrame]], info: MetricInfo, ax: Axes | None) -> Axes:
+    """Plot one line per label: the mean of its videos' curves, which may be sampled at different times."""
     if ax is None:
         from matplotlib import pyplot as plt
 
@@ -106,8 +100,6 @@ def plot_curves(
     ax.set_xlabel("time (s)")
     card = load_cards().get(info.name)
     title = info.title if card is None else card.display_title
-    if mode is not None:
-        title = name_formula(title, get_formula_by_mode(mode))
     ax.set_ylabel(f"{title}{ARROWS[info.better]} ({info.unit})")
     if any(curves):
         ax.legend(loc="upper left", bbox_to_anchor=(1, 1), frameon=False)

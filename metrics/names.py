@@ -14,7 +14,6 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from metrics.api import MetricInfo
 from metrics.cards import load_cards
-from metrics.motion.mawe_formulas import Formula, name_formula
 
 Titles = Collection[tuple[str, str]]
 """Pairs of a name and a title. A name may have several titles."""
@@ -89,19 +88,15 @@ def join_split_titles(words: Sequence[str], titles: Titles) -> list[str]:
 
 
 def list_metric_titles(metrics: Iterable[MetricInfo]) -> list[tuple[str, str]]:
-    """Return the titles of metrics: the one in data files, and the one that a card gives to tables and plots."""
+    """Return the titles of metrics: the one in data files, the one that a card gives to tables, and its aliases."""
     cards = load_cards()
     titles = []
     for metric in metrics:
         titles.append((metric.name, metric.title))
         if metric.is_built_in and metric.name in cards:
-            titles.append((metric.name, cards[metric.name].display_title))
+            card = cards[metric.name]
+            titles += [(metric.name, title) for title in (card.display_title, *card.aliases)]
     return titles
-
-
-def list_formula_titles(name: str, formula: Formula) -> list[tuple[str, str]]:
-    """Return the titles that tables give to the metric `name` if it is MAWE with this formula."""
-    return [(name, name_formula("MAWE", formula)), (name, f"{formula.name} MAWE"), (name, f"MAWE {formula.name}")]
 
 
 def _compose(text: str) -> str:

@@ -16,8 +16,7 @@ from typing import TYPE_CHECKING, Any
 from metrics.api import Metric, MetricInfo
 from metrics.cards import load_cards
 from metrics.errors import SettingError, WeightsError
-from metrics.motion.mawe_formulas import FORMULAS
-from metrics.names import find_names, list_formula_titles, list_metric_titles
+from metrics.names import find_names, list_metric_titles
 from metrics.runtime.standard_input import withhold_stdin
 
 if TYPE_CHECKING:
@@ -162,7 +161,6 @@ def _replace_titles(metrics: Sequence[str | Metric]) -> list[str | Metric]:
         return list(metrics)
     titles = list_metric_titles(filter(None, map(_load_info, entries.values())))
     titles.append((FAILURE_GROUP, load_cards()[FAILURE_GROUP].display_title))
-    titles += [pair for formula in FORMULAS for pair in list_formula_titles("mawe", formula)]
     replaced: list[str | Metric] = []
     for is_text, items in groupby(metrics, lambda metric: isinstance(metric, str)):
         if is_text:
@@ -204,13 +202,23 @@ def _load_failure_inputs(profile: str) -> dict[str, Metric | WeightsError]:
     return _load_profile_metrics(profile or "paper", [FAILURE_GROUP])
 
 
+def _find_source(name: str) -> str:
+    """Return the `scored_with` of a built-in metric, or "". An installed metric of the same name has none."""
+    card = load_cards().get(name)
+    return (
+        card.scored_with if card and card.scored_with and metric_entry_points()[name].value == card.class_path else ""
+    )
+
+
 def _expand_groups(metrics: Sequence[str | Metric]) -> list[str | Metric]:
-    """Replace the name of each group with its metrics, unless they are already listed."""
+    """Replace the name of a group with its metrics, and a metric with its `scored_with`, unless they are listed."""
     listed = {_get_name(metric) for metric in metrics}
     expanded: list[str | Metric] = []
     for metric in metrics:
         if isinstance(metric, str) and _is_group(metric):
             expanded += [name for name in GROUPS[metric] if name not in listed and name not in expanded]
+        elif isinstance(metric, str) and (source := _find_source(metric)):
+            expanded += [] if source in listed or source in expanded else [source]
         else:
             expanded.append(metric)
     return expanded

@@ -58,6 +58,19 @@ class VideoScores(dict[str, Score]):
         }
         self._num_frames = num_frames
         self._fps = fps
+        if metrics:
+            self._add_script_mawe()
+
+    def _add_script_mawe(self) -> None:
+        """Add `mawe_script` if there is a score of `mawe`, whose details contain it."""
+        from metrics.motion.mawe import Mawe, MaweScript, derive_script_score
+
+        name = MaweScript.info.name
+        if name in self or Mawe.info.name not in self:
+            return
+        self[name] = derive_script_score(self[Mawe.info.name])
+        if isinstance(mawe := self._metrics.get(Mawe.info.name), Mawe):
+            self._metrics[name] = MaweScript(coeff=mawe.coeff)
 
     def to_dataframe(self) -> pd.DataFrame:
         """Return one row per metric, with the columns metric, value (NaN if undefined), unit, better and reason."""
@@ -98,15 +111,13 @@ class VideoScores(dict[str, Score]):
     def plot_over_time(self, metric: str, ax: Axes | None = None, *, label: str = "") -> Axes:
         """Plot `over_time(metric)` on a Matplotlib axis, by default in a new figure. `label` adds a legend entry."""
         from metrics.curves import plot_curves
-        from metrics.motion.mawe import Mawe
 
         metric = self._find_name(metric)
         curve = self.over_time(metric)
         info = self._find_info(metric)
         if info is None:
             raise SettingError(f"{metric} has no values to plot: {self[metric].reason}")
-        scored = self._metrics.get(metric)
-        return plot_curves({label: [curve]}, info, ax, scored.mode if isinstance(scored, Mawe) else None)
+        return plot_curves({label: [curve]}, info, ax)
 
     def __repr__(self) -> str:
         table = self.to_dataframe().to_string(index=False, na_rep="-", float_format="{:.4g}".format)

@@ -3,13 +3,9 @@
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
-from metrics.motion.mawe_formulas import APPENDIX, SCRIPT, get_formula_by_metric
 from metrics.stability import ONSET_METRICS, STABLE_TIME
 
-MAWE, MAWE_APPENDIX, MAWE_SCRIPT = "mawe", APPENDIX.metric, SCRIPT.metric
-
-METRICS_WITH_MODE = (MAWE, "mawe_fast", "mawe_within_shots")
-"""The metrics whose setting `mode` selects the formula of MAWE."""
+MAWE, MAWE_SCRIPT = "mawe", "mawe_script"
 
 STILLNESS = "stillness"
 """The metric whose detail `flag` is "frozen", "loop" or empty."""
@@ -47,13 +43,7 @@ def is_time_to_failure(column: MetricInfo) -> bool:
 
 def is_mawe(column: MetricInfo) -> bool:
     """Return whether a column is a built-in version of MAWE with either formula, rather than its drift or a plugin."""
-    return column.name in (*METRICS_WITH_MODE, MAWE_APPENDIX, MAWE_SCRIPT) and column.is_built_in
-
-
-def is_derived_formula(column: MetricInfo) -> bool:
-    """Return whether a column is a derived formula of MAWE or its drift, rather than a plugin of that name."""
-    metric, _, _ = column.name.partition("@")
-    return get_formula_by_metric(metric) is not None and column.is_built_in
+    return column.name in (MAWE, MAWE_SCRIPT, "mawe_fast", "mawe_within_shots") and column.is_built_in
 
 
 def is_survival_time(column: MetricInfo) -> bool:

@@ -18,8 +18,6 @@ from bench.analysis.dataframes.breaks import build_breaks_table
 from bench.analysis.dataframes.scores import build_scores_table
 from bench.analysis.dataframes.summary import build_summary_table
 from bench.analysis.dataframes.videos import build_videos_table
-from bench.analysis.metric_names import MAWE, is_derived_formula
-from bench.analysis.records.formula_scores import build_formula_class, with_formula_scores
 from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import with_time_to_failure
@@ -28,7 +26,6 @@ from bench.analysis.temporal.windows import WINDOW_READINGS
 from bench.store.cell_names import get_method
 from bench.store.records import Record
 from generators.api import MethodInfo
-from metrics.motion.mawe_formulas import FORMULAS
 
 
 class Results:
@@ -40,7 +37,7 @@ class Results:
         method_infos: The installed methods. They supply the descriptions and notes that run.json lacks.
 
     Attributes:
-        sources: The given sources, with the derived columns `time_to_failure` and `mawe_appendix`.
+        sources: The given sources, with the derived column `time_to_failure`.
         records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with
             broken videos failed at 0 s (see `bench.analysis.broken`). The `videos` DataFrame has the stored seeds.
     """
@@ -51,15 +48,10 @@ class Results:
         classes: Mapping[str, type[Any]] = MappingProxyType({}),
         method_infos: Mapping[str, MethodInfo] = MappingProxyType({}),
     ) -> None:
-        sources = with_formula_scores(with_time_to_failure(sources))
+        sources = with_time_to_failure(sources)
         self.sources = sources
         self.info = sources.info
         self.classes = dict(classes)
-        if MAWE in classes:
-            derived = {metric.name for metric in self.info.metrics if is_derived_formula(metric)}
-            for formula in FORMULAS:
-                if formula.metric in derived:
-                    self.classes[formula.metric] = build_formula_class(formula)
         self.method_infos = _complete_method_infos(self.info.method_infos, method_infos)
         records = [fail_if_broken(record) for record in sources.records]
         # With a reference model, videos that have no prompt are paired by name.

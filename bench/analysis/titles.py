@@ -2,13 +2,11 @@
 
 from dataclasses import replace
 
-from bench.analysis.metric_names import MAWE
 from bench.analysis.temporal.windows import column_metric
-from bench.store.run_info import RunInfo, settings_of_runs
+from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo
 from metrics.cards import load_cards
-from metrics.motion.mawe_formulas import FORMULAS, SCRIPT
-from metrics.names import list_formula_titles, list_metric_titles
+from metrics.names import list_metric_titles
 from metrics.stability.variants import LABELS
 
 CARDS = load_cards()
@@ -61,14 +59,6 @@ def list_column_titles(info: RunInfo) -> list[tuple[str, str]]:
     """Return the name of each metric of a run with each title that a table may give it. See `metrics.names`."""
     titles = list_metric_titles(info.metrics)
     titles += [(metric.name, display_title(metric)) for metric in info.metrics]
-    names = {metric.name for metric in info.metrics}
-    sections = [run.get("metrics", {}) for run in settings_of_runs(info)]
-    modes = {section[MAWE].get("mode", SCRIPT.mode) for section in sections if MAWE in section} or {SCRIPT.mode}
-    for formula in FORMULAS:
-        if formula.metric in names:
-            titles += list_formula_titles(formula.metric, formula)
-        elif MAWE in names and modes == {formula.mode}:
-            titles += list_formula_titles(MAWE, formula)
     return titles
 
 

@@ -31,7 +31,7 @@ STANDARD_OUTPUT = "-"
     "--metrics",
     default="",
     metavar="A,B",
-    help="Metrics to compare. Default: all metrics in OLD that rank models, with both formulas of MAWE. "
+    help="Metrics to compare. Default: all metrics in OLD that rank models. "
     "A protocol's total, such as total under vbench-long, affects the result only if this option or --margin names it.",
 )
 @click.option(

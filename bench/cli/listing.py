@@ -118,7 +118,7 @@ def describe_selection(catalog: Catalog, text: str) -> str:
     is_metric = name in catalog.metrics or f"metric {name}" in catalog.broken
     if not is_metric and (description := _describe_derived_column(name)):
         return description
-    selected = catalog.choose_metrics([name])
+    selected = [name] if name in catalog.metrics else catalog.choose_metrics([name])
     if name != TIME_TO_FAILURE.name or name in catalog.metrics:
         return "\n\n".join(describe_metric(catalog.metrics[metric]) for metric in selected)
     screen = detect_screen()

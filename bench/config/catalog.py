@@ -39,6 +39,7 @@ from bench.config.typed_values import read_section, read_text
 from bench.errors import ConfigError, PluginError
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
+from metrics.cards import load_cards
 from metrics.names import find_name, find_names
 from metrics.registry import GROUPS, RESERVED_METRICS, find_entry_points, metric_entry_points
 from metrics.runtime.standard_input import withhold_stdin
@@ -340,15 +341,19 @@ class Catalog:
     def choose_metrics(self, names: Iterable[str]) -> list[str]:
         """Expand metric names, groups in `metrics.GROUPS` and "all" into names, in order and without duplicates."""
         groups = {**GROUPS, "all": tuple(self.metrics)}
-        derived = dict.fromkeys(("mawe_appendix", "mawe_script"), ("mawe",))  # Reports and `load` show these names.
-        chosen = _expand_groups(names, self.metrics, {**derived, **groups})
+        chosen = _expand_groups(names, self.metrics, groups)
         for name in chosen:
             self._require(name, self.metrics, "metric", [*groups])
-        return chosen
+        return list(dict.fromkeys(map(self._find_scored_metric, chosen)))
+
+    def _find_scored_metric(self, name: str) -> str:
+        """Return the metric that is computed for a name. See `metrics.cards.MetricCard.scored_with`."""
+        card = load_cards().get(name) if self.metrics[name].is_built_in else None
+        return card.scored_with if card and card.scored_with else name
 
     def named_metrics(self, named: Iterable[str]) -> tuple[str, ...]:
         """Return the metrics that were requested by their own name, not through a group."""
-        return tuple(word for word in dict.fromkeys(named) if word in self.metrics)
+        return tuple(dict.fromkeys(self._find_scored_metric(word) for word in named if word in self.metrics))
 
     def _require(self, name: str, known: Mapping[str, Any], kind: str, groups: Sequence[str]) -> None:
         """Raise an error with the reason or with suggestions if `name` is not in `known`."""

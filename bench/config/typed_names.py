@@ -21,8 +21,7 @@ from bench.config.typed_values import read_text
 from bench.errors import ConfigError
 from generators.weights import required_weights
 from metrics.cards import load_cards
-from metrics.motion.mawe_formulas import FORMULAS
-from metrics.names import find_name, find_names, list_formula_titles, list_metric_titles
+from metrics.names import find_name, find_names, list_metric_titles
 from metrics.registry import FAILURE_GROUP, GROUPS
 
 METHOD_LISTS = ("run.also", "run.extra_methods")
@@ -41,8 +40,6 @@ def find_metric_names(words: Sequence[str], catalog: Catalog, stored: Collection
 def _list_metric_titles(catalog: Catalog) -> list[tuple[str, str]]:
     titles = list_metric_titles(plugin.info for plugin in catalog.metrics.values())
     titles.append((FAILURE_GROUP, load_cards()[FAILURE_GROUP].display_title))
-    for formula in FORMULAS:  # One score has the values of both.
-        titles += list_formula_titles("mawe", formula)
     return titles
 
 

@@ -77,7 +77,7 @@ class Monitor:
         With the metrics of a packaged profile, or with "time_to_failure", the result also has the mean time to failure,
         the fraction of videos that "failed", and the fraction for each cause that occurs, such as "failed_loop".
 
-        The key "mawe" has the formula of the authors' script. Table 1 and `compare` also have the appendix's.
+        The key "mawe" has the paper's formula, which Table 1 ranks, and "mawe_script" that of the authors' script.
         A metric that is undefined for all videos is left out of the result. If videos have NaN or infinite values,
         or are blank, noise or unrelated frames from their start, a warning names them, and the key "broken" holds their
         fraction.

@@ -6,6 +6,7 @@ import json
 import sys
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import IO
@@ -15,7 +16,9 @@ import msgspec
 from bench._system.console import log_message
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos
 from bench.analysis.dataframes.summary import summarize_records
+from bench.analysis.metric_names import MAWE
 from bench.analysis.records.time_to_failure import add_time_to_failure
+from bench.analysis.temporal.derived_scores import with_script_mawe
 from bench.config.environment import stay_offline, use_file_backend
 from bench.config.training_steps import format_step_name
 from bench.errors import BenchError
@@ -113,8 +116,12 @@ def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = Fa
     elif explain and summary.mixed_files:
         log_message(f"warning: {' '.join(summary.mixed_files)}")
     records = tuple(filter(None, map(work.store.find_without_series, work.grid.cells)))
-    metrics = tuple(metric for metric in work.store.info().metrics if metric.name in work.grid.metrics)
-    names = [*work.grid.metrics]
+    info = work.store.info()
+    info = replace(info, metrics=tuple(metric for metric in info.metrics if metric.name in work.grid.metrics))
+    if MAWE in work.grid.metrics:
+        info, records = with_script_mawe(info, records)
+    metrics = info.metrics
+    names = list(dict.fromkeys((*work.grid.metrics, *(metric.name for metric in metrics))))
     failed_fractions: dict[str, float] = {}
     if has_all_inputs(names):
         names.append(TIME_TO_FAILURE.name)

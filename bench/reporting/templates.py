@@ -16,7 +16,7 @@ from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.scorecard.findings import REFERENCE_TITLES
 from bench.analysis.sentences.costs import describe_startup_costs
-from bench.analysis.sentences.formulas import explain_formulas, explain_mawe_column, with_formula
+from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.names import format_p_value
 from bench.analysis.sentences.signs import ENCODING_SIGN
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
@@ -51,7 +51,6 @@ def create_environment(*, autoescape: bool, **options: Any) -> Environment:
         "describe_startup_costs": describe_startup_costs,
         "explain_best_means": formatting.explain_best_means,
         "explain_formulas": explain_formulas,
-        "with_formula": with_formula,
         "format_cost": formatting.format_cost,
         "format_cost_label": formatting.format_cost_label,
         "format_counted_name": formatting.format_counted_name,
@@ -110,7 +109,6 @@ def format_results_markdown(report: Report) -> str:
         scorecard=add_table_1_answer(report),
         display_unit=display_unit,
         format_marked_score=_format_score,
-        mawe_formula=explain_mawe_column(report.columns, report.results.records),
         first_seconds=build_first_seconds_table(report),
     )
 

@@ -1,4 +1,4 @@
-"""Measure how much the conversion from YUV to RGB affects MAWE.
+"""Measure how much the conversion from YUV to RGB affects the script's MAWE.
 
 The official script reads videos with torchvision's `read_video`, which uses PyAV's default conversion. That conversion
 repeats chroma samples, whereas our exact conversion interpolates them. This study scores the same pairs both ways.
@@ -15,10 +15,10 @@ from pathlib import Path
 import numpy as np
 
 from metrics.decoding import ColorConversion, read_frames
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import MaweScript
 
 
-def compute_sampled_mawe(metric: Mawe, path: Path, conversion: ColorConversion, stride: int) -> float:
+def compute_sampled_mawe(metric: MaweScript, path: Path, conversion: ColorConversion, stride: int) -> float:
     """Return MAWE over every `stride`-th pair of consecutive frames, skipping pairs without motion."""
     frames = (chunk[0] for chunk in read_frames(path, chunk=1, color_conversion=conversion))
     values = []
@@ -37,7 +37,7 @@ def main() -> None:
     parser.add_argument("--flow", default="dis", help="optical flow estimator")
     parser.add_argument("--stride", type=int, default=1, help="score every N-th pair of frames")
     arguments = parser.parse_args()
-    metric = Mawe(flow=arguments.flow)
+    metric = MaweScript(flow=arguments.flow)
     changes = []
     for path in arguments.videos:
         ours = compute_sampled_mawe(metric, path, "exact", arguments.stride)

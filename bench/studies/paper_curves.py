@@ -1,8 +1,7 @@
 """Plot a run's scores over video length next to the curves published for StreamingT2V.
 
 Section 5.2 of the paper lists StreamingT2V's scores on the first 120 to 220 frames. Scores of toy videos are on a
-different scale, so the plot shows the percentage change relative to 120 frames. MAWE has the appendix's formula,
-which Table 1 ranks, unless the report has only the script's.
+different scale, so the plot shows the percentage change relative to 120 frames.
 
 Example:
     python -m bench.studies.paper_curves results/toy --out stability.pdf
@@ -36,8 +35,7 @@ PUBLISHED_SCORES = {
 """StreamingT2V's scores on the first `FRAMES` frames. Source: arXiv 2403.14773 v2, section 5.2."""
 
 TITLES = {
-    "mawe_appendix": "MAWE (appendix), lower is better",
-    "mawe": "MAWE (measured: script), lower is better",
+    "mawe": "MAWE, lower is better",
     "clip": "CLIP, higher is better",
 }
 
@@ -118,9 +116,7 @@ def draw_curves(curves: pd.DataFrame, models: list[str], *, is_toy: bool = False
     figure = Figure(figsize=(9, 3.2), layout="constrained")
     first_points = curves[(curves.method == STREAMING_T2V) & (curves.frames == FRAMES[0])]
     scored = set(first_points.dropna(subset="mean").metric)
-    mawe = "mawe_appendix" if "mawe_appendix" in scored else "mawe"
-    published = {mawe: PUBLISHED_SCORES["mawe"], "clip": PUBLISHED_SCORES["clip"]}
-    metrics = [metric for metric in published if metric in scored]
+    metrics = [metric for metric in PUBLISHED_SCORES if metric in scored]
     measured_label = "toy StreamingT2V, measured" if is_toy else "StreamingT2V, measured"
     for position, metric in enumerate(metrics, 1):
         axes = figure.add_subplot(1, len(metrics), position)
@@ -129,7 +125,7 @@ def draw_curves(curves: pd.DataFrame, models: list[str], *, is_toy: bool = False
             axes.plot(changes[others], color="#cbd5e1", linewidth=1)
             axes.plot([], color="#cbd5e1", label="other models")
         axes.plot(changes[STREAMING_T2V], color="#2563eb", marker="o", label=measured_label)
-        paper = [(value / published[metric][0] - 1) * 100 for value in published[metric]]
+        paper = [(value / PUBLISHED_SCORES[metric][0] - 1) * 100 for value in PUBLISHED_SCORES[metric]]
         axes.plot(FRAMES, paper, color="#0f172a", marker="s", linestyle="--", label="StreamingT2V, as published")
         axes.set(title=TITLES[metric], xlabel="on the first n frames", xticks=FRAMES)
         axes.grid(axis="y")

@@ -31,14 +31,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import numpy as np
-import pandas as pd
 from PIL import Image, ImageDraw
 from rich.console import Console
 from rich.text import Text
 
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.leaderboard.table_1 import Table1
-from bench.analysis.metric_names import MAWE, MAWE_APPENDIX
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
@@ -54,7 +52,6 @@ from bench.store.store import Store
 from generators.api import Frames
 from metrics import read_frames
 from metrics.api import MetricInfo
-from metrics.motion.mawe_formulas import SCRIPT, name_formula
 
 PAGE = Path("docs/studies/toy-benchmark.md")
 README = Path("README.md")
@@ -87,7 +84,7 @@ BEGIN_MARK = "<!-- table: begin -->\n"
 TABLE_1_MARK = "<!-- table 1: begin -->\n"
 END_MARK = "<!-- end -->\n"
 
-COLUMNS = ("MAWE ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
+COLUMNS = ("MAWE ↓", "MAWE (script) ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
 """The metric columns that the page shows."""
 
 INTERVAL = re.compile(r" \[[^][]*, [^][]*\]")
@@ -125,12 +122,13 @@ def format_readme_scorecard(store: Store) -> str:
 def format_readme_table_1(table: Table1) -> str:
     """Return the paper's models and two baselines as Markdown: the three ranked means, and the published ones."""
     rows = [row for row in table.models if row.published or row.method in README_BASELINES]
-    columns = [column for column in table.columns if column != table.formulas[SCRIPT]]
+    columns = table.columns
     measured, published = [], []
     for column in columns:
-        title = "MAWE" if column.name == MAWE_APPENDIX else column.title
         measured.append([f"Toy {format_header(column)}", "---:", *(_format_mean(row, column) for row in rows)])
-        published.append([f"Paper's {title}", "---:", *(_format_published_mean(row, column, rows) for row in rows)])
+        published.append(
+            [f"Paper's {column.title}", "---:", *(_format_published_mean(row, column, rows) for row in rows)]
+        )
     names = ["Model", "---", *map(_format_name, rows)]
     lines = "".join(f"| {' | '.join(cells)} |\n" for cells in zip(names, *measured, *published, strict=True))
     marks = explain_marks([row for row in rows if row.is_model], columns, best=MARKS["best"], second=MARKS["second"])
@@ -154,34 +152,21 @@ def _format_published_mean(row: TableRow, column: MetricInfo, rows: list[TableRo
     """Return a model's mean in the paper, marked if it is the best or the second best of `rows`."""
     if not row.published:
         return "–"
-    metric = MAWE if column.name == MAWE_APPENDIX else column.name
-    means = sorted((other.published[metric] for other in rows if other.published), reverse=column.better == "higher")
+    means = sorted(
+        (other.published[column.name] for other in rows if other.published), reverse=column.better == "higher"
+    )
     marks = dict(zip(means, MARKS.values(), strict=False))
-    mean = row.published[metric]
+    mean = row.published[column.name]
     decimals = max(len(f"{other:g}".partition(".")[2]) for other in means)
     return marks.get(mean, "{}").format(f"{mean:.{decimals}f}")
 
 
-def short_table(markdown: str, results: pd.DataFrame | None = None) -> str:
-    """Return the page's table: the main metrics without intervals, and "(toy)" in the name of every model.
-
-    Args:
-        markdown: The content of a report's `table1.md`.
-        results: Its `table1.csv`, which adds the MAWE of the paper's appendix.
-    """
+def short_table(markdown: str) -> str:
+    """Return the page's table from `table1.md`: the main metrics without intervals, and "(toy)" after each model."""
     lines = takewhile(bool, dropwhile(lambda line: not line.startswith("|"), markdown.splitlines()))
     rows = [[cell.strip() for cell in line.strip("|").split(" | ")] for line in lines]
     columns = [0, *(rows[0].index(name) for name in COLUMNS)]
     header, alignment, *body = ([INTERVAL.sub("", row[column]) for column in columns] for row in rows)
-    header = [title.replace("MAWE", name_formula("MAWE", SCRIPT)) for title in header]
-    if results is not None and f"{MAWE_APPENDIX}_mean" in results:
-        means = {}
-        for title, mean, mark in results[["title", f"{MAWE_APPENDIX}_mean", f"{MAWE_APPENDIX}_mark"]].to_numpy():
-            means[title] = f"**{mean:.2f}**" if mark == "best" else f"{mean:.2f}"
-        header.insert(1, "MAWE (appendix) ↓")
-        alignment.insert(1, "---:")
-        for row in body:
-            row.insert(1, means.get(row[0].rstrip(" †‡"), ""))
 
     blocks = {f"*{title}*": block for block, title in BLOCK_TITLES.items()}
     block = "systems"
@@ -330,8 +315,7 @@ def main() -> None:
         replace_table(VALIDATION_PAGE, scorecard)
         return
     report = options.run / "report" if (options.run / "report").is_dir() else options.run
-    results = pd.read_csv(report / "table1.csv") if (report / "table1.csv").is_file() else None
-    replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8"), results))
+    replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8")))
     if (report / CURVES.name).is_file():
         toy_report = build_run_report(gather([open_records(str(TOY_BUNDLE))]))
         assert toy_report.table_1 is not None

@@ -47,7 +47,7 @@ from metrics.features.hub_models import find_model_folder
 from metrics.flow.raft import load_pretrained_raft
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import pair_numbers
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import Mawe, MaweScript
 from metrics.stability.variants import DINOV2
 
 SIZES = ((480, 832), (720, 1280))
@@ -161,8 +161,8 @@ def compute_mawe_with_torchvision(model: RAFT, frames: Frames, size: int) -> flo
 
 
 def prepare_mawe(frames: Frames, weights: str, size: int) -> Callable[[], float | None]:
-    """Load `mawe`, and return a function that scores the frames. Time it only once: a second call reuses the flow."""
-    metric = Mawe(flow_weights=weights, size=size)
+    """Return a function that gives the script's MAWE of the frames. Time it once: a second call reuses the flow."""
+    metric = MaweScript(flow_weights=weights, size=size)
 
     def compute_mawe(video: Frames = frames) -> float | None:
         accumulator = metric.begin("", fps=1.0)

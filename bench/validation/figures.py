@@ -16,7 +16,7 @@ from bench.validation.metrics_under_test import MEASUREMENTS, MEASUREMENTS_BY_NA
 from bench.validation.severity_sweep import STRENGTHS
 from generators.mini.faults import STRENGTH_UNITS
 
-PLOTTED_MEASUREMENTS = {"mawe": ("mawe", "mawe_mini"), "stillness": ("stillness",)}
+PLOTTED_MEASUREMENTS = {"mawe": ("mawe",), "stillness": ("stillness",)}
 """The measurements to plot for metrics whose measurements do not all share a unit."""
 
 PANELS_PER_ROW = 4

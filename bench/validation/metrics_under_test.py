@@ -2,7 +2,7 @@
 
 Example:
     >>> sorted({*create_metrics(network=True)} - {*create_metrics()})[:3]
-    ['dynamic', 'jumps', 'mawe_mini']
+    ['dynamic', 'jumps', 'mawe_script_mini']
     >>> [measurement.name for measurement in MEASUREMENTS if measurement.metric == "stillness"]
     ['stillness']
 """

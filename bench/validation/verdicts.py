@@ -2,7 +2,7 @@
 
 Example: three scenes, each clean and at three severities.
     >>> curves = pd.DataFrame([[0, 1, 2, 3], [3, 4, 6, 8], [5, 6, 7, 9]])
-    >>> classify_response(curves, MEASUREMENTS_BY_NAME["mawe"]).verdict
+    >>> classify_response(curves, MEASUREMENTS_BY_NAME["mawe_script"]).verdict
     'sees'
     >>> classify_response(curves, MEASUREMENTS_BY_NAME["clip"]).verdict
     'rewards'

@@ -15,7 +15,7 @@ Example:
 from __future__ import annotations
 
 import tomllib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
@@ -112,6 +112,8 @@ class MetricCard:
             `onset` also lead the columns of a report, in this order.
         column_title: The display title, if the class's title is too terse. Data files keep the class's title, because
             programs read it.
+        aliases: Further spellings that options accept for the metric. No output uses them.
+        scored_with: The metric whose score contains this one. That metric is computed instead, with its settings.
         traits: The facts that decide how reports rank the metric.
         resolution: The smallest difference between two means that the metric can resolve, in its unit. A regression
             gate ignores smaller losses.
@@ -134,6 +136,8 @@ class MetricCard:
     validation: tuple[ValidationSpec, ...] = ()
     position: int = 1000
     column_title: str = ""
+    aliases: Sequence[str] = ()
+    scored_with: str = ""
     traits: frozenset[Trait] = frozenset()
     resolution: float = 0.0
     question: str = ""

@@ -3,10 +3,10 @@
 For frames i and i + 1, let W_i be the warp error, O_i the mean magnitude of the flow, and Q_i its mean squared
 magnitude. StreamingT2V has two formulas, whose means run over all i:
 
-    the authors' script  (mode "official"):  mean(W_i / (9.5 * O_i))
-    the paper's appendix (mode "paper"):     mean(W_i) / mean(Q_i)
+    `mawe`, from the paper's appendix:        mean(W_i) / mean(Q_i)
+    `mawe_script`, from the authors' script:  mean(W_i / (9.5 * O_i))
 
-The results can differ tenfold or more. Both are computed, and each score records which one it uses.
+The results can differ tenfold or more. Table 1 ranks the first. Scoring `mawe` gives both, from one pass.
 
 A score takes four steps. `FlowStatisticsPass` in metrics/features/flow_statistics.py runs the first three.
 
@@ -19,11 +19,11 @@ docs/metric-cards/mawe.md gives the cost, and compares the results with publishe
 
 Example: the score of a window is computed from the series alone.
     >>> series = {"warp_error": [4.0, 6.0], "motion": [2.0, 2.0], "motion_squared": [4.0, 4.0], "known": [9, 9]}
-    >>> Mawe(mode="paper").window(series, 0, 3)
+    >>> Mawe().window(series, 0, 3)
     1.25
-    >>> round(Mawe(coeff=1.0).window(series, 0, 3), 6)
+    >>> round(MaweScript(coeff=1.0).window(series, 0, 3), 6)
     2.5
-    >>> Mawe(mode="paper").window(series, 0, 1) is None
+    >>> Mawe().window(series, 0, 1) is None
     True
 """
 
@@ -31,7 +31,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Literal
+from typing import ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -40,40 +40,41 @@ from metrics.api import Part, Prefix, Score, Series, metric, row_means
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.flow_statistics import FlowSettings
-from metrics.motion.mawe_formulas import SCRIPT
 from metrics.per_frame import Columns, WindowedMetric
 
 
 @metric(
     name="mawe",
     title="MAWE",
-    unit=SCRIPT.unit,
+    unit="grey levels² per squared pixel of motion",
     better="lower",
-    version="2",
-    same_series=("1",),
-    definition=SCRIPT.definition,
+    version="3",
+    same_series=("1", "2"),
+    definition="Motion-aware warp error: the mean error of predicting each frame with optical flow, divided by the "
+    "mean squared motion.",
     reads="",
 )
 @dataclass
 class Mawe(FlowSettings, WindowedMetric, FeatureReader):
-    """The motion-aware warp error.
+    """The motion-aware warp error, as the paper defines it.
 
     Series: `warp_error`, `motion`, `motion_squared` and `known`. Index i is the pair of frames i and i + 1, and
     non-finite values are None. See `metrics.features.flow_statistics.FlowStatisticsPass`.
 
     Attributes:
-        mode: "official" follows the authors' script, and "paper" the appendix. The module's docstring has the formulas.
-        coeff: The script's constant. The mode "paper" does not use it.
+        coeff: The script's constant. It affects only `mawe_script` and the details of a score.
 
     Source: StreamingT2V (arXiv:2403.14773 v2), appendix, and its released `mawe.py:59-95` (coefficient, updates, size).
     """
 
-    mode: Literal["official", "paper"] = "official"
     coeff: float = 9.5
 
+    removed_settings: ClassVar[Mapping[str, str]] = {
+        "mode": "`mawe` always has the paper's formula. For the authors' script, write `mawe_script` in place of "
+        "`mawe` wherever you read or select a score"
+    }
+
     def __post_init__(self) -> None:
-        if self.mode not in ("official", "paper"):
-            raise SettingError(f"the MAWE `mode` must be 'official' or 'paper', not {self.mode!r}")
         if not self.coeff > 0:
             raise SettingError(f"`coeff` divides the warp error and must be positive, not {self.coeff}")
 
@@ -85,12 +86,11 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
         return 1
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
-        names = ("warp_error", "motion", "motion_squared")
-        warp_error, motion, motion_squared = (series[name][:, start : max(stop - 1, start)] for name in names)
+        warp_error, motion_squared = (
+            _select_pairs(series[name], start, stop) for name in ("warp_error", "motion_squared")
+        )
         with np.errstate(divide="ignore", invalid="ignore"):
-            if self.mode == "paper":
-                return row_means(warp_error) / row_means(motion_squared)
-            return row_means(warp_error / (self.coeff * motion))
+            return row_means(warp_error) / row_means(motion_squared)
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         pairs = tables[self.flow_feature()]
@@ -98,14 +98,46 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
             name: to_json_list(pairs[name]) for name in ("warp_error", "motion", "motion_squared", "known")
         }
         value = self.window(series, 0, video.num_frames)
-        coeff = self.coeff if self.mode == "official" else None
-        parts: dict[str, Part] = {"mode": self.mode, "coeff": coeff, "flow": self.flow, "size": self.size}
+        parts: dict[str, Part] = {"coeff": self.coeff, "flow": self.flow, "size": self.size}
         parts["flow_pass"] = self.flow_feature().identity(video.prompt)
         parts |= _count_unusual_pairs(pairs) | _summarize_pairs(pairs, self.coeff)
         return Score(value, parts, series, "" if value is not None else explain_undefined(pairs))
 
     def score_prefix(self, prefix: Prefix) -> Score:
         return Score(prefix.value, summarize_series(prefix.series, self.coeff), prefix.series)
+
+
+@metric(
+    name="mawe_script",
+    title="MAWE (script)",
+    unit="grey levels² per pixel of motion",
+    better="lower",
+    version=Mawe.info.version,
+    same_series=Mawe.info.same_series,
+    definition="MAWE as in the authors' script: the mean over all frame pairs of the warp error per unit of motion.",
+    reads="",
+)
+@dataclass
+class MaweScript(Mawe):
+    """The motion-aware warp error, as the authors' script computes it. It has the series of `Mawe`."""
+
+    def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
+        warp_error, motion = (_select_pairs(series[name], start, stop) for name in ("warp_error", "motion"))
+        with np.errstate(divide="ignore", invalid="ignore"):
+            return row_means(warp_error / (self.coeff * motion))
+
+
+def derive_script_score(mawe: Score) -> Score:
+    """Return the score of `mawe_script`, which is among the details of a score of `mawe`."""
+    value = mawe.parts.get("official")
+    if isinstance(value, int | float):
+        return Score(float(value), mawe.parts, mawe.series)
+    return Score(None, mawe.parts, mawe.series, mawe.reason or "a frame pair has no motion to divide by")
+
+
+def _select_pairs(values: NDArray[np.float64], start: int, stop: int) -> NDArray[np.float64]:
+    """Return the values of the pairs of frames start <= i < stop."""
+    return values[:, start : max(stop - 1, start)]
 
 
 def summarize_series(series: Series, coeff: float) -> dict[str, Part]:
@@ -133,7 +165,7 @@ def _count_unusual_pairs(pairs: Arrays) -> dict[str, Part]:
 
 
 def _summarize_pairs(pairs: Arrays, coeff: float) -> dict[str, Part]:
-    """Return MAWE under each definition, and statistics of the per-pair ratios. Undefined values are None."""
+    """Return the script's ("official") and the paper's MAWE, and statistics of the ratios. None means undefined."""
     warp_error, motion = pairs["warp_error"].astype(np.float64), pairs["motion"].astype(np.float64)
     with np.errstate(divide="ignore", invalid="ignore"):
         ratios = warp_error / (coeff * motion)

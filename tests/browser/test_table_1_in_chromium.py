@@ -91,7 +91,7 @@ def test_every_output_has_the_ranked_mawe_with_the_same_digits(browser, tmp_path
 
     assert find_row(format_run_summary(store, TERMINAL), "Ours").split()[1] == f"{number}*"
     assert texts(page, ".table-1 [data-method=ours] .mean")[0] == number
-    assert texts(page, ".player[data-method=ours] p") == [f"MAWE (appendix) {number}"]
+    assert texts(page, ".player[data-method=ours] p") == [f"MAWE {number}"]
     latex = (index.parent / "mawe-scuts-clip.tex").read_text(encoding="utf-8")
     assert find_row(latex, "Ours").startswith(rf"Ours & \textbf{{{number}}}")
     comparison = repr(compare(f"{store.path}:theirs", f"{store.path}:ours"))

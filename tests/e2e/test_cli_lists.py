@@ -71,7 +71,7 @@ def test_metric_settings_are_listed_with_default_and_description(capsys: pytest.
 
 
 def test_every_metric_prints_its_card_as_plain_text(run_command):
-    output = run_command("list metrics all").out + run_command("list metrics time_to_failure").out
+    output = "".join(run_command(f"list metrics {name}").out for name in ("all", "time_to_failure", "mawe_script"))
     headings = ["What it measures:", "Formula:", "Range:", "Source:", "Advice and blind spots:", "Settings:"]
     assert [line for line in output.splitlines() if line in headings] == headings * len(load_cards())
     assert not re.search(r"[$\\]|```|\]\(|\*\*|\|---", output)

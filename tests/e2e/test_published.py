@@ -15,7 +15,6 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
 from bench.planning.task import TaskPlanner
-from bench.reporting.export.data_files import tabulate_results
 from bench.reporting.html.filmstrips import build_filmstrips
 from bench.reporting.html.previews import Previews
 from bench.reporting.templates import format_results_markdown
@@ -80,7 +79,7 @@ def test_the_nine_models_share_one_first_chunk_per_prompt(sources, data):
 
 
 def test_the_manual_shows_the_table(data):
-    table = short_table(format_results_markdown(data), tabulate_results(data))
+    table = short_table(format_results_markdown(data))
     assert table in (REPOSITORY / PAGE).read_text(encoding="utf-8")
 
 
@@ -101,11 +100,10 @@ def test_the_manual_ranks_the_frozen_video_correctly(data):
     means = pd.DataFrame({row.method: {name: row.scores[name].mean for name in TABLE_1} for row in data.rows}).T
     losses = means.assign(clip=-means["clip"])
     lead = losses.loc[models].min() - losses.loc["still"]
-    assert np.sign(lead).to_dict() == {"mawe": 1, "scuts": 0, "clip": 1}  # StreamingT2V has no cuts either.
-    appendix = {}
-    for method in (*models, "still"):
-        appendix[method] = np.mean([video.scores["mawe"].parts["paper"] for video in data.results.finished(method)])
-    assert pd.Series(appendix).rank()["still"] == 2
+    assert np.sign(lead).to_dict() == {"mawe": -1, "scuts": 0, "clip": 1}  # StreamingT2V has no cuts either.
+    assert losses.loc[[*models, "still"], "mawe"].rank()["still"] == 2
+    script = pd.Series({row.method: row.scores["mawe_script"].mean for row in data.rows})
+    assert script["still"] < script[models].min()
 
 
 def test_a_video_without_a_failure_shows_fewer_than_three_jumps_that_count(sources, data):

@@ -46,14 +46,14 @@ def test_titles_give_the_plan_that_names_give(workdir):
     by_name = RunOptions(
         methods="svd,i2vgen_xl,streaming_t2v_concat",
         metrics=["clip", "stillness", "mawe", "time_to_failure"],
-        overrides=["methods.svd.num_frames=9", "metrics.mawe.mode=paper"],
+        overrides=["methods.svd.num_frames=9", "metrics.mawe.coeff=2"],
         reference="svd",
         prompts="1",
     )
     by_title = RunOptions(
         methods="SVD,i2vgen-xl,StreamingT2V, concatenation",
-        metrics=["CLIP", "Frozen frames", "MAWE (script)", "Time to failure"],
-        overrides=["methods.SVD.num_frames=9", "metrics.MAWE.mode=paper"],
+        metrics=["CLIP", "Frozen frames", "MAWE (appendix)", "Time to failure"],
+        overrides=["methods.SVD.num_frames=9", "metrics.MAWE.coeff=2"],
         reference="Svd",
         prompts="1",
     )

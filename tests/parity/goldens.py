@@ -12,7 +12,7 @@ import torch
 from safetensors.torch import load_file
 from torch import Tensor, nn
 
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import MaweScript
 from tests.conftest import golden
 from tests.parity.seeded import seeded_normal, seeded_weight, subsample
 
@@ -127,4 +127,6 @@ def block_types(levels: tuple[bool, ...]) -> dict[str, tuple[str, ...]]:
 
 def official_mawe(warp_error, motion):
     """Compute MAWE from per-pair values as the official script does."""
-    return Mawe().window({"warp_error": warp_error, "motion": motion, "motion_squared": motion}, 0, len(motion) + 1)
+    return MaweScript().window(
+        {"warp_error": warp_error, "motion": motion, "motion_squared": motion}, 0, len(motion) + 1
+    )

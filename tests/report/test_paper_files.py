@@ -19,15 +19,12 @@ from tests.support.table_1 import build_from_videos, find_row, make_scored_video
 PAPER_TABLES = ("mawe-scuts-clip.tex", "paper-table.tex", "scores.tex")
 
 
-def write_example(mode="official", **options):
-    """Return the formats of a run in which each formula has another winner, and the best CLIP is not ranked."""
+def write_example(**options):
+    """Return the formats of a run in which the best CLIP is not ranked."""
     videos = make_scored_videos("alpha", (20.0, 7.0, 0.0, 30.0), range(2))
     videos += make_scored_videos("beta", (25.0, 5.0, 0.0, 29.0), range(2))
     videos += make_scored_videos("delta", (26.0, 8.0, 1.0, 28.0), range(2))
     videos += make_scored_videos("gamma", (30.0, 6.0, 2.0, 33.0), range(2), flag="loop")
-    for video in videos:
-        mawe = video.scores["mawe"]
-        video.scores["mawe"] = replace(mawe, value=mawe.parts[mode], settings={"mode": mode})
     return write_formats(build_full_report(build_from_videos(videos).results.sources, ReportOptions(**options)))
 
 
@@ -36,7 +33,6 @@ def write_example(mode="official", **options):
     "options",
     [
         {},
-        {"mode": "paper"},
         {"sort": "mawe_appendix"},
         {"metrics": "mawe,scuts,clip"},
         {"metrics": "mawe_appendix=Error,scuts,clip"},
@@ -50,14 +46,13 @@ def test_the_tables_have_the_same_bold_means_and_cite_the_appendix(options):
     for name in PAPER_TABLES:
         assert find_row(formats[name], "Alpha").startswith(r"Alpha & \textbf{20.00}"), name
         assert formats[name].count("the StreamingT2V paper's appendix") == 1, name
-    assert formats["scores.tex"].count(r"motion\textsuperscript{2}") == 1
 
 
 def test_an_unranked_model_has_a_sign_except_in_the_cells_that_programs_read():
     formats = write_example()
-    assert find_row(formats["scores.tex"], "Gamma").startswith(r"Gamma \textdaggerdbl{} & 30.00 & 6.00")
+    assert find_row(formats["scores.tex"], "Gamma").startswith(r"Gamma \textdaggerdbl{} & 30.00 & 2.00")
     assert r"\textdaggerdbl{} Not ranked: Gamma (all 2 videos loop" in formats["scores.tex"]
-    assert find_row(formats["table1.tex"], "Gamma").startswith("Gamma & 6.00")
+    assert find_row(formats["table1.tex"], "Gamma").startswith("Gamma & 30.00")
     assert ". Not ranked: Gamma (" in formats["table1.tex"]
 
 
@@ -114,8 +109,8 @@ def test_the_printed_note_says_if_mawe_has_another_flow_or_size(settings, setup)
 def test_the_caption_of_the_curves_explains_the_ratio_of_means_and_a_logarithmic_axis(late_error, is_logarithmic):
     report = build_report(make_video("a", error=np.geomspace(5.0, late_error, 239)))
     caption = write_curves_caption(report, report.table_1)
-    assert "MAWE (appendix) is a ratio of means, so its windows need not average to the table's value." in caption
-    assert ("The axis of MAWE (appendix) is logarithmic." in caption) == is_logarithmic
+    assert "MAWE is a ratio of means, so its windows need not average to the table's value." in caption
+    assert ("The axis of MAWE is logarithmic." in caption) == is_logarithmic
 
 
 @pytest.mark.parametrize(("cuts", "expected"), [((), ["curve-scuts.pdf", "window-scuts.pdf"]), ((100,), [])])

@@ -37,8 +37,6 @@ def make_video(
     for name, plugin in METRICS.items():
         value = plugin.cls().window(series[name], 0, num_frames)
         scores[name] = StoredScore(value, {}, series[name], plugin.info.version)
-    appendix = METRICS["mawe"].cls(mode="paper").window(series["mawe"], 0, num_frames)
-    scores["mawe"] = replace(scores["mawe"], parts={"paper": appendix})
     return record(method, prompt, 0.0, scores=scores, num_frames=num_frames, fps=fps, **changes)
 
 

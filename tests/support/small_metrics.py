@@ -21,7 +21,7 @@ from metrics.continuity.tcuts import TransNetCuts
 from metrics.features.musiq import Musiq
 from metrics.features.networks import transnet_version
 from metrics.features.viclip import ViClip, ViClipConfig
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import Mawe, MaweScript
 from metrics.motion.stillness import Stillness
 from metrics.stability.degradation import Degradation
 from metrics.stability.stable_time import StableTime
@@ -66,6 +66,7 @@ def small_metrics(folder: Path) -> Mapping[str, Metric]:
     (folder / "viclip" / "config.json").write_text(json.dumps(small))
     instances = [
         Mawe(flow="dis", size=0),
+        MaweScript(flow="dis", size=0),
         SceneCuts(),
         ClipScore(weights=CLIP),
         Seams(flow="dis", size=0, clip_weights=CLIP),

@@ -67,10 +67,10 @@ def build_from_values(mawe, *, planned=None):
 
 
 def make_scored_video(model, number, values, *, flag="", flow=1.0, **changes):
-    """Return a record from its appendix's MAWE, its script's MAWE, its SCuts and its CLIP."""
-    appendix, script, cuts, clip = values
+    """Return a record from its MAWE, its script's MAWE, its SCuts and its CLIP."""
+    mawe, script, cuts, clip = values
     scores = {
-        "mawe": StoredScore(script, {"paper": appendix, "official": script, "mean_motion": flow}, version="1"),
+        "mawe": StoredScore(mawe, {"official": script, "mean_motion": flow}, version="1"),
         "scuts": StoredScore(cuts, version="1"),
         "clip": StoredScore(clip, version="1"),
         "stillness": StoredScore(0.0, {"flag": flag}, version="1"),

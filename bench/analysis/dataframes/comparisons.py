@@ -23,7 +23,7 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from bench.analysis.metric_names import MAWE, is_derived_formula, is_survival_time
+from bench.analysis.metric_names import is_survival_time
 from bench.analysis.stats.intervals import DECIBELS, Array
 from bench.analysis.stats.joint_test import MIN_PROMPTS, PairedScores, run_joint_test
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, fewest_prompts, paired_tests
@@ -154,33 +154,13 @@ def _test_pairs(
 
 
 def _test_jointly(scores: Sequence[PairedScores], first: str, second: str, prompts: Sequence[int]) -> dict[str, _Row]:
-    """Test two models on all metrics at once, and return the rows by metric. See also `substitute_formula`."""
-    by_name = {paired.metric.name: paired for paired in scores}
-
-    def test_family(family: Sequence[MetricInfo]) -> dict[str, _Row]:
-        joint = run_joint_test([by_name[metric.name] for metric in family], prompts)
-        family_size = sum(test.n > 0 for test, _ in joint)
-        return {
-            metric.name: _Row(metric.name, first, second, test, WESTFALL_YOUNG, family_size, equivalent_tests)
-            for metric, (test, equivalent_tests) in zip(family, joint, strict=True)
-        }
-
-    formulas = [paired.metric for paired in scores if is_derived_formula(paired.metric)]
-    others = [paired.metric for paired in scores if paired.metric not in formulas]
-    rows = test_family(others) if others else {}
-    for formula in formulas:
-        rows[formula.name] = test_family(substitute_formula(formula, others))[formula.name]
-    return rows
-
-
-def substitute_formula(formula: MetricInfo, family: Sequence[MetricInfo]) -> list[MetricInfo]:
-    """Return the metrics of the joint test for a derived formula of MAWE, with that formula first.
-
-    The formula takes the place of `mawe` in a second joint test, of which only its own result is kept. Its p-value is
-    thus corrected for the other metrics, but changes none of theirs.
-    """
-    others = [metric for metric in family if column_metric(metric.name) != MAWE and metric.name != formula.name]
-    return [formula, *others]
+    """Test two models on all metrics at once, and return the rows by metric."""
+    joint = run_joint_test(scores, prompts)
+    family_size = sum(test.n > 0 for test, _ in joint)
+    return {
+        paired.metric.name: _Row(paired.metric.name, first, second, test, WESTFALL_YOUNG, family_size, equivalent_tests)
+        for paired, (test, equivalent_tests) in zip(scores, joint, strict=True)
+    }
 
 
 def pair_scores(

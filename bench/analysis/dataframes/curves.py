@@ -11,11 +11,10 @@ import pandas as pd
 
 from bench._system.containers import group_by
 from bench.analysis.broken import fail_if_broken
-from bench.analysis.metric_names import is_derived_formula
-from bench.analysis.records.formula_scores import add_formula_score, build_formula_class
 from bench.analysis.records.plugins import load_usable_plugins
 from bench.analysis.records.reviews import REVIEWED_METRIC
 from bench.analysis.records.variants import with_common_variant
+from bench.analysis.temporal.derived_scores import add_script_mawe
 from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.config.importing.scopes import use_modules_of
 from bench.config.plugin_trust import is_trusted_plugin
@@ -25,8 +24,6 @@ from metrics.api import MetricInfo
 from metrics.curves import align_curves, compute_curve, plot_curves
 from metrics.errors import SettingError
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
-from metrics.motion.mawe import Mawe
-from metrics.motion.mawe_formulas import get_formula_by_metric
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -46,10 +43,7 @@ def plot_model_curves(rows: pd.DataFrame, stores: Sequence[Store], ax: Axes | No
     metric_class = _find_metric_class(rows, stores)
     curves = _compute_curves(rows, metric_class)
     by_title = group_by(_penalize_broken_curves(curves, metric_class.info), lambda curve: curve["title"].iloc[0])
-    if is_derived_formula(metric_class.info):  # Its title already names the formula.
-        return plot_curves(by_title, metric_class.info, ax)
-    modes = {curve["mode"].iloc[0] for curve in curves}
-    return plot_curves(by_title, metric_class.info, ax, modes.pop() if len(modes) == 1 else "")
+    return plot_curves(by_title, metric_class.info, ax)
 
 
 def _penalize_broken_curves(curves: Sequence[pd.DataFrame], metric: MetricInfo) -> Iterator[pd.DataFrame]:
@@ -75,8 +69,6 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
         files.extend(filter(is_trusted_plugin, store.info().plugins))
     catalog, errors = load_usable_plugins(files)
     plugin = catalog.metrics.get(name)
-    if plugin is None and (formula := get_formula_by_metric(name)):
-        return build_formula_class(formula)
     if plugin is None and name == TIME_TO_FAILURE.name:
         raise ConfigError(f"{name} describes a whole video, and has no values over time. `report` plots its curves.")
     if plugin is None and name == REVIEWED_METRIC:
@@ -88,7 +80,7 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
 
 
 def _compute_curves(rows: pd.DataFrame, metric_class: type[Any]) -> list[pd.DataFrame]:
-    """Return the curve of each video that has one, with the columns `VIDEO_COLUMNS`, `broken` and MAWE's `mode`."""
+    """Return the curve of each video that has one, with the columns `VIDEO_COLUMNS` and `broken`."""
     try:
         with use_modules_of(metric_class):
             curves = [curve for curve in _read_curves(rows, metric_class) if len(curve)]
@@ -104,7 +96,7 @@ def _read_curves(rows: pd.DataFrame, metric_class: type[Any]) -> Iterator[pd.Dat
     info: MetricInfo = metric_class.info
     _, records, _ = with_common_variant([], [read_record_file(Path(path)) for path in rows["record"]])
     for record, video in zip(records, rows[[*VIDEO_COLUMNS]].to_dict("records"), strict=True):
-        score = fail_if_broken(add_formula_score(record, info.name)).scores.get(info.name)
+        score = fail_if_broken(add_script_mawe(record)).scores.get(info.name)
         if score is None or not score.series:
             continue
         if not can_read_series(info, score):
@@ -114,4 +106,4 @@ def _read_curves(rows: pd.DataFrame, metric_class: type[Any]) -> Iterator[pd.Dat
             )
         metric = restore_metric(score, metric_class)
         curve = compute_curve(metric, score.series, record.num_frames, record.fps)
-        yield curve.assign(**video, broken=bool(record.broken), mode=metric.mode if isinstance(metric, Mawe) else None)
+        yield curve.assign(**video, broken=bool(record.broken))

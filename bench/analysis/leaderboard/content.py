@@ -88,7 +88,6 @@ class Report:
         uncut_results: The results before that cut, or None if there was no cut.
         review: The result of the blind review, or None if there are no answers.
         variants: The built-in variants of the paper's models. See `set_variants_apart`.
-        hidden_formulas: The derived formulas of MAWE that the user did not name. Table 1 and most files have them.
         length: The title of this report's block if there are several lengths, such as "60 s". Otherwise empty.
         shorter: The reports of the shorter lengths, in ascending order. See `bench.analysis.leaderboard.lengths`.
         length_note: The sentence for a caption that names the length, if there are shorter ones.
@@ -115,7 +114,6 @@ class Report:
     uncut_results: Results | None = None
     review: ReviewSummary | None = None
     variants: frozenset[str] = frozenset()
-    hidden_formulas: tuple[MetricInfo, ...] = ()
     length: str = ""
     shorter: tuple[Report, ...] = field(default=(), repr=False)
     length_note: str = ""
@@ -123,11 +121,6 @@ class Report:
     protocol_block_notes: tuple[str, ...] = ()
     original: Report | None = field(default=None, repr=False)
     event_cache: dict[tuple[Results, frozenset[str]], list[ModelEvent]] = field(default_factory=dict, repr=False)
-
-    @property
-    def data_columns(self) -> tuple[MetricInfo, ...]:
-        """The columns of the data files."""
-        return (*self.columns, *self.hidden_formulas)
 
     @property
     def blocks(self) -> dict[str, Report]:
@@ -138,10 +131,6 @@ class Report:
     def protocol_reports(self) -> tuple[Report, ...]:
         """The report behind each block of the protocol's table, the shortest first."""
         return self.protocol_blocks or (*self.shorter, self)
-
-    def hides(self, metric: str) -> bool:
-        """Return whether a metric is one of `hidden_formulas`, which get no figures of their own."""
-        return any(column_metric(column.name) == metric for column in self.hidden_formulas)
 
     @property
     def with_whole_videos(self) -> Report:

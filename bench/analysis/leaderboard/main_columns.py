@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from bench.analysis.leaderboard.protocol.table import find_protocol
-from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, STABILITY_METRICS, is_derived_formula
+from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1, find_published_row, is_table_1
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
@@ -15,8 +15,6 @@ from metrics.registry import BUILT_IN
 def find_table_1_columns(results: Results, columns: Sequence[MetricInfo]) -> tuple[MetricInfo, ...]:
     """Return MAWE, SCuts and CLIP if the table has all three and Table 1 applies to the run, or else ()."""
     by_name = {column.name: column for column in columns}
-    if MAWE_APPENDIX in by_name and is_derived_formula(by_name[MAWE_APPENDIX]):
-        by_name.setdefault(MAWE, by_name[MAWE_APPENDIX])  # The user may choose only the formula that is ranked.
     if not by_name.keys() >= {*TABLE_1} or not calls_for_table_1(results.sources):
         return ()
     return tuple(by_name[name] for name in TABLE_1)

@@ -5,7 +5,6 @@ from collections.abc import Sequence
 from bench._system.console import escape_text, join_words, pluralize
 from bench._system.portability import chain_commands, join_arguments
 from bench.analysis.leaderboard.main_columns import calls_for_table_1, follows_table_1_protocol
-from bench.analysis.metric_names import MAWE, MAWE_APPENDIX
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.records.selection import list_selected_names
 from bench.analysis.records.sources import Sources
@@ -16,16 +15,14 @@ from bench.store.bundles import LISTING_FILE
 from bench.store.run_info import RunInfo
 from bench.store.store import Store
 from generators.paths import is_file
-from metrics.motion.mawe_formulas import FORMULAS
-from metrics.names import list_formula_titles
+from metrics.cards import load_cards
 
 PROFILE = "table1"
 
 
 def explain_missing_table_1(sources: Sources, selection: str) -> str:
     """Return one sentence if the profile or `--metrics` asks for a Table 1 that these results cannot give, or ""."""
-    titles = [(name, name) for name in TABLE_1]
-    titles += [(MAWE, MAWE_APPENDIX), *(pair for formula in FORMULAS for pair in list_formula_titles(MAWE, formula))]
+    titles = [(name, title) for name in TABLE_1 for title in (name, *load_cards()[name].aliases)]
     selected = list_selected_names(selection, titles)
     if not selected.issuperset(TABLE_1) and not follows_table_1_protocol(sources):
         return ""

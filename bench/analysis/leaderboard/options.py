@@ -10,15 +10,13 @@ import numpy as np
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
 from bench.analysis.records.plugins import load_report_catalog
-from bench.analysis.records.selection import list_selected_names
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title, list_column_titles
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
-from metrics.motion.mawe_formulas import APPENDIX
-from metrics.names import find_name, list_formula_titles
+from metrics.names import find_name
 
 Length = TypeVar("Length", int, float)
 
@@ -69,13 +67,6 @@ def list_lengths(lengths: Length | Iterable[Length] | None, kind: type[Length]) 
                 f"the lengths {lengths!r} are invalid. Pass a list of numbers, such as [30, 60]"
             ) from None
     return [] if lengths is None else np.ravel(np.array(lengths)).tolist()
-
-
-def requests_appendix_formula(options: ReportOptions) -> bool:
-    """Return whether `--metrics` or `--sort` names the appendix's MAWE, which is otherwise derived only for Table 1."""
-    titles = list_formula_titles(APPENDIX.metric, APPENDIX)
-    names = {*list_selected_names(options.metrics, titles), find_name(options.sort, titles, error=ConfigError)}
-    return APPENDIX.metric in names
 
 
 def find_sort_name(sort: str, results: Results, reading: str) -> str:

@@ -14,7 +14,6 @@ from itertools import combinations
 import pandas as pd
 
 from bench.analysis.leaderboard.places import select_competitors
-from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.precision import widen_decimals
 from bench.analysis.ranking.rows import TableRow
@@ -31,7 +30,7 @@ def match_marks_and_digits(
     """
     table_1_columns = []
     if any(row.is_in_table_1 for row in rows):
-        table_1_columns = [column for column in columns if column.name in TABLE_1 or is_derived_formula(column)]
+        table_1_columns = [column for column in columns if column.name in TABLE_1]
     other_columns = [column for column in columns if column not in table_1_columns]
     return _add_first_places(_add_decimals(rows, other_columns), table_1_columns, comparisons)
 

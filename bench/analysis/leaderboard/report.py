@@ -8,7 +8,7 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 import pandas as pd
@@ -24,7 +24,6 @@ from bench.analysis.leaderboard.options import (
     ReportOptions,
     find_sort_column,
     find_sort_name,
-    requests_appendix_formula,
 )
 from bench.analysis.leaderboard.printed_marks import match_marks_and_digits
 from bench.analysis.leaderboard.protocol.table import (
@@ -36,15 +35,13 @@ from bench.analysis.leaderboard.protocol.table import (
     sort_by_column,
 )
 from bench.analysis.leaderboard.selection_notes import list_selection_notes
-from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS, is_derived_formula
-from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.ranking.marks import mark_best, sort_rows
 from bench.analysis.ranking.model_tests import compare_models
 from bench.analysis.ranking.rows import BLOCKS, table_rows
 from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
 from bench.analysis.records.common_duration import describe_uncut, keep_common_duration
-from bench.analysis.records.formula_scores import with_formula_scores
 from bench.analysis.records.plugins import describe_changed_directions, load_report_catalog
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import Sources
@@ -79,7 +76,6 @@ def build_short_report(
     sort: str = "",
     *,
     all_results: Results | None = None,
-    named: Collection[str] = (),
 ) -> Report:
     """Build the table with its marks and tests. `build_full_report` adds the content that only the page and files need.
 
@@ -88,7 +84,6 @@ def build_short_report(
         reading: "video" for plain scores, "vbench" for VBench's final scale, or a key of `DRIFTS`.
         sort: The metric by which to sort the rows within each block. Empty keeps the order of the published table.
         all_results: The results with every metric, if `results` has only those chosen for display.
-        named: The metrics that the user chose for display.
 
     Raises:
         ConfigError: `sort` is not a column of the table, or the run has no values for `reading`.
@@ -102,9 +97,6 @@ def build_short_report(
     else:
         comparisons = _compare_on_all_columns(all_results, reading, shown=columns)
     rows = mark_best(rows, columns, comparisons)
-    formulas = filter(is_derived_formula, columns)
-    hidden_formulas = tuple(column for column in formulas if column_metric(column.name) not in (*named, sort))
-    columns = tuple(column for column in columns if column not in hidden_formulas)
     models = summarize_stability(results, rows)
     rows = withhold_unearned_leads(rows, models)
     stability = models if reading == VIDEO and _shows_stability(results) else ()
@@ -128,10 +120,9 @@ def build_short_report(
         footnotes=footnotes,
         stability=stability,
         has_row_order=bool(sort) or num_checkpoints > 1,
-        hidden_formulas=hidden_formulas,
     )
     rows = [replace(row, is_in_table_1=report.has_table_1) for row in rows]
-    return replace(report, rows=match_marks_and_digits(rows, report.data_columns, comparisons))
+    return replace(report, rows=match_marks_and_digits(rows, report.columns, comparisons))
 
 
 def set_variants_apart(report: Report, variants: frozenset[str], *, are_chosen: bool = False) -> Report:
@@ -145,13 +136,13 @@ def set_variants_apart(report: Report, variants: frozenset[str], *, are_chosen: 
     num_contenders = sum(row.ranked and row.ok > 0 for row in others)
     if not report.has_table_1 or are_chosen or num_contenders < 2 or len(others) == len(report.rows):
         return report
-    marked = mark_best(others, report.data_columns, report.comparisons)
+    marked = mark_best(others, report.columns, report.comparisons)
     marked = withhold_unearned_leads(marked, summarize_stability(report.results, marked))
     marks = {row.method: row.marks for row in marked}
     rows = []
     for row in report.rows:
         rows.append(replace(row, marks=marks.get(row.method, {}), is_variant_below_rule=row.method in variants))
-    return replace(report, rows=match_marks_and_digits(rows, report.data_columns, report.comparisons))
+    return replace(report, rows=match_marks_and_digits(rows, report.columns, report.comparisons))
 
 
 def _shows_stability(results: Results) -> bool:
@@ -205,26 +196,20 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
     sources = with_time_to_failure(sources)
     common = keep_common_duration(sources, classes)
-    is_requested = requests_appendix_formula(options)
-    all_results = Results(with_formula_scores(common.sources, is_requested=is_requested), classes, method_infos)
+    all_results = Results(common.sources, classes, method_infos)
     whole_results = all_results
     if common.note:
-        whole_results = Results(with_formula_scores(sources, is_requested=is_requested), classes, method_infos)
+        whole_results = Results(sources, classes, method_infos)
     protocol = find_protocol(sources)
     results = all_results
     column_titles: dict[str, str] = {}
-    named: set[str] = set()
     if options.metrics:
         info, column_titles = select_metrics(all_results.info, protocol, options.metrics)
-        named = {metric.name for metric in info.metrics}
-        if named.issuperset(TABLE_1):
-            formulas = filter(is_derived_formula, all_results.info.metrics)
-            info = replace(info, metrics=(*info.metrics, *(metric for metric in formulas if metric.name not in named)))
         results = Results(replace(all_results.sources, info=info), classes, method_infos)
     reading = options.drift or options.scale or VIDEO
     sort_column = find_protocol_column(protocol, all_results.info, options.sort)
     sort = "" if sort_column else find_sort_name(options.sort, results, reading)
-    report = build_short_report(results, reading, sort, all_results=all_results, named=named)
+    report = build_short_report(results, reading, sort, all_results=all_results)
     report = _apply_user_order(report, options)
     report = set_variants_apart(report, find_variants(catalog), are_chosen=bool(options.methods))
     if common.note:

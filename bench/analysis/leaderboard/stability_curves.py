@@ -2,7 +2,7 @@
 
 A frame pair or a cut belongs to the window of its later frame. As in the table, a video without a score is left out,
 and a broken video is no better than the worst intact one. For intact videos of one length, the windows add up to the
-table's mean, except for the appendix's MAWE, which is a ratio of means.
+table's mean, except for MAWE, which is a ratio of means.
 """
 
 from __future__ import annotations
@@ -60,18 +60,16 @@ class StabilityCurves:
     Attributes:
         results: The records and their DataFrames.
         rows: The rows of the table.
-        ranked_metrics: The metrics that the table ranks, and that its figures draw.
         highlight: A method that gets a curve even if it is not ranked. It does not affect the windows.
     """
 
     results: Results
     rows: Sequence[TableRow]
-    ranked_metrics: Sequence[str] = TABLE_1
     highlight: str = ""
 
     @cached_property
     def points(self) -> pd.DataFrame:
-        """`curves-over-time.csv`: the points of the figure and of the metric `mawe`, with the columns `COLUMNS`."""
+        """`curves-over-time.csv`: the points of the figure, with the columns `COLUMNS`."""
         points = self.summarize()
         rows = select_curve_rows(self.rows, self.highlight)
         positions = {row.method: position for position, row in enumerate(rows)}
@@ -81,7 +79,7 @@ class StabilityCurves:
     def summarize(self) -> pd.DataFrame:
         """Return the curves of all rows, with the columns `COLUMNS`. Empty if the videos are too short."""
         tables = []
-        for name in dict.fromkeys((*TABLE_1, *self.ranked_metrics)):
+        for name in TABLE_1:
             windows = self._drift_windows if name == DRIFT_METRIC else self._score(name)
             if windows is not None:
                 tables.append(summarize_windows(self.results, windows))

@@ -8,9 +8,7 @@ import pandas as pd
 from bench.analysis.leaderboard.answer import write_answer
 from bench.analysis.leaderboard.places import mark_places, round_as_printed, select_competitors
 from bench.analysis.leaderboard.stability_curves import StabilityCurves, find_shared_seconds
-from bench.analysis.metric_names import MAWE, is_derived_formula
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.scorecard.notes import describe_baseline_wins, find_baseline_wins
@@ -21,7 +19,6 @@ from bench.analysis.sentences.scope import describe_toys
 from bench.analysis.sentences.unfinished import qualify_if_unfinished
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
-from metrics.motion.mawe_formulas import APPENDIX, FORMULAS, Formula, get_formula_by_metric, name_formula
 
 
 @dataclass(frozen=True)
@@ -32,9 +29,8 @@ class Table1:
         scope: The kind of models, the number of prompts and the duration, such as
             "toy models, 50 prompts, 24 s".
         is_toy: Whether a model or a metric uses toy weights.
-        columns: MAWE, SCuts and CLIP, or the columns that the user chose. MAWE has a column for each of `formulas`.
+        columns: MAWE, SCuts and CLIP, or the columns that the user chose.
         paper_columns: The same for only the paper's metrics, in its order, even if one of them has no scores.
-        formulas: The columns of the appendix's and the script's MAWE. Empty if the table has only one formula.
         main_rows: The paper's models in its order, followed by the user's.
         reference_rows: The rows under the rule: variants, trivial baselines and the ground truth.
         answer: The sentence on the best mean rank, with its caveats.
@@ -46,7 +42,6 @@ class Table1:
     is_toy: bool
     columns: tuple[MetricInfo, ...]
     paper_columns: tuple[MetricInfo, ...]
-    formulas: Mapping[Formula, MetricInfo]
     main_rows: tuple[ScorecardRow, ...]
     reference_rows: tuple[ScorecardRow, ...]
     answer: str
@@ -77,8 +72,7 @@ class Table1:
     @property
     def formula_legend(self) -> str:
         """The sentences on the formula of any column whose header lacks it."""
-        others = [column for column in self.columns if column not in self.formulas.values()]
-        return explain_formulas(others, self.curves.results.records)
+        return explain_formulas(self.columns, self.curves.results.records)
 
     @property
     def drift_windows(self) -> str:
@@ -120,26 +114,17 @@ def build_table_1(
     highlight: str = "",
 ) -> Table1:
     """Return Table 1, given the scorecard with its rows, the columns MAWE, SCuts and CLIP, and the paired tests."""
-    mawe, *other_metrics = map(with_display_title, paper_metrics)
-    formulas = _list_formulas(mawe, results)
-    columns = insert_formulas(scorecard.columns, formulas)
-    paper_columns = insert_formulas(paper_metrics, formulas)
-    ranked_mawe = _name_for_sentence(formulas.get(APPENDIX, mawe), results)
-    ranked_columns = [ranked_mawe, *other_metrics]
+    columns = tuple(map(with_display_title, scorecard.columns))
+    paper_columns = tuple(map(with_display_title, paper_metrics))
 
     models = [row.model for row in scorecard.rows]
-    places = {column.name: select_competitors(models, column, comparisons) for column in paper_columns}
-    ranked_places = [replace(places[column.name], column=column) for column in ranked_columns]
-    models = [mark_places(model, list(places.values())) for model in models]
+    places = [select_competitors(models, column, comparisons) for column in paper_columns]
+    models = [mark_places(model, places) for model in models]
     rows = tuple(replace(row, model=model) for row, model in zip(scorecard.rows, models, strict=True))
     main_rows = tuple(row for row in rows if not row.model.is_below_rule) or rows
 
     printed_rows = [replace(row, model=round_as_printed(row.model, paper_columns)) for row in rows]
     baseline_wins = find_baseline_wins(printed_rows, columns, comparisons)
-    for title, won in baseline_wins.items():
-        if formulas and all(formula in won for formula in formulas.values()):
-            others = [column for column in won if column not in formulas.values()]
-            baseline_wins[title] = [replace(mawe, title=f"both formulas of {mawe.title}"), *others]
 
     is_toy = bool(describe_toys(models, scorecard.columns, results.records))
     scope = describe_scope(results)
@@ -153,45 +138,9 @@ def build_table_1(
         is_toy=is_toy,
         columns=columns,
         paper_columns=paper_columns,
-        formulas=formulas,
         main_rows=main_rows,
         reference_rows=rows[len(main_rows) :],
-        answer=qualify_if_unfinished(write_answer(rows, ranked_places, results), models, results),
+        answer=qualify_if_unfinished(write_answer(rows, places, results), models, results),
         baseline_wins=baseline_wins,
-        curves=StabilityCurves(results, models, [column.name for column in ranked_columns], highlight),
+        curves=StabilityCurves(results, models, highlight),
     )
-
-
-def _name_for_sentence(mawe: MetricInfo, results: Results) -> MetricInfo:
-    """Return a column of MAWE with a title that names its formula without brackets, such as "appendix MAWE"."""
-    formula = get_formula_by_metric(mawe.name) or find_formula(results.records, MAWE)
-    if formula is None:
-        return mawe
-    title = mawe.title.removesuffix(name_formula("", formula))
-    return replace(mawe, title=f"{formula.name} {title}")
-
-
-def _list_formulas(mawe: MetricInfo, results: Results) -> dict[Formula, MetricInfo]:
-    """Return the column of each formula, given the main column of MAWE. Empty unless the table has both."""
-    derived = {metric.name for metric in results.info.metrics if is_derived_formula(metric)}
-    own_formula = find_formula(results.records, MAWE)
-    columns = {}
-    for formula in FORMULAS:
-        if formula == own_formula or formula.metric in derived:
-            name = MAWE if formula == own_formula else formula.metric
-            column = replace(mawe, name=name, title=name_formula(mawe.title, formula), unit=formula.unit)
-            column = replace(column, definition=formula.definition)
-            columns[formula] = with_display_title(column)
-    return columns if mawe.name == MAWE and len(columns) == len(FORMULAS) else {}
-
-
-def insert_formulas(metrics: Sequence[MetricInfo], formulas: Mapping[Formula, MetricInfo]) -> tuple[MetricInfo, ...]:
-    """Return the columns with the formulas in place of MAWE, or first if only the other formula has values."""
-    columns: list[MetricInfo] = []
-    for metric in metrics:
-        if formulas and (metric.name == MAWE or is_derived_formula(metric)):
-            columns += formulas.values()
-        else:
-            columns.append(with_display_title(metric))
-    missing = [formula for formula in formulas.values() if formula not in columns]
-    return tuple(dict.fromkeys((*missing, *columns)))

@@ -42,11 +42,8 @@ VideoShape = tuple[int, float, tuple[int, int]]
 LOCATION_SETTINGS = ("device", "flow_weights", "weights", "long_weights", "dino_weights", "head")
 """Settings that only specify where a model runs or where its weights are stored."""
 
-FREE_SETTINGS = frozenset({("mawe", "mode"), ("background_consistency_long", "between")})
-"""The settings in which a metric may differ from its profile.
-
-Every score of MAWE contains both formulas, and each column names its own. `CLIP_NOTE` covers the comparison of clips.
-"""
+FREE_SETTINGS = frozenset({("background_consistency_long", "between")})
+"""The settings in which a metric may differ from its profile. `CLIP_NOTE` covers the comparison of clips."""
 
 CLIP_NOTE = "VBench-Long compares clips with DreamSim; we use CLIP"
 """The note of the Background column in the built-in profiles and in results folders. It depends on the scores."""

@@ -7,7 +7,6 @@ from functools import partial
 import pandas as pd
 
 from bench.analysis.dataframes.comparisons import compare_pairs, pair_scores
-from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
 from bench.analysis.ranking.rows import TableRow, ranked_methods
 from bench.analysis.records.comparison_scores import add_derived_metrics
@@ -24,7 +23,7 @@ def compare_models(results: Results, rows: Sequence[TableRow], columns: Sequence
     scores = results.scores_with({column_reading(column.name) for column in columns})
     return compare_pairs(
         methods,
-        sorted(columns, key=is_derived_formula),  # comparisons.csv ends with the derived formulas.
+        columns,
         scores,
         durations=results.durations,
         derive_scores=partial(_derive_scores, results) if has_plain_scores else None,

@@ -9,7 +9,7 @@ from bench._system.console import count_noun
 from bench.analysis.dataframes.breaks import are_most_cuts_from_encoding
 from bench.analysis.dataframes.costs import summarize_costs
 from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
-from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, MAWE_SCRIPT, is_mawe
+from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_mawe
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.ranking.flags import Flag, FlagKind, collect_flags
 from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
@@ -257,8 +257,8 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
 def _find_heavy_tailed_models(results: Results, columns: Sequence[MetricInfo]) -> set[str]:
     """Return the methods whose MAWE has a heavy tail. Of two formulas, the one that Table 1 ranks decides."""
     metrics = {column.name for column in columns if is_mawe(column)}
-    if MAWE_APPENDIX in metrics:
-        metrics -= {MAWE, MAWE_SCRIPT}
+    if MAWE in metrics:
+        metrics.discard(MAWE_SCRIPT)
     methods = set()
     for metric in metrics:
         scores = results.scores_with([VIDEO])

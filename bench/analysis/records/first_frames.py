@@ -28,7 +28,6 @@ from bench.store.records import Record, StoredScore
 from bench.store.score_validation import validate_score
 from metrics.aggregation.drift import window_value
 from metrics.api import AssumedFps, Metric, Part, Prefix, Score, Series, SupportsPrefix, onset_parts
-from metrics.motion.mawe import Mawe, summarize_series
 from metrics.per_frame import WindowedMetric
 
 POSITION_SERIES = ("frame", "cuts", "seam", "clip_start")
@@ -226,9 +225,7 @@ def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, fr
         metric = restore_metric(score, cls)
         value = _score_first_frames(metric, score.series, frames)
         if value is None:
-            if type(metric) is Mawe:  # A frame pair without motion leaves the appendix's formula defined.
-                parts |= summarize_series(series, metric.coeff)
-            return replace(undefined, parts=parts, reason=score.reason or undefined.reason)
+            return replace(undefined, reason=score.reason or undefined.reason)
         fps = stated_rate(record) or AssumedFps(record.fps)
         full_score = Score(score.value, score.parts, whole_series, score.reason)
         prefix = Prefix(frames, fps, value, series, full_score, record.num_frames)

@@ -5,7 +5,6 @@ from pathlib import Path, PurePath
 
 from bench._system.console import escape_text, join_words
 from bench._system.portability import chain_commands, join_arguments
-from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.records.sources import Sources
 from bench.analysis.titles import display_title
 from bench.config.catalog import Catalog, add_plugin_file, find_plugins, is_from_plugin_file
@@ -87,8 +86,7 @@ def _may_need_plugin_file(metric: MetricInfo, info: RunInfo) -> bool:
     """Return whether a metric may come from a plugin file. A run that names no release has no hash that shows it."""
     if is_from_plugin_file(metric):
         return True
-    is_ours = metric.name in load_cards() or is_derived_formula(metric)
-    return not info.release and not is_ours
+    return not info.release and metric.name not in load_cards()
 
 
 def _is_available(metric: MetricInfo, catalog: Catalog) -> bool:

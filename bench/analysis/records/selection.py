@@ -11,7 +11,6 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import normalize_nfc
-from bench.analysis.metric_names import MAWE, is_derived_formula
 from bench.analysis.records.results_folder import RunRecords
 from bench.analysis.titles import list_column_titles
 from bench.config.prompt import Prompt
@@ -22,8 +21,7 @@ from bench.store.cell_names import get_method
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, list_aliases, settings_of_runs
 from metrics.api import MetricInfo
-from metrics.motion.mawe_formulas import FORMULAS, get_formula_by_mode, name_formula
-from metrics.names import Titles, find_name, join_split_titles, list_formula_titles, pair_aliases
+from metrics.names import Titles, find_name, join_split_titles, pair_aliases
 
 
 def parse_selection(text: str, titles: Titles, aliases: Titles, option: str) -> dict[str, str]:
@@ -176,19 +174,7 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
     """
     columns = protocol.columns if protocol is not None else {}
     metrics = {metric.name: metric for metric in info.metrics}
-    name_by_column_title = {column.title: name for name, column in columns.items()}
     titles = [*((name, name) for name in columns), *list_column_titles(info)]
-    # A protocol's own name or title for a formula of MAWE selects the protocol's column and the stored metric.
-    for published in FORMULAS:
-        if own_name := name_by_column_title.get(name_formula("MAWE", published)):
-            spellings = list_formula_titles(MAWE, published)
-            titles = [(own_name if (name, title) in spellings else name, title) for name, title in titles]
-    formulas = [metric for metric in info.metrics if is_derived_formula(metric)]
-    for formula in formulas:
-        if own_name := name_by_column_title.get(formula.title):
-            titles = [(own_name if title == formula.title else name, title) for name, title in titles]
-        if formula.name in columns:
-            del metrics[formula.name]
 
     column_aliases = [(name, column.title) for name, column in columns.items()]
     selected: dict[str, MetricInfo] = {}
@@ -202,9 +188,7 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
             column_titles[name] = title or columns[name].title
             continue
         for column_name, column in columns.items():
-            column_formula = get_formula_by_mode(column.part) if column.metric == MAWE else None
-            is_its_formula = column_formula is not None and column_formula.metric == name
-            if column.metric == name or is_its_formula:
+            if column.metric == name:
                 column_titles[column_name] = title or column.title
     if selected:
         info = replace(info, metrics=tuple(selected.values()))

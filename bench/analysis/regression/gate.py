@@ -17,12 +17,11 @@ import pandas as pd
 
 from bench._system.console import abbreviate, join_words, split_commas
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, name_video
-from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes, substitute_formula
-from bench.analysis.metric_names import MAWE, is_derived_formula, is_survival_time, is_time_to_failure
+from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes
+from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_survival_time, is_time_to_failure
 from bench.analysis.ranking.flags import find_static_flag
 from bench.analysis.records.common_duration import list_truncated_videos
 from bench.analysis.records.comparison_scores import add_derived_metrics
-from bench.analysis.records.formula_scores import with_formula_scores
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import list_limiting_scores, with_time_to_failure
 from bench.analysis.regression import runs
@@ -34,13 +33,6 @@ from bench.analysis.regression.broken_videos import (
     find_broken_pairs,
     tie_broken_pairs,
 )
-from bench.analysis.regression.formulas import (
-    advise_own_margin,
-    describe_formulas,
-    fail_only_on_significant_loss,
-    find_other_formula,
-    list_row_formulas,
-)
 from bench.analysis.regression.metric_comparison import Change, Margin, MetricComparison
 from bench.analysis.regression.new_events import compare_model_events
 from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
@@ -51,13 +43,13 @@ from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
 from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
 from bench.analysis.sentences.detector import warn_about_bars
+from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
 from metrics.cards import metrics_for_question
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
-from metrics.motion.mawe_formulas import Formula
 from metrics.names import Titles, find_name, find_names
 
 MAX_NAMED_VIDEOS = 3
@@ -114,7 +106,12 @@ class CompareOptions:
     def resolve_titles(self, titles: Titles) -> Self:
         """Return these options with the name for each title."""
         metrics = find_names(self.metrics, titles, error=ConfigError)
-        margins = {find_name(text, titles, error=ConfigError): margin for text, margin in self.margins.items()}
+        margins: dict[str, Margin] = {}
+        for text, margin in self.margins.items():
+            name = find_name(text, titles, error=ConfigError)
+            if margins.setdefault(name, margin) != margin:
+                advice = f"The script's formula is {MAWE_SCRIPT}" if name == MAWE else "Keep one of them"
+                raise ConfigError(f"{name} has two margins, under different spellings of its name. {advice}")
         for name in margins:
             if "," in name:
                 raise ConfigError(
@@ -124,9 +121,11 @@ class CompareOptions:
         return replace(self, metrics=metrics, margins=margins)
 
     def decides(self, metric: str) -> bool:
-        """Return whether a metric can fail the gate."""
+        """Return whether a metric can fail the gate. A margin on `mawe` also stands for the script's formula."""
         if metric in self.margins:
             return True
+        if metric == MAWE_SCRIPT and MAWE in self.margins and metric not in self.metrics:
+            return False
         if self.fail_if_worse is None:
             return not self.margins
         return self.fail_if_worse
@@ -154,9 +153,7 @@ class VersionComparison:
         length_note: The note on videos that shortened their pairs, or "".
         rules_notes: The notes on scores of one version that change the checks of the other.
         scope_notes: The notes on broken or stored videos that the comparison does not cover.
-        formula_notes: The notes on which formula of MAWE is compared, and on whether the other one disagrees.
-        formulas: The formula of each row that is a version of MAWE, by metric.
-        added_formula: The last row's metric if it was added for MAWE's other formula. Otherwise "".
+        formula_notes: The notes on the rows whose name papers use for another formula.
         totals: The comparisons on the totals of the protocol. Only those that were requested are also in `table`.
         bars_note: The warning of bars at the border of the compared videos, or "".
     """
@@ -176,8 +173,6 @@ class VersionComparison:
     rules_notes: tuple[str, ...] = field(default=(), repr=False)
     scope_notes: tuple[str, ...] = field(default=(), repr=False)
     formula_notes: tuple[str, ...] = field(default=(), repr=False)
-    formulas: Mapping[str, Formula] = field(default_factory=dict, repr=False)
-    added_formula: str = field(default="", repr=False)
     totals: tuple[MetricComparison, ...] = field(default=(), repr=False)
     bars_note: str = field(default="", repr=False)
 
@@ -223,11 +218,9 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
         assemble_comparison(results, tests.rows, notes),
         checks_prompt_following=_checks_prompt_following(tests.rows, options),
         overview=build_overview(results),
+        formula_notes=_explain_formulas(tests.rows, results),
         length_note=aligned.length_note,
         rules_notes=aligned.rules_notes,
-        formula_notes=tests.formula_notes,
-        formulas=list_row_formulas(results, tests.rows),
-        added_formula=tests.added_formula,
         totals=tests.totals,
     )
 
@@ -248,10 +241,8 @@ class _TestResults(NamedTuple):
     """The rows of a comparison, and the notes that explain which were tested and how."""
 
     rows: Sequence[MetricComparison]
-    added_formula: str
     omission_notes: Sequence[str]
     no_gain_note: str
-    formula_notes: tuple[str, ...]
     totals: tuple[MetricComparison, ...]
 
 
@@ -259,7 +250,7 @@ def _align_versions(versions: Sources) -> _AlignedVersions:
     """Cut each pair of videos to its common duration, and add the scores that are derived from the stored ones."""
     whole = with_time_to_failure(versions, paired=True)
     cut = runs.cut_to_common_duration(whole)
-    results = Results(add_derived_metrics(with_formula_scores(cut, is_requested=True)))
+    results = Results(add_derived_metrics(cut))
     runs.pair_videos(results)  # raises if the versions have no video in common
     rules_notes = tuple(list_limiting_scores(results.sources))
     if cut is whole:
@@ -269,7 +260,7 @@ def _align_versions(versions: Sources) -> _AlignedVersions:
 
 
 def _test_versions(aligned: _AlignedVersions, options: CompareOptions) -> _TestResults:
-    """Test the selected metrics, then the other formula of MAWE, each kind of failure, and the protocol's totals."""
+    """Test the selected metrics, then each kind of failure, and the protocol's totals."""
     results = aligned.results
     totals = find_totals(results)
     named_totals = [name for name in options.named if name in totals.columns]
@@ -279,22 +270,13 @@ def _test_versions(aligned: _AlignedVersions, options: CompareOptions) -> _TestR
     no_gain_note = _explain_no_gain(results)
     rows = _compare_metrics(results, selected, options, aligned.truncated, gains_count=not no_gain_note)
 
-    other_formula = _compare_other_formula(results, selected, options, gains_count=not no_gain_note)
-    formula_notes = describe_formulas(results, rows, other_formula)
-    added_formula = ""
-    if other_formula is not None and not options.metrics and other_formula.metric not in selected:
-        added_formula = other_formula.metric.name
-        rows.append(fail_only_on_significant_loss(other_formula, rows))
-    if MAWE in options.margins:
-        rows = [advise_own_margin(row) for row in rows]
-
     if _includes_failure_kinds(options):
         rows = [*_compare_failure_kinds(results, options), *rows]
 
     compared_totals, total_notes = _test_totals(aligned, totals, options, gains_count=not no_gain_note)
     rows += [total for total in compared_totals if total.metric.name in named_totals]
     notes = (*omission_notes, *total_notes)
-    return _TestResults(rows, added_formula, notes, no_gain_note, formula_notes, compared_totals)
+    return _TestResults(rows, notes, no_gain_note, compared_totals)
 
 
 def _test_totals(
@@ -333,23 +315,15 @@ def _collect_notes(aligned: _AlignedVersions, tests: _TestResults, options: Comp
 
     if tests.no_gain_note:
         notes.append(tests.no_gain_note)
-    return [*notes, *aligned.rules_notes, *tests.formula_notes]
+    return [*notes, *aligned.rules_notes, *_explain_formulas(tests.rows, results)]
+
+
+def _explain_formulas(rows: Sequence[MetricComparison], results: Results) -> tuple[str, ...]:
+    return tuple(filter(None, (explain_formulas([row.metric], results.records) for row in rows)))
 
 
 def _includes_failure_kinds(options: CompareOptions) -> bool:
     return not options.metrics or TIME_TO_FAILURE.name in options.named
-
-
-def _compare_other_formula(
-    results: Results, selected: Sequence[MetricInfo], options: CompareOptions, *, gains_count: bool
-) -> MetricComparison | None:
-    """Test the formula that `mawe` does not have in the place of `mawe`. Return None if no pair has such scores."""
-    other = find_other_formula(results)
-    if other is None or find_excused_metrics([other], results.records):
-        return None
-    family = substitute_formula(other, selected)
-    compared, *_ = _compare_metrics(results, family, replace(options, allow_missing=True), (), gains_count=gains_count)
-    return compared if compared.videos else None
 
 
 def _describe_truncated_videos(whole_videos: Results) -> tuple[str, ...]:
@@ -473,15 +447,14 @@ def choose_metrics(results: Results, options: CompareOptions, totals: Collection
 
     The default is every ranking metric of the old run, so that a metric missing from the new run fails the gate. Left
     out are metrics that are undefined for all videos, such as `seams` without declared seams, metrics that would punish
-    a change that the prompts request, and reference metrics if the old version is the reference itself. A derived
-    formula of MAWE joins this family of tests only on request. See `bench.analysis.regression.formulas`.
+    a change that the prompts request, and reference metrics if the old version is the reference itself.
     """
     known = {metric.name: metric for metric in results.info.metrics}
     scored = {name for record in results.finished(OLD) for name in record.scores}
     excused = find_excused_metrics(results.info.metrics, results.records)
     ranking = []
     for name, metric in known.items():
-        ranks_models = metric.better != "neither" and name not in excused and not is_derived_formula(metric)
+        ranks_models = metric.better != "neither" and name not in excused
         lacks_reference = metric.needs_reference and name not in scored
         if ranks_models and not lacks_reference and not runs.is_always_undefined(results, name):
             ranking.append(name)

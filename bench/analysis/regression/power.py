@@ -8,7 +8,6 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.records.comparison_scores import add_derived_metrics
-from bench.analysis.records.formula_scores import with_formula_scores
 from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, choose_metrics
 from bench.analysis.regression.metric_comparison import Margin
@@ -36,7 +35,7 @@ class PowerAnalysis:
         mean: The mean of the existing version.
         prompts: The number of prompts by size of the loss. None for a relative loss if the mean is 0.
         several_seeds: True if the variance was estimated between seeds, and False if between prompts, which is larger.
-        formula_legend: The sentence on the formula, if the metric is MAWE.
+        formula_legend: The sentence on the formula, if the metric is the dynamic degree.
     """
 
     metric: MetricInfo
@@ -59,7 +58,7 @@ def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
     Raises:
         ConfigError: A requested metric is unknown, diagnostic or a total.
     """
-    results = Results(add_derived_metrics(with_formula_scores(old, is_requested=True)))
+    results = Results(add_derived_metrics(old))
     totals = find_totals(results).columns
     options = options.resolve_titles(list_compared_titles(results))
     if named_totals := [name for name in options.named if name in totals]:

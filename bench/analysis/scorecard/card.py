@@ -111,7 +111,7 @@ class Scorecard:
         reviewed_rows: The failures and the time of each model in a blind review, by method. Empty without one.
         review_sentences: The result of that review, and its agreement with the automatic checks.
         brief_review: These sentences in one short line, for a full screen.
-        formula_legend: The sentences on the formulas of MAWE and of the dynamic degree, if these are columns.
+        formula_legend: The sentence on the formula of the dynamic degree, if it is a column.
         minor_notes: The notes that `score` leaves to `--details`.
     """
 

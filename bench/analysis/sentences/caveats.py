@@ -7,7 +7,7 @@ from typing import NamedTuple
 from bench._system.console import count_noun, join_words
 from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import GUARD_METRICS, MAWE, MAWE_APPENDIX, MAWE_SCRIPT, STILLNESS
+from bench.analysis.metric_names import GUARD_METRICS, MAWE, MAWE_SCRIPT, STILLNESS
 from bench.analysis.ranking.flags import FlagKind, detect_static
 from bench.analysis.ranking.mismatches import (
     FLOW,
@@ -45,13 +45,13 @@ WON_BY_FROZEN_VIDEOS = frozenset(metrics_with_trait("won_by_frozen"))
 MOTION_METRICS = metrics_with_trait("shows_motion")
 """Metrics that expose a frozen video; the notes name those that the run has scored."""
 
-MAWE_COLUMNS = (MAWE, MAWE_APPENDIX, MAWE_SCRIPT)
+MAWE_COLUMNS = (MAWE, MAWE_SCRIPT)
 """A moving still wins these columns, because it has motion but almost no warp error."""
 
 RAFT = "raft_large"
 """The optical flow model behind published scores."""
 
-RAFT_METRICS = (*metrics_with_trait("published_with_raft"), MAWE_APPENDIX, MAWE_SCRIPT)
+RAFT_METRICS = metrics_with_trait("published_with_raft")
 """The metrics that papers compute with `RAFT`."""
 
 FORMAT_FLAGS = {

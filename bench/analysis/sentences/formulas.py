@@ -1,88 +1,49 @@
-"""Say which formula a column has, if its name stands for several: MAWE, and the dynamic degree."""
+"""Say what a column measures, if papers use its name for several formulas: MAWE, and the dynamic degree."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
 from bench._system.console import join_words, pluralize
-from bench.analysis.metric_names import MAWE, METRICS_WITH_MODE, is_derived_formula
-from bench.analysis.records.formula_scores import find_formula
-from bench.analysis.results import Results
+from bench.analysis.metric_names import MAWE, MAWE_SCRIPT
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.motion.mawe import Mawe
-from metrics.motion.mawe_formulas import APPENDIX, SCRIPT, Formula, get_formula_by_metric, name_formula
 from metrics.vbench.dynamic_degree import DynamicDegree
 
 CITATIONS = {
-    APPENDIX: "the StreamingT2V paper's appendix (arXiv:2403.14773)",
-    SCRIPT: "the StreamingT2V authors' script",
+    **dict.fromkeys((MAWE, "mawe_within_shots"), "the StreamingT2V paper's appendix (arXiv:2403.14773)"),
+    **dict.fromkeys((MAWE_SCRIPT, "mawe_fast"), "the StreamingT2V authors' script"),
 }
-"""The source of each formula, for a caption in the user's paper. That paper has authors and an appendix of its own."""
-
+"""The source of each metric's formula, for a caption in the user's paper, which has an appendix of its own."""
 
 FLOW_NAMES = {"raft_large": "RAFT", "raft_small": "RAFT-small", "dis": "DIS", "mini": "a toy network"}
 """The names of the optical flow estimators in a paper, by the value of the setting `flow`."""
 
 
-def with_formula(column: MetricInfo, results: Results) -> MetricInfo:
-    """Return a column with its formula in the title, such as "MAWE (script)". Other metrics are unchanged."""
-    if not _has_mode(column, results.records):
-        return column
-    formula = find_formula(results.records, column_metric(column.name))
-    return replace(column, title=name_formula(column.title, formula))
-
-
-def find_column_formula(column: MetricInfo, records: Sequence[Record]) -> Formula | None:
-    """Return the formula of a version of MAWE. None for any other column, and for scores with mixed formulas."""
-    metric = column_metric(column.name)
-    if _has_mode(column, records):
-        return find_formula(records, metric)
-    return get_formula_by_metric(metric) if is_derived_formula(column) else None
-
-
 def explain_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
-    """Return a sentence on each column whose title does not name its formula. Empty without such a column."""
-    sentences = []
-    for column in columns:
-        if _has_mode(column, records):
-            formula = find_formula(records, column_metric(column.name))
-            if column.title != name_formula(column.title, formula):
-                sentences.append(explain_formula(column.title, formula))
-        elif column.unit == DynamicDegree.info.unit and _has_scores(column, records):
-            title = display_title(column)
-            sentences.append(f"{title} is in multiples of VBench's threshold, not the percentage of moving videos.")
-    return " ".join(sentences)
-
-
-def explain_mawe_column(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
-    """Return the sentence on the formula of the column that is titled only "MAWE". Empty without that column."""
-    sentence = explain_formulas([column for column in columns if column.name == MAWE], records)
-    return f"The column {sentence}" if sentence else ""
-
-
-def explain_formula(title: str, formula: Formula | None) -> str:
-    """Return the sentence on one column of MAWE. None stands for several formulas."""
-    return f"{title} uses the formula of {formula.source}." if formula else f"{title} uses mixed formulas."
+    """Return a sentence on each column of the dynamic degree, which is not the number that papers report."""
+    return " ".join(
+        f"{display_title(column)} is in multiples of VBench's threshold, not the percentage of moving videos."
+        for column in columns
+        if column.unit == DynamicDegree.info.unit and _has_scores(column, records)
+    )
 
 
 def cite_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
-    """Return `explain_formulas` for a paper: each column of MAWE gets its source, even if its title has the formula."""
-    sentences = []
-    for column in columns:
-        formula = find_column_formula(column, records)
-        if formula is None:
-            sentences.append(explain_formulas([column], records))
-        else:
-            sentences.append(f"{column.title} uses the formula of {CITATIONS[formula]}.")
-    return " ".join(filter(None, sentences))
+    """Return `explain_formulas` for a paper, with the source of each column of MAWE."""
+    citations = [
+        f"{column.title} uses the formula of {CITATIONS[column_metric(column.name)]}."
+        for column in columns
+        if column_metric(column.name) in CITATIONS and column.is_built_in and _has_scores(column, records)
+    ]
+    return " ".join(filter(None, [*citations, explain_formulas(columns, records)]))
 
 
 def describe_mawe_deviations(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
     """Return a sentence for a paper if MAWE has another optical flow or frame size than StreamingT2V's, or else ""."""
-    titles = [column.title for column in columns if column_metric(column.name) == MAWE or is_derived_formula(column)]
+    titles = [column.title for column in columns if column_metric(column.name) in (MAWE, MAWE_SCRIPT)]
     scores = [record.scores[MAWE] for record in records if MAWE in record.scores]
     setups = {_describe_setup(score.settings) for score in scores if score.status == "ok"}
     published = _describe_setup({})
@@ -101,10 +62,6 @@ def _describe_setup(settings: Mapping[str, Any]) -> str:
         name += " with other weights"
     size = settings.get("size", Mawe.size)
     return f"{name} at {size} × {size} pixels" if size else f"{name} at the videos' own resolution"
-
-
-def _has_mode(column: MetricInfo, records: Sequence[Record]) -> bool:
-    return column_metric(column.name) in METRICS_WITH_MODE and column.is_built_in and _has_scores(column, records)
 
 
 def _has_scores(column: MetricInfo, records: Sequence[Record]) -> bool:

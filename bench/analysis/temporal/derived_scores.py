@@ -7,15 +7,16 @@ from statistics import fmean
 
 import numpy as np
 
-from bench.analysis.metric_names import EXPOSURE, STILLNESS
+from bench.analysis.metric_names import EXPOSURE, MAWE, MAWE_SCRIPT, STILLNESS
 from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, drop_series, find_breaks
 from bench.analysis.temporal.onset_breaks import has_degradation
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
-from metrics.api import MetricInfo
+from metrics.api import MetricInfo, Score
 from metrics.failures.switches import Switches
 from metrics.motion.local_change import LOCAL_CHANGE
+from metrics.motion.mawe import MaweScript, derive_script_score
 from metrics.packed_series import has_values, to_array
 from metrics.stability import DEGRADATION, STAGNATION
 from metrics.vbench.long import count_dynamic_clips
@@ -89,7 +90,27 @@ def describe_context(records: Sequence[Record], metrics: Sequence[str]) -> Itera
 
 def source_metric(metric: str) -> str:
     """Return the stored metric from which a column is derived, or the column's own name if it is not derived."""
-    return DYNAMIC_DEGREE if metric == DYNAMIC_DEGREE_LONG.name else metric
+    return {DYNAMIC_DEGREE_LONG.name: DYNAMIC_DEGREE, MAWE_SCRIPT: MAWE}.get(metric, metric)
+
+
+def with_script_mawe(info: RunInfo, records: Sequence[Record]) -> tuple[RunInfo, tuple[Record, ...]]:
+    """Add `mawe_script` as the last metric, if any video has it. A plugin of that name takes precedence."""
+    if any(metric.name == MAWE_SCRIPT and not metric.is_built_in for metric in info.metrics):
+        return info, tuple(records)
+    extended = tuple(map(add_script_mawe, records))
+    others = tuple(metric for metric in info.metrics if metric.name != MAWE_SCRIPT)
+    has_scores = any(MAWE_SCRIPT in record.scores for record in extended)
+    return replace(info, metrics=(*others, MaweScript.info) if has_scores else others), extended
+
+
+def add_script_mawe(record: Record) -> Record:
+    """Add the score of `mawe_script` that a record's `mawe` contains. It has the same status and settings."""
+    mawe = record.scores.get(MAWE)
+    if mawe is None or ("official" not in mawe.parts and (mawe.status == "ok" or MAWE_SCRIPT in record.scores)):
+        return record
+    script = derive_script_score(Score(mawe.value, mawe.parts, reason=mawe.reason))
+    score = replace(mawe, value=script.value, reason=script.reason)
+    return replace(record, scores={**record.scores, MAWE_SCRIPT: score})
 
 
 def with_long_dynamics(info: RunInfo, records: Sequence[Record]) -> tuple[RunInfo, tuple[Record, ...]]:

@@ -16,7 +16,6 @@ from statistics import fmean
 import numpy as np
 
 from bench._system.console import join_words, pluralize
-from bench.analysis.metric_names import MAWE_APPENDIX, MAWE_SCRIPT
 from bench.analysis.temporal.windows import restore_metric
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
@@ -202,7 +201,7 @@ def find_excused_metrics(metrics: Sequence[MetricInfo], records: Sequence[Record
     if any(video.frames for video in switches):
         excused += metrics_with_trait("compares_with_start")
     if any(video.cuts for video in switches):
-        excused += [*metrics_with_trait("counts_cuts"), MAWE_APPENDIX, MAWE_SCRIPT]
+        excused += metrics_with_trait("counts_cuts")
     return frozenset(metric.name for metric in metrics if metric.is_built_in and metric.name in excused)
 
 

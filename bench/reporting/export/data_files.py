@@ -15,10 +15,9 @@ from bench.analysis.dataframes.breaks import FIELDS, merge_cuts
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.metric_names import MAWE, MAWE_APPENDIX
+from bench.analysis.metric_names import MAWE
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.records.training_runs import list_training_runs, name_curve
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
@@ -26,7 +25,6 @@ from bench.analysis.stats.survival import SurvivalStep
 from bench.analysis.temporal.windows import column_metric, column_name
 from bench.config.prompt import Prompt
 from metrics.aggregation.drift import DRIFTS
-from metrics.motion.mawe_formulas import APPENDIX
 
 
 def tabulate_summaries(report: Report) -> dict[str, pd.DataFrame]:
@@ -100,12 +98,9 @@ def tabulate_results(report: Report) -> pd.DataFrame:
         for key in COSTS:
             line[key] = row.cost[key]
         line["hardware"] = row.hardware
-        for column in report.hidden_formulas:  # These come last, because programs read the others by position.
-            line |= _describe_score(row, column.name, own_summaries)
         if MAWE in row.scores:
-            formula = find_formula(report.results.finished(row.method), MAWE)
-            line["mawe_formula"] = formula.name if formula else ""
-            line["mawe_published_formula"] = APPENDIX.name if row.published else ""
+            line["mawe_formula"] = "appendix"
+            line["mawe_published_formula"] = "appendix" if row.published else ""
         lines.append(line)
     return pd.DataFrame(lines, dtype=object)
 
@@ -122,7 +117,7 @@ def _describe_score(
         "mark": row.marks.get(column, ""),
         "tied": column in row.tied,
         "compared": row.is_compared_on(column),
-        "published": row.published.get(MAWE if column == MAWE_APPENDIX else column),
+        "published": row.published.get(column),
     }
     return {f"{column}_{name}": value for name, value in fields.items()}
 
@@ -150,7 +145,7 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
         records = report.results.finished(row.method)
         model_fields = {"run": info.name, "profile": row.profile or info.profile, "prompt_set": info.prompt_set}
         model_fields |= {name: getattr(row, name) for name in MODEL_COLUMNS}
-        for column in report.data_columns:
+        for column in report.columns:
             fields = {
                 **model_fields,
                 "metric": column.name,
@@ -203,7 +198,7 @@ def tabulate_training(report: Report) -> pd.DataFrame:
     curves = report.training_curves
     checkpoints = list_training_runs(report.info)
     lines = []
-    for column in report.data_columns:
+    for column in report.columns:
         for runs, rows in curves.items():
             for step, row in rows.items():
                 summary = dataclasses.asdict(row.scores[column.name])

@@ -7,9 +7,10 @@ import pandas as pd
 from bench._system.console import join_words
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds
+from bench.analysis.metric_names import MAWE
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.caveats import warn_of_unknown_words
-from bench.analysis.sentences.formulas import cite_formulas, find_column_formula, with_formula
+from bench.analysis.sentences.formulas import cite_formulas
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
 from bench.analysis.sentences.signs import LEGEND, OWN_START
 from bench.analysis.sentences.unfinished import describe_unfinished
@@ -17,7 +18,6 @@ from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
 from bench.reporting.renderers.tex_source import escape_latex
 from bench.reporting.tables.legend import explain_unranked
 from metrics.api import MetricInfo
-from metrics.motion.mawe_formulas import APPENDIX
 
 
 def write_windows_caption(report: Report, points: pd.DataFrame, logarithmic: Sequence[MetricInfo] = ()) -> str:
@@ -29,11 +29,11 @@ def write_windows_caption(report: Report, points: pd.DataFrame, logarithmic: Seq
         logarithmic: The metrics with a logarithmic axis.
     """
     rows = report.curve_rows
-    metrics = [with_formula(metric, report.results) for metric in _list_drawn_metrics(report, points)]
+    metrics = _list_drawn_metrics(report, points)
     points = points[points["metric"].isin([metric.name for metric in metrics])]
     sentences = [_describe_means(report, metrics, "in consecutive time windows"), *_describe_axes(logarithmic)]
     for metric in metrics:
-        if find_column_formula(metric, report.results.records) == APPENDIX:
+        if metric.name == MAWE:
             sentences.append(
                 f"{metric.title} is a ratio of means, so its windows need not average to the table's value."
             )
@@ -63,7 +63,7 @@ def _describe_axes(logarithmic: Sequence[MetricInfo]) -> list[str]:
 
 
 def _list_drawn_metrics(report: Report, points: pd.DataFrame) -> list[MetricInfo]:
-    names = report.table_1.curves.ranked_metrics if report.table_1 else TABLE_1
+    names = TABLE_1
     return [report.by_name[name] for name in names if (points["metric"] == name).any()]
 
 

@@ -13,7 +13,6 @@ from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.rows import has_any_mean
 from bench.analysis.records.training_runs import name_curve
-from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.titles import display_unit, with_display_title
 from bench.reporting.figures.curves import (
     ModelCurves,
@@ -44,7 +43,6 @@ from bench.reporting.figures.style import (
 )
 from bench.reporting.figures.timelines import draw_timelines
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.display import name_formulas
 from bench.reporting.tables.formatting import format_header
 from bench.store.records import Record
 from metrics.aggregation.drift import PREFIX_LENGTHS
@@ -64,9 +62,9 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
 
         for name, curves in select_curves(report, "prefix").items():
             # The stability metrics already compare with the start of the video, so only their windows are drawn.
-            if name in STABILITY_METRICS or report.hides(name) or not has_line(curves):
+            if name in STABILITY_METRICS or not has_line(curves):
                 continue
-            column = with_formula(with_display_title(report.by_name[name]), report.results)
+            column = with_display_title(report.by_name[name])
             plot = _draw_cumulative_curves(report, column, curves)
             stem = f"curve-{name}"
             text = f"{column.title} on the first n frames, with one line per model"
@@ -161,7 +159,7 @@ def _draw_training_curves(report: Report) -> Figure:
     curves = {name_curve(runs): curve for runs, curve in report.training_curves.items()}
     num_runs = sum(len(runs) for runs in report.training_curves)
     rows = [row for curve in curves.values() for row in curve.values()]
-    columns = [column for column in name_formulas(report).columns if has_any_mean(rows, column)]
+    columns = [column for column in report.columns if has_any_mean(rows, column)]
     styles = {run: _choose_run_style(index) for index, run in enumerate(curves)}
     legend = Legend({run: run for run in curves}, COLUMN_WIDTH, highlight="") if num_runs > 1 else None
     legend_height = legend.height if legend else 0.0
@@ -179,7 +177,7 @@ def _draw_training_curves(report: Report) -> Figure:
             axes.plot(list(curve), mean, **styles[run])
         if not any(row.scores[column.name].mean for row in rows):  # All zero: avoid an axis that is half negative.
             axes.set_ylim(0, 1)
-        axes.set_title(escape_label(format_header(with_formula(with_display_title(column), report.results))))
+        axes.set_title(escape_label(format_header(with_display_title(column))))
         axes.set_ylabel(escape_label(display_unit(column)))
     if legend is None:
         figure.supxlabel("training step")

@@ -15,8 +15,8 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.stability_curves import CUT_METRIC, find_shared_seconds
 from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.leaderboard.timelines import choose_axis_end, list_durations
+from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.precision import format_value
-from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.titles import with_display_title
 from bench.reporting.figures.curves import (
     ModelCurves,
@@ -128,12 +128,12 @@ def draw_table_1_curves(report: Report, table: Table1, folder: ReportFolder) -> 
     points = table.curves.points
     figures = {}
     with paper_style():
-        if panels := _list_window_panels(report, points, table.curves.ranked_metrics):
+        if panels := _list_window_panels(report, points, TABLE_1):
             text = f"{_name_metrics(panels)} in each time window, with one line per model"
             saved, stacked = _save(report, panels, WINDOWS_FIGURE, text, DATA_FILE, folder)
             save_pdf(stacked, COLUMN_FILE, folder, embed_fonts=True)
             figures[WINDOWS_FIGURE] = replace(saved, caption=write_curves_caption(report, table))
-        if panels := _list_cumulative_panels(report, table.curves.ranked_metrics):
+        if panels := _list_cumulative_panels(report, TABLE_1):
             text = f"{_name_metrics(panels)} on the first n frames, with one line per model"
             saved, _ = _save(report, panels, CUMULATIVE_FIGURE, text, "curves.csv", folder)
             drawn = pd.concat([curve for panel in panels for curve in panel.curves.values()])
@@ -146,7 +146,7 @@ def draw_table_1_curves(report: Report, table: Table1, folder: ReportFolder) -> 
 
 def write_curves_caption(report: Report, table: Table1) -> str:
     """Return the caption of the curves over time windows. The arguments are those of `draw_table_1_curves`."""
-    panels = _list_window_panels(report, table.curves.points, table.curves.ranked_metrics)
+    panels = _list_window_panels(report, table.curves.points, TABLE_1)
     return write_windows_caption(report, table.curves.points, _list_logarithmic(panels))
 
 
@@ -186,7 +186,7 @@ def _list_window_panels(report: Report, points: pd.DataFrame, names: Sequence[st
     for name in names:
         if name in curves_by_metric:
             unit = "cuts per minute" if name == CUT_METRIC else ""
-            metric = with_formula(with_display_title(report.by_name[name]), report.results)
+            metric = with_display_title(report.by_name[name])
             panels.append(_Panel(metric, unit, curves_by_metric[name], x_label, limits, shared_seconds))
     return panels
 
@@ -209,7 +209,7 @@ def _list_cumulative_panels(report: Report, names: Sequence[str]) -> list[_Panel
         margin = 0.04 * (last - first)  # Room for the first and the last markers.
         limits = (first - margin, last + margin)
         unit = "cuts so far" if name == CUT_METRIC else ""
-        metric = with_formula(with_display_title(report.by_name[name]), report.results)
+        metric = with_display_title(report.by_name[name])
         panels.append(_Panel(metric, unit, curves, "first n frames", limits))
     return panels
 

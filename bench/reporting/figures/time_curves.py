@@ -12,7 +12,6 @@ from numpy.typing import NDArray
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.segments import find_common_switches
 from bench.analysis.leaderboard.timelines import list_durations
-from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.titles import display_unit
 from bench.reporting.figures.curves import (
     ModelCurves,
@@ -67,9 +66,9 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
     with paper_style():
         for name, column in report.by_name.items():
             curves = curves_by_metric.get(name, {})
-            if report.hides(name) or not has_line(curves):
+            if not has_line(curves):
                 continue
-            metric = with_formula(column, report.results)
+            metric = column
             stem = f"window-{name}"
             text = f"{metric.title} per time window, by model"
             if num_models <= MAX_LINES:

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.temporal.windows import SLIDING_FRAMES, SLIDING_STEP
 from bench.analysis.titles import with_display_title
 from bench.reporting.figures.curves import ModelCurves, cut_long_videos, list_frame_counts, list_means, needs_log_scale
@@ -64,7 +63,7 @@ def draw_timelines(report: Report, timelines: Mapping[str, ModelCurves]) -> Figu
     x_label = _write_x_label(report, {method for curves in timelines.values() for method in curves})
     for axes, (name, curves) in zip(panels, timelines.items(), strict=True):
         axes.set_xlabel(x_label, visible=axes is panels[-1])
-        column = with_formula(with_display_title(report.by_name[name]), report.results)
+        column = with_display_title(report.by_name[name])
         _draw_panel(figure, axes, report, column, curves)
         label_rows(axes, labels[name], report.highlight)
     return figure

@@ -37,7 +37,7 @@ from bench.reporting.html.table_1 import describe_table_1, keep_failures, omit_r
 from bench.reporting.renderers.html import format_inline_code, keep_together, to_html
 from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
-from bench.reporting.tables.display import find_shared_flags, name_formulas, split_columns
+from bench.reporting.tables.display import find_shared_flags, split_columns
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.tables.legend import explain_signs
 from bench.reporting.templates import create_environment
@@ -109,7 +109,6 @@ def render_page(
         paper_files: The descriptions of the files that a paper needs, by name.
         review_sample: The videos of the blind review, or None for a page without one.
     """
-    report = name_formulas(report)
     sampled_keys, sampling_note = sample
     filmstrips = build_filmstrips(report, previews)
     public_links = {record.key: url for record in report.results.records if (url := read_public_url(record))}

@@ -13,7 +13,6 @@ from typing import Any
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.precision import format_value, is_identical
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.temporal.windows import SLIDING_FRAMES
 from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt
@@ -63,7 +62,7 @@ def build_viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
         )
     return {
         "methods": [_describe_model(row, report) for row in report.rows],
-        "metrics": [_describe_metric(with_formula(metric, report.results)) for metric in report.by_name.values()],
+        "metrics": [_describe_metric(metric) for metric in report.by_name.values()],
         "drawn": _list_drawn_metrics(curves),
         "prompts": [_describe_prompt(prompt) for prompt in prompts.values()],
         "videos": videos,

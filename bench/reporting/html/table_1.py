@@ -6,7 +6,6 @@ from dataclasses import replace
 from markupsafe import Markup
 
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.metric_names import MAWE_APPENDIX
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.analysis.ranking.rows import TableRow
@@ -18,7 +17,6 @@ from bench.reporting.tables.display import find_shared_flags
 from bench.reporting.tables.drift import DRIFT_HEADER, format_drift, scale_curves
 from bench.reporting.tables.formatting import format_unranked_sign
 from bench.reporting.tables.legend import explain_marks, explain_signs
-from bench.reporting.tables.table_1_text import split_header
 
 CURVE_WIDTH, CURVE_HEIGHT = 64, 18
 """The size of a model's curve in pixels."""
@@ -41,7 +39,6 @@ def describe_table_1(report: Report) -> dict[str, object]:
         "table_1_flags": _select_flags(report.rows),
         "table_1_intervals": describe_intervals(report.rows, table.columns, report.results.records),
         "format_unranked_sign": format_unranked_sign,
-        "split_header": split_header,
         "drift_header": DRIFT_HEADER,
         "drifts": {method: format_drift(curve).replace("-", "−") for method, curve in table.curves.drifts.items()},
         "drift_points": {method: _list_points(curve) for method, curve in heights.items()},
@@ -68,7 +65,7 @@ def _list_points(heights: Sequence[float]) -> str:
 
 def omit_repeated_figures(figures: Mapping[str, SavedFigure]) -> dict[str, SavedFigure]:
     """Return the figures that add something to Table 1's curves. The files of the others are still written."""
-    windows = [f"window-{metric}" for metric in (*TABLE_1, MAWE_APPENDIX)]
+    windows = [f"window-{metric}" for metric in TABLE_1]
     repeated = {WINDOWS_FIGURE, CUMULATIVE_FIGURE, "breaks", *windows}
     return {name: figure for name, figure in figures.items() if name not in repeated and not name.startswith("curve-")}
 

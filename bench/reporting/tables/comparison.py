@@ -19,10 +19,9 @@ from bench.analysis.sentences.signs import LOWER_BOUND
 from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS
 from bench.reporting.renderers.markdown import escape_markdown
 from bench.reporting.tables.comparison_text import (
-    apply_formula_titles,
+    apply_display_titles,
     describe_further_totals,
     describe_new_failures,
-    explain_row_formulas,
     format_title,
     list_comparison_notes,
     summarize_comparison,
@@ -54,8 +53,6 @@ UNSTORED_FIELDS = (
     "rules_notes",
     "scope_notes",
     "formula_notes",
-    "formulas",
-    "added_formula",
     "totals",
     "bars_note",
 )
@@ -67,7 +64,7 @@ MAX_LISTED_FAILURES = 50
 
 def format_comparison_markdown(comparison: VersionComparison, gate: bool = False) -> str:
     """Return the comparison as Markdown, for a pull request or a CI job summary."""
-    comparison = apply_formula_titles(comparison)
+    comparison = apply_display_titles(comparison)
     opening = (summarize_comparison(comparison, gate), describe_new_failures(comparison, MAX_LISTED_FAILURES))
     lines = [f"### {escape_markdown(format_title(comparison))}", ""]
     for sentence in filter(None, opening):
@@ -104,7 +101,6 @@ def format_comparison_junit(comparison: VersionComparison) -> str:
         "skipped": "0",
     }
     suite = ElementTree.Element("testsuite", {"name": format_title(comparison), **counts})
-    formulas = explain_row_formulas(comparison)
     for row in comparison.rows:
         case = ElementTree.SubElement(suite, "testcase", classname="bench.compare", name=row.metric)
         if row.failures:
@@ -112,8 +108,6 @@ def format_comparison_junit(comparison: VersionComparison) -> str:
             ElementTree.SubElement(case, "failure", message=reason).text = reason  # GitLab shows the text only
         cells = zip(COLUMN_HEADERS[1:], format_comparison_row(row)[1:], strict=True)
         fields = [f"{name}: {cell}" for name, cell in cells]
-        if row.metric in formulas:
-            fields.append(f"formula: {formulas[row.metric]}")
         ElementTree.SubElement(case, "system-out").text = "; ".join(fields)
     for element in suite.iter():  # XML cannot represent control characters.
         element.attrib.update({name: escape_text(text) for name, text in element.attrib.items()})

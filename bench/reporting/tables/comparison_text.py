@@ -6,17 +6,15 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import abbreviate, count_noun, join_words, pluralize
-from bench.analysis.metric_names import MAWE, MAWE_APPENDIX, MAWE_SCRIPT, METRICS_WITH_MODE, STABILITY_METRICS
+from bench.analysis.metric_names import MAWE, STABILITY_METRICS
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
-from bench.analysis.sentences.formulas import explain_formula
 from bench.analysis.stats.joint_test import MIN_PROMPTS
 from bench.analysis.stats.sample_size import format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
-from metrics.motion.mawe_formulas import APPENDIX, name_formula
 from metrics.stability import DEGRADATION
 
 MAX_NAMED_METRICS = 3
@@ -41,37 +39,9 @@ def apply_display_titles(comparison: VersionComparison) -> VersionComparison:
     return replace(comparison, table=comparison.table.assign(title=titles))
 
 
-def apply_formula_titles(comparison: VersionComparison) -> VersionComparison:
-    """Return the comparison with `apply_display_titles`, and move MAWE's formulas from the notes to the titles."""
-    explanations = explain_row_formulas(comparison).values()
-    comparison = replace(
-        comparison,
-        notes=tuple(note for note in comparison.notes if note not in explanations),
-        formula_notes=tuple(note for note in comparison.formula_notes if note not in explanations),
-    )
-    comparison = apply_display_titles(comparison)
-    titles = []
-    for row in comparison.rows:
-        formula = comparison.formulas.get(row.metric)
-        titles.append(row.title if formula is None else name_formula(row.title, formula))
-    return replace(comparison, table=comparison.table.assign(title=titles))
-
-
-def explain_row_formulas(comparison: VersionComparison) -> dict[str, str]:
-    """Return a sentence on each row of MAWE whose stored title lacks its formula, by metric."""
-    sentences = {}
-    for row in comparison.rows:
-        if row.metric in comparison.formulas and row.metric in METRICS_WITH_MODE:
-            sentences[row.metric] = explain_formula(row.title, comparison.formulas[row.metric])
-    return sentences
-
-
 def find_ranked_mawe(comparison: VersionComparison) -> Any | None:
-    """Return the row of the MAWE that Table 1 ranks, if it was compared."""
-    for row in comparison.rows:
-        if row.metric in (MAWE, MAWE_APPENDIX) and comparison.formulas.get(row.metric) == APPENDIX and row.videos:
-            return row
-    return None
+    """Return the row of `mawe`, if it was compared."""
+    return next((row for row in comparison.rows if row.metric == MAWE and row.videos), None)
 
 
 def format_title(comparison: VersionComparison) -> str:
@@ -103,14 +73,9 @@ def _count_compared(comparison: VersionComparison) -> tuple[int, int]:
 def _state_verdict(comparison: VersionComparison, gate: bool) -> str:
     """Return the most important fact. A loss comes first, then an open question, then a gain."""
     old, new = name_versions(comparison)
-    ranked_mawe = find_ranked_mawe(comparison)
-    rows = _sort_for_sentence(comparison.rows, ranked_mawe)
+    rows = _sort_for_sentence(comparison.rows)
     small_gains = _find_small_gains(comparison)
     better = [row for row in _select(rows, "better") if row.metric not in small_gains]
-    unconfirmed = []  # A gain in MAWE counts only if the ranked formula shows it.
-    if ranked_mawe is not None and ranked_mawe.verdict != "better":
-        unconfirmed = [row for row in better if row.metric in comparison.formulas]
-        better = [row for row in better if row not in unconfirmed]
     worse = _select(rows, "worse")
     if gate and not comparison.passed:  # Beside a margin, a loss on another metric may not be the reason.
         worse = [row for row in worse if row.failures]
@@ -129,9 +94,6 @@ def _state_verdict(comparison: VersionComparison, gate: bool) -> str:
         return f"{new} cannot be fully compared with {old} on {_name_metrics(incomplete or rows)}"
     if large_losses := [row for row in rows if row.inconclusive]:
         return f"{new} looks worse on {_name_metrics(large_losses)}, but not significantly"
-    if unconfirmed and ranked_mawe is not None:
-        gains = f", but is better on {_name_metrics(better)}" if better else ""
-        return f"{new} shows no clear gain on {ranked_mawe.title}{gains}"
     if better:
         return f"{new} is better on {_name_metrics(better)}"
     if any(row.metric == BROKEN_VIDEOS.name and row.old == row.new == row.videos for row in rows):
@@ -151,8 +113,8 @@ def _find_small_gains(comparison: VersionComparison) -> set[str]:
     return {compared.metric.name for compared in comparison.metrics if compared.is_small_gain}
 
 
-def _sort_for_sentence(rows: Sequence[Any], ranked_mawe: Any | None = None) -> list[Any]:
-    return sorted(rows, key=lambda row: (row != ranked_mawe, row.metric != TIME_TO_FAILURE.name))
+def _sort_for_sentence(rows: Sequence[Any]) -> list[Any]:
+    return sorted(rows, key=lambda row: (row.metric != MAWE, row.metric != TIME_TO_FAILURE.name))
 
 
 def _name_metrics(rows: Sequence[Any]) -> str:
@@ -197,8 +159,6 @@ def list_comparison_notes(
     shown_rows = [row for row in rows if shown is None or row.metric in shown]
     # The table explains a significant loss. Any other problem needs its note.
     significant = [row for row in rows if _is_significant_loss(row) and row.margin is None and not row.lacks]
-    if any(row.metric == MAWE and row.margin is not None for row in rows):  # The other formula's note has advice.
-        significant = [row for row in significant if row.metric not in (MAWE_APPENDIX, MAWE_SCRIPT)]
     others = [row for row in rows if row not in significant]
     times = [row for row in rows if row.metric == TIME_TO_FAILURE.name]
     prompts_needed = _describe_prompts_needed(comparison, shown_rows)
@@ -294,16 +254,13 @@ def _describe_uncounted_changes(rows: Sequence[Any], small_gains: Collection[str
 
 def _describe_sample(comparison: VersionComparison) -> str:
     """Return a sentence on the number of videos and prompts, and on the meaning of the p-values."""
-    added = [row for row in comparison.rows if row.metric == comparison.added_formula]
     totals = {total.metric.name: total.metric.title for total in comparison.totals if total.videos}
     tested = [row for row in comparison.rows if row.p_adjusted is not None]
-    num_tests = sum(row not in added and row.metric not in totals for row in tested)
+    num_tests = sum(row.metric not in totals for row in tested)
     num_pairs, num_prompts = _count_compared(comparison)
     clauses = [f"{count_noun(num_pairs, 'pair')} of videos from {count_noun(num_prompts, 'prompt')}"]
     if num_tests > 1:
         clauses.append(f"p is corrected for {num_tests} tests (Westfall-Young)")
-    if added:
-        clauses.append(f"{added[0].title} is tested in the place of the other formula")
     if totals:
         clauses.append(f"{join_words(list(totals.values()))} {pluralize(len(totals), 'is', 'are each')} tested alone")
     if tested:

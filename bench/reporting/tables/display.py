@@ -2,13 +2,11 @@
 
 | Output                      | Views, in order                                                      |
 |-----------------------------|----------------------------------------------------------------------|
-| The page                    | `arrange_for_display`, `name_formulas`                               |
-| The terminal                | `name_formulas` except in a pipe, `arrange_for_display` for columns  |
-| `scores.tex`                | `arrange_for_paper`                                                  |
-| `stability.tex`             | `arrange_for_display`                                                |
-| `paper-table.tex`           | `label_toy_models`, `arrange_for_paper`                              |
+| The page, the terminal      | `arrange_for_display`                                                |
+| Other LaTeX tables          | `arrange_for_display`                                                |
+| `paper-table.tex`           | `label_toy_models`, `arrange_for_display`                            |
 | `mawe-scuts-clip.*`         | `label_toy_models`                                                   |
-| Figures                     | `arrange_for_figures`. The training curves also get `name_formulas`. |
+| Figures                     | `arrange_for_figures`                                                |
 | Data files and `table1.tex` | None. They keep the stored titles and row order.                     |
 """
 
@@ -21,12 +19,9 @@ from bench._system.console import to_one_line
 from bench._system.shortening import shorten_titles
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
-from bench.analysis.leaderboard.table_1 import insert_formulas
-from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.flags import Flag
 from bench.analysis.ranking.rows import TableRow, has_any_mean
-from bench.analysis.sentences.formulas import with_formula
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
 from metrics.cards import apply_card
@@ -47,14 +42,6 @@ def arrange_for_display(report: Report) -> Report:
     methods = [row.method for row in rows]
     stability = sorted(report.stability, key=lambda model: methods.index(model.row.method))
     return replace(report, columns=tuple(columns), rows=rows, stability=tuple(stability), original=report)
-
-
-def arrange_for_paper(report: Report) -> Report:
-    """Return `arrange_for_display` with Table 1's columns of MAWE, so that a paper's tables mark the same models."""
-    displayed = arrange_for_display(report)
-    if report.table_1 is None:
-        return displayed
-    return replace(displayed, columns=insert_formulas(report.columns, report.table_1.formulas))
 
 
 def arrange_for_figures(report: Report) -> Report:
@@ -80,14 +67,6 @@ def with_distinct_titles(report: Report) -> Report:
     return replace(report, rows=tuple(rows))
 
 
-def name_formulas(report: Report) -> Report:
-    """Return a report with both columns of Table 1's MAWE, and with the formula in the title of every MAWE."""
-    if report.table_1 is None:
-        return report
-    columns = insert_formulas(report.columns, report.table_1.formulas)
-    return replace(report, columns=tuple(with_formula(column, report.results) for column in columns), original=report)
-
-
 def _get_column_position(column: MetricInfo) -> float:
     position = apply_card(column).position
     return math.inf if position is None else position
@@ -106,7 +85,7 @@ def split_columns(report: Report) -> tuple[Sequence[MetricInfo], Sequence[Metric
     if report.has_column_order:
         return main, ()
     if report.has_table_1:
-        main = [column for column in scored if column.name in TABLE_1 or is_derived_formula(column)]
+        main = [column for column in scored if column.name in TABLE_1]
     elif len(scored) > MAX_MAIN_COLUMNS:
         main = omit_diagnostics(scored)
     return main, [column for column in scored if column not in main]

@@ -31,7 +31,7 @@ from bench.analysis.sentences.footnotes import (
     name_encoding_cuts,
     select_notes,
 )
-from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations, explain_mawe_column
+from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations
 from bench.analysis.sentences.joined_clips import describe_joined_clips
 from bench.analysis.sentences.scope import describe_toys
 from bench.analysis.sentences.signs import ENCODING_SIGN, LEGEND, NOT_COMPARED
@@ -41,7 +41,6 @@ from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable
 from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
 from bench.reporting.tables.display import (
     arrange_for_display,
-    arrange_for_paper,
     find_shared_flags,
     select_scored_columns,
 )
@@ -112,15 +111,15 @@ def format_results_latex(report: Report) -> str:
     for sentence in name_encoding_cuts(report.rows, report.columns):
         table = replace(table, caption=f"{table.caption} {escape_latex(sentence)}")
     pointer = f"This table has all metrics. For the three columns of the paper's Table 1, use {TABLE_1_FILE}."
-    opening = [pointer if report.has_table_1 else "", explain_mawe_column(report.columns, report.results.records)]
+    opening = [pointer if report.has_table_1 else ""]
     table = replace(table, notes=[*filter(None, opening), *table.notes])
     tables = [table, *_build_first_seconds_tables(report, "table1")]
     return render_tex_tables([replace(table, keeps_layout=True) for table in tables])
 
 
 def format_scores_latex(report: Report) -> str:
-    """Return `scores.tex`: the tables of `table1.tex` with the page's titles, order and units, and Table 1's MAWE."""
-    displayed = arrange_for_paper(report)
+    """Return `scores.tex`: the tables of `table1.tex` with the page's titles, order and units."""
+    displayed = arrange_for_display(report)
     table = build_score_table(displayed, "scores", with_units=True)
     if deviations := describe_mawe_deviations(displayed.columns, report.results.records):
         table = replace(table, caption=f"{table.caption} {escape_latex(deviations)}")

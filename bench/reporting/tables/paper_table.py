@@ -26,7 +26,7 @@ from bench.analysis.sentences.signs import (
 )
 from bench.reporting.renderers.tex_layout import TexRow, TexTable
 from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
-from bench.reporting.tables.display import arrange_for_paper, label_toy_models, select_scored_columns
+from bench.reporting.tables.display import arrange_for_display, label_toy_models, select_scored_columns
 from bench.reporting.tables.formatting import BLOCK_TITLES, FormattedScore, format_counted_name, format_score
 from bench.reporting.tables.latex import (
     explain_bold,
@@ -101,7 +101,7 @@ def format_paper_table(report: Report) -> str:
         notes=merge_sentences({length: block.comments for length, block in blocks.items()}),
         label=PAPER_TABLE_FILE.removesuffix(".tex"),
         is_plain=True,
-        repeated_caption=format_main_caveats(report, _select_columns(arrange_for_paper(report))),
+        repeated_caption=format_main_caveats(report, _select_columns(arrange_for_display(report))),
     )
     return render_tex_tables([table])
 
@@ -116,7 +116,7 @@ def _build_block(report: Report) -> _Block:
     motion = {}
     if report.scorecard.shows_motion:
         motion = {row.model.method: escape_latex(row.motion_text) for row in report.scorecard.rows}
-    report = arrange_for_paper(report)
+    report = arrange_for_display(report)
     columns = _select_columns(report)
     cells = [format_plain_cell(row, column) for row in report.rows for column in columns]
     has_reviewed_leader = report.review is not None and any(row.leads for row in report.review.rows.values())

@@ -21,7 +21,7 @@ from bench.analysis.leaderboard.protocol.suites import describe_other_suite
 from bench.analysis.leaderboard.protocol.table import MEASURED, ProtocolRow, ProtocolTable
 from bench.analysis.leaderboard.protocol.values import expand_column
 from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings
-from bench.analysis.metric_names import MAWE
+from bench.analysis.metric_names import MAWE, MAWE_SCRIPT
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.scorecard.card import NO_VALUE
 from bench.analysis.sentences.names import format_model_list
@@ -36,7 +36,6 @@ from bench.reporting.tables.latex import format_main_caveats
 from bench.reporting.tables.legend import explain_unranked
 from bench.reporting.tables.table import ARROWS
 from bench.reporting.templates import load_markdown_template
-from metrics.motion.mawe_formulas import get_formula_by_mode
 from metrics.vbench.totals import LONG, QUALITY
 
 IMPORTED_MARK = "‡"
@@ -327,11 +326,10 @@ def tabulate_protocol(table: ProtocolTable) -> pd.DataFrame:
         values = [line.values.get(name) for name in table.columns]
         rows.append([line.title, line.source, *values, " ".join(line.imported)])
     frame = pd.DataFrame(rows, columns=["system", "source", *table.columns, "imported"], dtype=object)
-    mawe_columns = [column for column in table.columns.values() if column.metric == MAWE]
+    mawe_columns = [column for column in table.columns.values() if column.metric in (MAWE, MAWE_SCRIPT)]
     if mawe_columns and "mawe_formula" not in frame:
         column = table.columns.get(MAWE, mawe_columns[0])
-        formulas = [get_formula_by_mode(column.part) if column.part else line.mawe_formula for line in table.lines]
-        frame["mawe_formula"] = [formula.name if formula else "" for formula in formulas]
+        frame["mawe_formula"] = "script" if column.metric == MAWE_SCRIPT or column.part == "official" else "appendix"
     return frame
 
 

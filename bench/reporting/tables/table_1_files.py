@@ -9,8 +9,7 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.sentences.footnotes import explain_intervals, shows_heavy_tailed_mawe
-from bench.analysis.sentences.formulas import cite_formulas, find_column_formula
+from bench.analysis.sentences.formulas import cite_formulas
 from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
 from bench.analysis.sentences.signs import HAS_MEDIAN
@@ -24,6 +23,7 @@ from bench.reporting.tables.formatting import (
     TABLE_1_FILE,
     TABLE_1_MARKDOWN_FILE,
     FormattedScore,
+    format_header,
     format_table_1_name,
 )
 from bench.reporting.tables.latex import format_marked_mean, list_comments
@@ -37,7 +37,6 @@ from bench.reporting.tables.paper_table import (
     replace_details_with_signs,
 )
 from bench.reporting.tables.protocol import LATEX_MARKS
-from bench.reporting.tables.table_1_text import list_means, split_header
 from bench.reporting.templates import Markdown, load_markdown_template
 from metrics.api import MetricInfo
 
@@ -76,7 +75,7 @@ class Table1Layout:
 
     @property
     def columns(self) -> Sequence[MetricInfo]:
-        """MAWE with each of its formulas, SCuts and CLIP."""
+        """MAWE, SCuts and CLIP."""
         return self.table.paper_columns
 
 
@@ -139,7 +138,7 @@ def _format_latex(layout: Table1Layout) -> str:
     marks = explain_marks(layout.rows, layout.columns, best=LATEX_MARKS["best"], second=LATEX_MARKS["second"])
     source = TexTable(
         caption=" ".join(escape_sentences(layout.caption, "", ())),
-        headers=["\n".join(filter(None, split_header(layout.table, column))) for column in layout.columns],
+        headers=[format_header(column) for column in layout.columns],
         groups=groups,
         notes=_list_latex_comments(layout),
         label=TABLE_1_FILE.removesuffix(".tex"),
@@ -155,14 +154,11 @@ def _format_latex_row(row: TableRow, columns: Sequence[MetricInfo]) -> TexRow:
 
 
 def _list_latex_comments(layout: Table1Layout) -> list[str]:
-    """Return the notes for the paper's author, and the confidence intervals of MAWE."""
+    """Return the notes for the paper's author."""
     report, rows, columns = layout.report, layout.rows, layout.columns
     metrics = find_table_1_columns(report.results, report.columns)
     cells = [format_plain_cell(row, column) for row in rows for column in columns]
-    intervals = [list_means(layout.table, column) for column in layout.table.formulas.values()]
-    if intervals and shows_heavy_tailed_mawe(rows, columns):
-        intervals.append(explain_intervals(rows, columns, report.results.records).text)
-    return [*list_comments(report, metrics, cells), *list_partial_means(rows, columns), *intervals]
+    return [*list_comments(report, metrics, cells), *list_partial_means(rows, columns)]
 
 
 def _format_markdown(layout: Table1Layout) -> str:
@@ -186,19 +182,16 @@ def _format_markdown_mean(row: TableRow, column: MetricInfo) -> Markdown:
 
 def _tabulate(layout: Table1Layout) -> pd.DataFrame:
     """Return one row per model: its means at full precision, and then the facts that the other files print as signs."""
-    names = {}
-    for column in layout.columns:
-        formula = find_column_formula(column, layout.report.results.records)
-        names[column.name] = formula.metric if formula else column.name
+    names = [column.name for column in layout.columns]
     lines = []
     for row in layout.rows:
         line: dict[str, object] = {"method": row.method, "title": row.title}
-        line |= {name: row.scores[metric].mean for metric, name in names.items()}
+        line |= {name: row.scores[name].mean for name in names}
         line |= {name: getattr(row, name) for name in CSV_MODEL_COLUMNS}
         line["variant"] = row.is_variant_below_rule
-        for metric, name in names.items():
-            line[f"{name}_n"] = row.scores[metric].n
-            line[f"{name}_mark"] = row.marks.get(metric, "")
-            line[f"{name}_compared"] = row.is_compared_on(metric)
+        for name in names:
+            line[f"{name}_n"] = row.scores[name].n
+            line[f"{name}_mark"] = row.marks.get(name, "")
+            line[f"{name}_compared"] = row.is_compared_on(name)
         lines.append(line)
     return pd.DataFrame(lines, dtype=object)

@@ -17,10 +17,8 @@ from bench.reporting.tables.comparison import (
 )
 from bench.reporting.tables.comparison_text import (
     apply_display_titles,
-    apply_formula_titles,
     describe_further_totals,
     describe_new_failures,
-    explain_row_formulas,
     find_ranked_mawe,
     list_comparison_notes,
     name_versions,
@@ -59,7 +57,7 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
         screen: Where the text is printed. Notes are left out if they would push the verdict off the screen.
     """
     all_metrics = _format_all_metrics(comparison, screen) if screen.details else ""
-    comparison = apply_formula_titles(comparison)
+    comparison = apply_display_titles(comparison)
     verdict = summarize_comparison(comparison, gate)
     table, shown_metrics = _tabulate(comparison)
     has_bound = any(LOWER_BOUND in cell for row in table[1:] for cell in row)
@@ -87,13 +85,9 @@ def format_comparison_text(comparison: VersionComparison, gate: bool = False, sc
 
 
 def _format_all_metrics(comparison: VersionComparison, screen: Screen) -> str:
-    """Return the table of all tests. In a pipe, a legend names the formula, because programs read the titles."""
-    titled = apply_display_titles(comparison) if screen.width is None else apply_formula_titles(comparison)
-    rows = (*titled.rows, *comparison.further_totals)
-    table = screen.format_table([COLUMN_HEADERS, *map(format_comparison_row, rows)])
-    if screen.width is not None:
-        return table
-    return "\n\n".join([table, *explain_row_formulas(comparison).values()])
+    """Return the table of all tests."""
+    rows = (*apply_display_titles(comparison).rows, *comparison.further_totals)
+    return screen.format_table([COLUMN_HEADERS, *map(format_comparison_row, rows)])
 
 
 def _tabulate(comparison: VersionComparison) -> tuple[Table, set[str]]:

@@ -11,9 +11,7 @@ from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.records.common_duration import find_common_lengths
 from bench.analysis.records.sources import Sources, gather
 from bench.analysis.sentences.detector import advise_on_detector
-from bench.analysis.sentences.formulas import explain_formulas, with_formula
 from bench.formats.common_format import advise_on_formats
-from bench.reporting.tables.display import name_formulas
 from bench.reporting.tables.table_1_text import add_table_1_answer
 from bench.reporting.terminal import scores_table
 from bench.reporting.terminal.plan_table import SCREEN_VIDEOS
@@ -55,14 +53,7 @@ def print_score_summary(
     records = _with_time_to_failure(records, report)
     derived = [metric for metric in report.info.metrics if is_time_to_failure(metric) and metric not in metrics]
     columns = (*derived, *metrics)
-    titled_columns = columns
     scorecard = add_table_1_answer(report)
-    if report.has_table_1 and screen.width is not None:  # In a pipe, programs find the columns by their titles.
-        report = name_formulas(report)
-        titled_columns = tuple(with_formula(column, report.results) for column in columns)
-        scorecard_columns = tuple(with_formula(column, report.results) for column in scorecard.columns)
-        legend = explain_formulas(scorecard_columns, report.results.records)
-        scorecard = replace(scorecard, columns=scorecard_columns, formula_legend=legend)
     # There are no rows if a concurrent command has replaced these models.
     has_scorecard = bool(report.rows) and scores_table.has_any_score(records)
 
@@ -70,9 +61,9 @@ def print_score_summary(
     shows_requested = shows_metrics(report, lead, requested) if lead else report.scorecard.shows_all(requested)
     tables = ""
     if screen.details or not has_scorecard:
-        tables = scores_table.format_score_tables(records, titled_columns, screen)
+        tables = scores_table.format_score_tables(records, columns, screen)
     elif not shows_requested:
-        tables = scores_table.format_model_table(records, titled_columns, screen)
+        tables = scores_table.format_model_table(records, columns, screen)
     if tables:
         print_output(tables + "\n")
     if tables and has_scorecard and (notes := report.list_column_notes(report.columns)):

@@ -12,7 +12,6 @@ from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.leaderboard.table_1 import Table1
-from bench.analysis.metric_names import is_derived_formula
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
@@ -21,7 +20,7 @@ from bench.analysis.scorecard.findings import NOT_RANKED, OMISSION_SIGN, REFEREN
 from bench.analysis.sentences.names import format_ordinal
 from bench.analysis.sentences.signs import ENCODING_SIGN, LEGEND
 from bench.analysis.titles import display_title, with_display_title
-from bench.reporting.tables.display import arrange_for_display, name_formulas, select_scored_columns, split_columns
+from bench.reporting.tables.display import arrange_for_display, select_scored_columns, split_columns
 from bench.reporting.tables.first_seconds import build_first_seconds_table
 from bench.reporting.tables.formatting import format_header, format_score
 from bench.reporting.tables.protocol import lay_out_protocol
@@ -32,14 +31,12 @@ from bench.reporting.tables.scorecard import (
     tabulate_scorecard,
     without_signs,
 )
-from bench.reporting.tables.table_1_text import list_means
 from bench.reporting.terminal.protocol import format_protocol_lead, format_protocol_text, shows_metrics
 from bench.reporting.terminal.scorecard import align_right, format_scorecard, tabulate_with_findings
 from bench.reporting.terminal.screen import PIPE, Screen
 from bench.reporting.terminal.table_1 import format_table_1, tabulate_means
 from bench.store.store import Store
 from metrics.api import MetricInfo
-from metrics.motion.mawe_formulas import APPENDIX
 
 TERMINAL_TABLE_FILE = "table1.txt"
 """File name of the text in the folder of a report."""
@@ -108,8 +105,6 @@ def format_summary(
     """
     if not report.results.sources.has_videos and (lead := build_protocol_lead(report)):
         return escape_lines(format_protocol_lead(report, lead, screen))
-    if screen.width is not None:  # In a pipe, programs find the columns by their titles.
-        report = name_formulas(report)
     table = report.table_1
     has_rivals = sum(row.is_model and row.ranked and row.ok > 0 for row in report.rows) > 1
     advice = "" if has_rivals else table_advice
@@ -163,8 +158,6 @@ def list_table_1_paragraphs(
     and the user's follow it.
     """
     scorecard = report.scorecard
-    if screen.width is None:  # Programs read the columns of table1.txt, so only its notes have both formulas.
-        table = replace(table, columns=tuple(map(with_display_title, scorecard.columns)))
     extra_columns = _find_extra_columns(report, requested)
     own_columns = _find_own_columns(report, screen)
     extra_columns = [column for column in extra_columns if column not in own_columns]
@@ -181,7 +174,6 @@ def list_table_1_paragraphs(
         if screen.width is None:
             yield _format_failures(report)
         notes = [*scorecard.review_sentences, *scorecard.notes_on_checks, *scorecard.notes_on_events]
-        notes += [list_means(table, column) for column in table.formulas.values()]
         yield screen.wrap("\n".join(filter(None, [scorecard.verdict, *notes])))
     yield format_table_1(table, scorecard, screen)
     if own_columns:
@@ -278,8 +270,7 @@ def _format_scores(
             findings = () if screen.has_brief_findings else findings[MAX_SHOWN_FINDINGS:]
         phrases = list(_list_remarks(report, row, metrics, with_failures, findings))
         if report.table_1 is not None and screen.width is None:
-            other_mawe = _list_other_mawe(report, report.table_1, row.model)  # It comes first, so that it lines up.
-            phrases = [*other_mawe, *phrases, *_list_places(report, report.table_1, row.model)]
+            phrases = [*phrases, *_list_places(report, report.table_1, row.model)]
         remarks.append("; ".join(phrases))
     if with_failures:
         columns += _tabulate_failures(report, remarks, brief=screen.has_brief_findings)
@@ -291,8 +282,6 @@ def _format_scores(
         hidden = count_noun(num_hidden, "more metric is", "more metrics are")
         table += "\n" + screen.wrap(f"{hidden} in the report. `report --metrics` chooses the columns.")
     sentences = report.list_column_notes(metrics)
-    if report.table_1 is not None and screen.width is None:
-        sentences.append(_explain_ranked_mawe(report.table_1, metrics))
     if with_failures:
         sentences.append("The column `failed` counts videos with a visible fault, not errors.")
     notes = screen.wrap("\n".join(filter(None, sentences)))
@@ -350,14 +339,6 @@ def _format_brief_finding(row: ScorecardRow) -> str:
     return row.brief_finding + (OMISSION_SIGN if has_more else "")
 
 
-def _explain_ranked_mawe(table: Table1, shown: Sequence[MetricInfo]) -> str:
-    """Say where a piped table has the MAWE of the answer, unless that has a column."""
-    ranked = table.formulas.get(APPENDIX)
-    if ranked is None or any(column.name == ranked.name for column in shown):
-        return ""
-    return f"The mean rank uses {ranked.title} instead, which follows the columns."
-
-
 def _list_remarks(
     report: Report, row: ScorecardRow, columns: Sequence[MetricInfo], has_failure_columns: bool, findings: Sequence[str]
 ) -> Iterator[str]:
@@ -397,18 +378,9 @@ def _has_marks_in_words(report: Report, column: MetricInfo) -> bool:
 def _list_places(report: Report, table: Table1, model: TableRow) -> Iterator[str]:
     """Yield the other marks of Table 1 as places.
 
-    A row says "1st in" or "2nd in" if the best means tie exactly, and for a formula without a column.
+    A row says "1st in" or "2nd in" if the best means tie exactly.
     """
-    if not any(map(is_derived_formula, table.paper_columns)):  # Programs rely on these rows as they are.
-        return
     columns = [column for column in table.columns if not _has_marks_in_words(report, column)]
     for place, mark in MARKS_BY_PLACE.items():
         if titles := [column.title for column in columns if model.marks.get(column.name) == mark]:
             yield f"{format_ordinal(place)} in {join_words(titles)}"
-
-
-def _list_other_mawe(report: Report, table: Table1, model: TableRow) -> Iterator[str]:
-    """Yield the mean of the formula that a pipe has no column for. Such a column would move the later ones."""
-    for column in table.formulas.values():
-        if not report.scorecard.shows_all([column.name]):
-            yield f"{column.title} {format_plain_score(model, column)}"

@@ -14,10 +14,9 @@ from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.scorecard.notes import describe_baseline_wins
 from bench.analysis.sentences.signs import OWN_START
 from bench.reporting.tables.drift import DRIFT_HEADER, draw_blocks, format_drift, scale_curves
-from bench.reporting.tables.formatting import format_score, format_unranked_sign
+from bench.reporting.tables.formatting import format_header, format_score, format_unranked_sign
 from bench.reporting.tables.legend import explain_marks, explain_signs
 from bench.reporting.tables.scorecard import FINDING_HEADER, format_plain_score
-from bench.reporting.tables.table_1_text import split_header
 from bench.reporting.terminal.scorecard import align_right
 from bench.reporting.terminal.screen import Screen, Table
 from metrics.api import MetricInfo
@@ -198,10 +197,7 @@ def _wrap_names(rows: Table, width: int) -> Table:
 def tabulate_means(table: Table1) -> Table:
     """Return the header, and each model's name and marked means. Missing videos get a column too."""
     models = table.models
-    titles, formulas = zip(*(split_header(table, column) for column in table.columns), strict=True)
-    cells = [("model", *titles)]
-    if any(formulas):
-        cells.append(("", *formulas))
+    cells = [("model", *map(format_header, table.columns))]
     for model in models:
         name = model.title + (OWN_START if model.own_start else "") + format_unranked_sign(model)
         cells.append((name, *(_format_mean(model, column) for column in table.columns)))

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from pathlib import Path
 
-from bench.store.migrations import fields, protocols
+from bench.store.migrations import fields, mawe, protocols
 from bench.store.migrations.hidden_words import restore_hidden_words
 from bench.store.migrations.imported_suites import correct_imported_suites
 from bench.store.migrations.independent_calls import add_independent_calls
@@ -18,6 +18,7 @@ RUN_STEPS: tuple[Callable[[RunInfo], RunInfo], ...] = (
     fields.unrank_diagnostic_metrics,
     fields.rename_own_prompts,
     protocols.upgrade_protocols,
+    mawe.rename_mawe_in_run,
 )
 """The steps for run.json."""
 
@@ -26,6 +27,7 @@ RECORD_STEPS: tuple[Callable[[Record], Record], ...] = (
     fields.join_title_lines,
     fields.add_outdated_parts,
     correct_imported_suites,
+    mawe.rename_mawe_scores,
 )
 """The steps that need only the record. The index caches their result."""
 

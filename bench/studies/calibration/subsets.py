@@ -6,8 +6,8 @@ from itertools import combinations, product
 
 import numpy as np
 
-from bench.analysis.dataframes.comparisons import pair_scores, prompt_codes, substitute_formula
-from bench.analysis.metric_names import MAWE_APPENDIX
+from bench.analysis.dataframes.comparisons import pair_scores, prompt_codes
+from bench.analysis.metric_names import MAWE
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import gather
@@ -17,7 +17,7 @@ from bench.analysis.results import Results
 from bench.analysis.stats.joint_test import PairedScores
 from bench.store.bundles import open_records
 
-RANKED_METRICS = (MAWE_APPENDIX, "scuts", "clip")
+RANKED_METRICS = (MAWE, "scuts", "clip")
 SUBSET_SIZES = (6, 12)
 SUBSETS_PER_PAIR = 30
 
@@ -36,7 +36,7 @@ def tabulate_findings(run: str) -> str:
     """Return the fraction of the differences on all prompts and metrics that random subsets find, as Markdown."""
     results = Results(add_derived_metrics(gather([open_records(run)])))
     ranked = choose_metrics(results, CompareOptions(metrics=RANKED_METRICS))
-    every_metric = substitute_formula(ranked[0], choose_metrics(results, CompareOptions()))
+    every_metric = choose_metrics(results, CompareOptions())
     families = {f"All {len(every_metric)}": every_metric, "Table 1's three": ranked}
     models = [method for method in results.info.methods if find_published_row(method).values]
     prompts = prompt_codes(results.scores)

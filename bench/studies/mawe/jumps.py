@@ -41,7 +41,7 @@ TIMINGS: Mapping[str, Callable[[NDArray[np.float64]], NDArray[np.float64]]] = {
 
 
 def split_pairs(record: Record) -> dict[str, float]:
-    """Return a video's mean warp error and mean squared motion at its seams and elsewhere, and the appendix's MAWE."""
+    """Return a video's mean warp error and mean squared motion at its seams and elsewhere, and its MAWE."""
     series = record.scores["mawe"].series
     warp_error = np.array(series["warp_error"], dtype=np.float64)
     motion_squared = np.array(series["motion_squared"], dtype=np.float64)
@@ -51,7 +51,7 @@ def split_pairs(record: Record) -> dict[str, float]:
         "warp error, others": warp_error[~at_seam].mean(),
         "squared motion, seams": motion_squared[at_seam].mean(),
         "squared motion, others": motion_squared[~at_seam].mean(),
-        "MAWE (appendix)": warp_error.mean() / motion_squared.mean(),
+        "MAWE": warp_error.mean() / motion_squared.mean(),
         "without seams": warp_error[~at_seam].mean() / motion_squared[~at_seam].mean(),
     }
 
@@ -78,11 +78,11 @@ def tabulate_rendered_clips(count: int) -> pd.DataFrame:
         clip, _ = random_clip(rng)
         for version, find_times in TIMINGS.items():
             frames = clip.render_at(find_times(np.arange(NUM_FRAMES, dtype=np.float64)))
-            parts = score_frames(frames, FPS, metrics=[mawe])["mawe"].parts
-            rows.append({"version": version, "clip": number, "appendix": parts["paper"], "script": parts["official"]})
+            measured = score_frames(frames, FPS, metrics=[mawe])
+            rows.append({"version": version, "clip": number, **{name: score.value for name, score in measured.items()}})
     scores = pd.DataFrame(rows).set_index(["version", "clip"])
     is_better = scores.sub(scores.loc["unchanged"], level="clip") < 0
-    means = scores.groupby("version", sort=False).mean().rename(columns="MAWE ({})".format)
+    means = scores.groupby("version", sort=False).mean()
     return means.join(is_better.groupby("version").sum().add_suffix(f": better in, of {count}"))
 
 

@@ -7,7 +7,7 @@ import pandas as pd
 
 from bench.config.protocol import packaged_protocols
 from bench.studies.stability.accuracy import compute_auc, format_bootstrap
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import Mawe, MaweScript
 
 FORMULAS = ("official", "paper")
 
@@ -19,8 +19,8 @@ def score_videos(pairs: pd.DataFrame, video_column: str) -> pd.DataFrame:
         series = {name: measured[name].tolist() for name in ("warp_error", "motion", "motion_squared")}
         rows[video] = {
             "pairs": len(measured),
-            "official": Mawe(mode="official").window(series, 0, len(measured) + 1),
-            "paper": Mawe(mode="paper").window(series, 0, len(measured) + 1),
+            "official": MaweScript().window(series, 0, len(measured) + 1),
+            "paper": Mawe().window(series, 0, len(measured) + 1),
         }
     return pd.DataFrame.from_dict(rows, orient="index")
 

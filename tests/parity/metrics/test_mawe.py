@@ -13,7 +13,7 @@ from metrics.features.flow_statistics import FlowStatisticsPass
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import forward_warp, pair_numbers
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import Mawe, MaweScript
 from tests.conftest import golden
 from tests.parity.clips import matching_names, read_clip
 from tests.parity.goldens import official_mawe
@@ -78,18 +78,16 @@ def test_precomputed_flow_reproduces_the_official_script(name):
     np.testing.assert_allclose(pairs["motion_squared"], data["motion_sq"], rtol=1e-6)
 
     series = {k: pairs[k].tolist() for k in ("warp_error", "motion", "motion_squared", "known")}
-    official = Mawe().window(series, 0, len(frames))
+    official = MaweScript().window(series, 0, len(frames))
     if np.isnan(data["mawe_official"]):
         assert official is None
     else:
         assert official == pytest.approx(float(data["mawe_official"]), rel=1e-6)
-        assert Mawe(mode="paper").window(series, 0, len(frames)) == pytest.approx(
-            float(data["derived_paper_v2_sq"]), rel=1e-6
-        )
+        assert Mawe().window(series, 0, len(frames)) == pytest.approx(float(data["derived_paper_v2_sq"]), rel=1e-6)
     if "prefix_frames" in data:
         for stop, value in zip(data["prefix_frames"], data["prefix_mawe"], strict=True):
             expected = None if np.isnan(value) else pytest.approx(float(value), rel=1e-6)
-            assert Mawe().window(series, 0, int(stop)) == expected
+            assert MaweScript().window(series, 0, int(stop)) == expected
 
 
 @pytest.mark.parametrize("name", list_goldens_with("warped0"))

@@ -6,7 +6,7 @@ import pytest
 from bench.studies.speed import compute_mawe_with_torchvision
 from metrics import read_frames, score_frames
 from metrics.flow.raft import load_pretrained_raft
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import MaweScript
 from metrics.motion.mawe_fast import MaweFast
 from tests.conftest import shared_data
 
@@ -29,7 +29,7 @@ def compute(metric, frames):
 
 def test_mawe_matches_a_plain_torchvision_loop(weights, frames):
     expected = compute_mawe_with_torchvision(load_pretrained_raft("raft_large", weights), frames, 136)
-    assert compute(Mawe(flow_weights=weights, size=136), frames).value == pytest.approx(expected, rel=1e-3)
+    assert compute(MaweScript(flow_weights=weights, size=136), frames).value == pytest.approx(expected, rel=1e-3)
 
 
 def test_fast_mawe_recovers_a_known_shift_and_detects_flicker(weights, frames):

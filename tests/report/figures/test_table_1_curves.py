@@ -59,15 +59,13 @@ def score_by_hand(video, metric, start_seconds, stop_seconds):
     start, stop = round(start_seconds * video.fps), round(stop_seconds * video.fps)
     if video.status != "ok":
         return None
-    series = video.scores[metric.removesuffix("_appendix")].series
+    series = video.scores[metric].series
     if metric == "clip":
         return 100 * np.mean(series["cosine"][start:stop])
     if metric == "scuts":
         return sum(cut in range(start, stop) for cut in series["cuts"]) * 60 * video.fps / (stop - start)
     pairs = range(max(0, start - 1), stop - 1)
-    if metric == "mawe_appendix":
-        return sum(series["warp_error"][pair] for pair in pairs) / sum(series["motion_squared"][pair] for pair in pairs)
-    return np.mean([series["warp_error"][pair] / series["motion"][pair] / 9.5 for pair in pairs])
+    return sum(series["warp_error"][pair] for pair in pairs) / sum(series["motion_squared"][pair] for pair in pairs)
 
 
 @pytest.mark.slow
@@ -94,7 +92,7 @@ def test_every_drawn_point_is_in_the_csv_file_and_follows_from_the_stored_series
         assert not min(scores) - 1e-9 > point.low
         assert not max(scores) + 1e-9 < point.high
 
-    for metric, axes in zip(("mawe_appendix", "scuts", "clip"), draw(report).axes, strict=True):
+    for metric, axes in zip(("mawe", "scuts", "clip"), draw(report).axes, strict=True):
         lines = [line for line in axes.lines if line.get_label() in {*table["method"]}]
         assert len(lines) == 3
         for line, bars in zip(lines, axes.collections, strict=True):
@@ -191,9 +189,7 @@ def test_a_highlighted_model_has_a_curve_even_if_it_is_not_ranked(draw, highligh
 def test_the_caption_names_only_the_metrics_that_are_drawn():
     video = make_video("a")
     report = build_report(replace(video, scores={name: video.scores[name] for name in ("mawe", "scuts")}))
-    assert write_windows_caption(report, report.table_1.curves.points).startswith(
-        "MAWE (appendix) and SCuts in consecutive"
-    )
+    assert write_windows_caption(report, report.table_1.curves.points).startswith("MAWE and SCuts in consecutive")
 
 
 @pytest.mark.slow
@@ -207,10 +203,10 @@ def test_the_caption_is_on_the_page_and_in_a_comment_of_the_latex_file(tmp_path,
     page = write_report(store, options=ReportOptions(all_runs=True))
     comment = page.with_name("mawe-scuts-clip.tex").read_text(encoding="utf-8").splitlines()[-1]
     assert comment == (
-        "% MAWE (appendix), SCuts and CLIP in consecutive time windows, as means over 2 prompts. "
-        "MAWE (appendix) is a ratio of means, so its windows need not average to the table's value. "
+        "% MAWE, SCuts and CLIP in consecutive time windows, as means over 2 prompts. "
+        "MAWE is a ratio of means, so its windows need not average to the table's value. "
         "Shaded: the shared first chunk. Models are offset within each window. "
-        "MAWE (appendix) uses the formula of the StreamingT2V paper's appendix (arXiv:2403.14773). "
+        "MAWE uses the formula of the StreamingT2V paper's appendix (arXiv:2403.14773). "
         "Hollow markers: some videos have no value."
     )
     assert f'<code class="paste">{comment.removeprefix("% ")}</code>' in unescape(page.read_text(encoding="utf-8"))

@@ -175,8 +175,7 @@ def test_sorting_and_the_three_columns_of_the_paper_keep_the_answer(options, tmp
     assert report.table_1.answer == plain.table_1.answer
     assert [row.model.method for row in report.table_1.reference_rows] == ["streaming_opensora"]
     assert report.table_1.models[0].method == ("svd" if "sort" in options else "seine")
-    assert find_row(outputs["mawe-scuts-clip.tex"], "Svd").count("&") == (4 if "sort" in options else 3)
-    assert "MAWE (appendix):" not in outputs["pipe"]
+    assert find_row(outputs["mawe-scuts-clip.tex"], "Svd").count("&") == 3
 
 
 @pytest.mark.slow

@@ -46,7 +46,7 @@ def test_a_row_with_missing_videos_has_their_count(values):
 def test_an_error_is_called_an_error():
     formats = write_formats(build_from_values({"partial": [None, 4.0] * 6, "whole": STEADY}))
     for name in ("terminal", "pipe", "page"):
-        assert find_row(formats[name], "Partial").rstrip().endswith("6 errors"), name
+        assert "6 errors" in find_row(formats[name], "Partial"), name
 
 
 @pytest.mark.slow

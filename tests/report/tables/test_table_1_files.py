@@ -101,17 +101,17 @@ def report():
 def test_the_three_files_have_the_same_rows_means_and_marks(report):
     files = build_table_1_files(report.table_1, report)
     assert [line for line in files[TABLE_1_MARKDOWN_FILE].splitlines() if line.startswith("|")] == [
-        "| Method | MAWE (appendix) ↓ | MAWE (script) ↓ | SCuts ↓ | CLIP ↑ |",
-        "| --- | ---: | ---: | ---: | ---: |",
-        r"| =A \| &lt;b&gt; | **10.12** | <ins>4.00</ins> | **1.00** | **31.00** |",
-        "| B | <ins>20.00</ins> | **3.00** | <ins>2.00</ins> | <ins>30.00</ins> |",
-        "| *Trivial baselines* | | | | |",
-        "| Pan | 1.00 | 2.00 | 0.00 | 20.00 |",
+        "| Method | MAWE ↓ | SCuts ↓ | CLIP ↑ |",
+        "| --- | ---: | ---: | ---: |",
+        r"| =A \| &lt;b&gt; | **10.12** | **1.00** | **31.00** |",
+        "| B | <ins>20.00</ins> | <ins>2.00</ins> | <ins>30.00</ins> |",
+        "| *Trivial baselines* | | | |",
+        "| Pan | 1.00 | 0.00 | 20.00 |",
     ]
     rows = list(csv.DictReader(files[TABLE_1_CSV_FILE].splitlines()))
-    assert [*rows[0].values()][:6] == ["a", "'=A | <b>", "10.125", "4.0", "1.0", "31.0"]
+    assert [*rows[0].values()][:5] == ["a", "'=A | <b>", "10.125", "1.0", "31.0"]
     commands = {"best": "textbf", "second": "underline", "": ""}
-    names = ("mawe_appendix", "mawe_script", "scuts", "clip")
+    names = ("mawe", "scuts", "clip")
     from_csv = [(commands[row[f"{name}_mark"]], f"{float(row[name]):.2f}") for row in rows for name in names]
     assert re.findall(r"& (?:\\(\w+)\{)?(\d+\.\d+)", files[TABLE_1_FILE]) == from_csv
 

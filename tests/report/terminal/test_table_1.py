@@ -32,9 +32,7 @@ from tests.support.table_1 import (
     TERMINAL,
     TRIVIAL_BASELINES,
     TWO_MODELS,
-    build_from_videos,
     build_report,
-    make_scored_videos,
 )
 
 
@@ -75,8 +73,8 @@ def test_the_terminal_orders_and_marks_the_rows_like_the_paper():
     assert format_summary(build_mixed_report(), TERMINAL).replace("─", "-").splitlines() == [
         "Table 1 (12 prompts, 12 s)",
         "",
-        "No clear winner. Mine has the best mean rank (3rd in script MAWE, 1st in SCuts,",
-        "1st in CLIP), but other prompts could change that.",
+        "No clear winner. Mine has the best mean rank (3rd in MAWE, 1st in SCuts, 1st in",
+        "CLIP), but other prompts could change that.",
         "",
         "model    MAWE ↓  SCuts ↓  CLIP ↑  main finding",
         "Seine    10.00*    9.00   30.00+",
@@ -87,8 +85,7 @@ def test_the_terminal_orders_and_marks_the_rows_like_the_paper():
         "Still     1.00     1.00   50.00   trivial baseline",
         "",
         "Baseline Still beats every model on MAWE, SCuts and CLIP.",
-        "MAWE uses the formula of the authors' script. * Best and + second-best mean",
-        "above the divider.",
+        "* Best and + second-best mean above the divider.",
     ]
 
 
@@ -142,12 +139,6 @@ def test_a_users_metrics_get_their_own_table_if_they_do_not_fit(columns):
     text = format_summary(build_with_own_metrics([f"Long title {index}" for index in range(9)], columns), TERMINAL)
     assert all(text.count(str(value)) == len(TWO_MODELS) for value in range(731, 740))
     assert max(map(len, text.splitlines())) <= TERMINAL.width
-
-
-def test_the_wide_tables_name_the_formula_of_mawe_at_their_top():
-    files = build_text_files(build_from_videos(make_scored_videos("svd", (28, 7, 0, 30), range(2))))
-    for name in ("table1.md", "table1.tex"):
-        assert "The column MAWE uses the formula of the authors' script." in "".join(files[name].splitlines()[:5])
 
 
 @pytest.mark.slow

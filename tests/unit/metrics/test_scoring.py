@@ -22,7 +22,7 @@ from metrics.features.clip import ClipFeatures
 from metrics.features.frame_statistics import FRAME_COLUMNS, FrameStatistics
 from metrics.features.networks import DinoFeatures, MusiqScores
 from metrics.flow.raft import RAFT_MINI, build_raft, save_raft
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import Mawe, MaweScript
 from metrics.motion.stillness import Stillness
 from metrics.runtime.weights import read_tensors
 from metrics.scoring import VideoScorer
@@ -67,7 +67,7 @@ def all_metrics(weights):
     clip = str(weights / "clip")
     return {
         "mawe": Mawe(**flow),
-        "paper": Mawe(mode="paper", flow="dis", size=0),
+        "script": MaweScript(flow="dis", size=0),
         "scuts": SceneCuts(),
         "clip": ClipScore(weights=clip),
         "seams": Seams(**flow, clip_weights=clip),
@@ -152,7 +152,7 @@ def test_series_are_json_serializable_and_reproduce_the_score(all_metrics):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["paper", "scuts", "stillness"])
+@pytest.mark.parametrize("name", ["script", "scuts", "stillness"])
 def test_a_prefix_window_is_the_score_of_the_shorter_video(all_metrics, name):
     one, frames = all_metrics[name], make_random_walk(22)
     series = compute_scores({name: one}, frames)[name].series
@@ -200,7 +200,7 @@ def test_a_frozen_video_has_no_mawe_and_says_why():
 
 def test_single_frame_gives_undefined_scores_with_reasons(all_metrics):
     for name, score in compute_scores(all_metrics, make_random_walk(1)).items():
-        if name in ("mawe", "paper", "stillness"):
+        if name in ("mawe", "script", "stillness"):
             assert score.value is None, name
             assert "two" in score.reason
 
@@ -290,7 +290,6 @@ def test_preprocessing_defaults_to_the_models_training_setting(weights, tmp_path
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda: Mawe(mode="v2"), "'official' or 'paper'"),
         (lambda: Mawe(coeff=0), "must be positive"),
         (lambda: SceneCuts(rule="0.5"), "'installed' or '0.6.2'"),
         (lambda: ClipScore(preprocess="stretch"), "'crop', 'squash', 'pad' or 'vbench'"),

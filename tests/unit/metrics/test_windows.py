@@ -9,7 +9,7 @@ from metrics.api import SupportsBatchedWindows
 from metrics.appearance.exposure import Exposure
 from metrics.continuity.repetition import SinkCollapse
 from metrics.motion.chunk_discontinuity import ChunkDiscontinuity
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import Mawe, MaweScript
 from metrics.motion.mawe_fast import MaweFast
 from metrics.motion.stillness import Stillness
 from metrics.stability.degradation import Degradation
@@ -27,6 +27,7 @@ from metrics.vbench.text import AppearanceStyle
 FRAMES, VIDEOS = 40, 3
 SERIES = {
     "mawe": ("warp_error", "motion", "motion_squared"),
+    "mawe_script": ("warp_error", "motion", "motion_squared"),
     "clip": ("cosine",),
     "subject_consistency": ("previous", "first"),
     "exposure": ("luma", "saturation", "clipped_high", "clipped_low", "contrast"),
@@ -39,7 +40,7 @@ SERIES = {
     "appearance_style": ("score",),
 }
 METRICS = (
-    *(Mawe(), Mawe(mode="paper"), ClipScore(), SubjectConsistency(), Exposure(), Flickering(), ImagingQuality()),
+    *(Mawe(), MaweScript(), ClipScore(), SubjectConsistency(), Exposure(), Flickering(), ImagingQuality()),
     *(AestheticQuality(), SinkCollapse(), Stillness(), MotionSmoothness(), AppearanceStyle()),
 )
 

@@ -148,7 +148,7 @@ def test_add_a_method(run_command) -> None:
     assert len({record.video_sha256 for record in Store("results/color").records_without_series()}) == 4
     comparison = run_command(*split_command(compare)).out
     assert "corrected for 3 tests" in comparison
-    assert "MAWE (appendix)" in comparison
+    assert "MAWE" in comparison
 
 
 def test_add_a_metric(run_command) -> None:

@@ -24,12 +24,10 @@ from bench.analysis.leaderboard.protocol.values import (
     get_import_scale,
     read_model_values,
 )
-from bench.analysis.metric_names import MAWE
 from bench.analysis.protocols.deviations import find_deviations
 from bench.analysis.protocols.table_1 import is_table_1
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.formula_scores import find_formula
 from bench.analysis.records.sources import Sources
 from bench.analysis.result_files.imports import ImportedResults
 from bench.analysis.result_files.reader import MAX_RATING
@@ -43,7 +41,6 @@ from bench.inputs.known_lists import load_known_lists
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, settings_of_runs
 from metrics.aggregation.totals import totals
-from metrics.motion.mawe_formulas import Formula
 from metrics.names import find_name
 from metrics.vbench.totals import QUALITY
 
@@ -62,7 +59,6 @@ class ProtocolRow:
         imported: The columns that were imported instead of measured.
         source: The publication of the values, or `MEASURED`.
         count: The number of videos behind the row, and the number that it should have.
-        mawe_formula: The formula with which its metric `mawe` was measured, if there is exactly one.
         method: The name of a measured model.
         columns: The values of a measured model's videos, in each column that is not a total.
     """
@@ -73,7 +69,6 @@ class ProtocolRow:
     imported: tuple[str, ...] = ()
     source: str = MEASURED
     count: VideoCount = field(default_factory=lambda: VideoCount(0, 0))
-    mawe_formula: Formula | None = None
     method: str = ""
     columns: ModelValues = field(default_factory=dict, repr=False)
 
@@ -280,7 +275,6 @@ def protocol_row(protocol: Protocol, results: Results, row: TableRow) -> Protoco
         means,
         missing,
         imported=_list_imported_columns(results, row.method, columns),
-        mawe_formula=find_formula(results.finished(row.method), MAWE),
         method=row.method,
         columns=columns,
     )

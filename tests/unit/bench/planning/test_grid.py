@@ -192,7 +192,7 @@ def test_metric_groups_expand_to_their_members() -> None:
     catalog = find_plugins()
     assert catalog.choose_metrics(["table1"]) == ["mawe", "scuts", "clip"]
     assert catalog.choose_metrics(["scuts", "table1", "drift"])[:4] == ["scuts", "mawe", "clip", "exposure"]
-    assert catalog.choose_metrics(["all"]) == sorted(catalog.metrics)
+    assert catalog.choose_metrics(["all"]) == sorted({*catalog.metrics} - {"mawe_script"})
     assert set(GROUPS) >= {"table1", "drift", "vbench"}
     for group in GROUPS:
         assert set(catalog.choose_metrics([group])) == set(GROUPS[group])

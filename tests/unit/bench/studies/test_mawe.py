@@ -24,16 +24,16 @@ from tests.support.curve_runs import make_video
 def test_a_seam_belongs_to_the_pair_that_ends_with_its_frame():
     video = make_video("a", error=[2.0, 2.0, 10.0, 2.0], num_frames=5, seams=(3,))
     row = jumps.tabulate_models([video, make_video("without_seams", seams=())]).loc["a"]
-    expected = {"warp error, seams": 10, "warp error, others": 2, "MAWE (appendix)": 4, "without seams": 2}
+    expected = {"warp error, seams": 10, "warp error, others": 2, "MAWE": 4, "without seams": 2}
     assert row[list(expected)].to_dict() == expected
     with pytest.raises(BenchError, match="no video has both seams and MAWE"):
         jumps.tabulate_models([make_video("without_seams", seams=())])
 
 
 @pytest.mark.slow
-def test_jumps_improve_the_appendix_mawe_and_slow_motion_worsens_it():
-    appendix = jumps.tabulate_rendered_clips(count=1)["MAWE (appendix)"]
-    assert appendix["with jumps"] < appendix["unchanged"] < appendix["at half speed"]
+def test_jumps_improve_mawe_and_slow_motion_worsens_it():
+    mawe = jumps.tabulate_rendered_clips(count=1)["mawe"]
+    assert mawe["with jumps"] < mawe["unchanged"] < mawe["at half speed"]
 
 
 def test_pairs_are_measured_once(tmp_path):

@@ -40,14 +40,13 @@ def test_curves_begin_at_zero_and_change_in_percent() -> None:
 def test_mawe_has_the_formula_that_table_1_ranks() -> None:
     rows = [
         {"metric": metric, "method": method, "frames": frames, "mean": 100 + slope * step}
-        for metric, slope in (("mawe", -1), ("mawe_appendix", 1), ("clip", 0))
+        for metric, slope in (("mawe_script", -1), ("mawe", 1), ("clip", 0))
         for method in (STREAMING_T2V, "svd")
         for step, frames in enumerate(FRAMES)
     ]
     axes, _ = draw_curves(pd.DataFrame(rows), [STREAMING_T2V, "svd"]).axes
     *_, measured, _published = axes.lines
     assert measured.get_ydata() == pytest.approx([0, 1, 2, 3, 4, 5])
-    assert "appendix" in axes.get_title()
 
 
 def save_run(folder: Path, *, method: str = STREAMING_T2V, num_frames: int = 240, weights: str = "mini:x") -> Path:

@@ -16,7 +16,7 @@ from metrics.errors import VideoError
 from metrics.features.cache import FeatureCache, content_hash, default_folder
 from metrics.features.flow_statistics import FlowStatistics
 from metrics.files import score_file
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import Mawe, MaweScript
 from tests.conftest import shared_data
 from tests.support.video_files import picture_frames, write_video
 
@@ -170,9 +170,9 @@ def test_scoring_again_in_another_mode_computes_no_flow(tmp_path, monkeypatch):
     moved = shutil.copy(path, tmp_path / "renamed.mkv")
     monkeypatch.setattr(FlowStatistics, "load", lambda self: pytest.fail("flow was loaded again"))
     again = score_file(moved, {"mawe": Mawe(flow="dis", size=0)}, cache=cache)
-    paper = score_file(moved, {"mawe": Mawe(mode="paper", flow="dis", size=0)}, cache=cache)
+    script = score_file(moved, {"mawe": MaweScript(flow="dis", size=0)}, cache=cache)
     assert again.scores == first.scores
-    assert paper.scores["mawe"].value == first.scores["mawe"].parts["paper"]
+    assert script.scores["mawe"].value == first.scores["mawe"].parts["official"]
 
 
 def test_cache_key_depends_on_content_settings_and_length(tmp_path):
@@ -231,5 +231,5 @@ def test_score_writes_to_the_default_cache_folder(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "home"))
     path = write_video(tmp_path / "a.mkv", picture_frames())
     scores = metrics.score(path, prompt="a texture", metrics=[Mawe(flow="dis", size=0), "scuts"], cache=True)
-    assert list(scores) == ["mawe", "scuts"]
+    assert list(scores) == ["mawe", "scuts", "mawe_script"]
     assert list((tmp_path / "home" / "longvideo-bench" / "features").glob("*.npz"))

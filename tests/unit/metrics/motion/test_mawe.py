@@ -6,13 +6,16 @@ import numpy as np
 import pytest
 import torch
 
+from metrics import score_frames
 from metrics.api import Prefix
 from metrics.features.base import VideoFacts
 from metrics.features.flow_statistics import FAST_ONLY_SUFFIX, FlowStatistics, FlowStatisticsPass
 from metrics.flow.estimators import PairwiseFlow, load_estimator
 from metrics.flow.raft import RELEASES
 from metrics.flow.warping import pair_numbers
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import Mawe, MaweScript
+from metrics.registry import resolve_metrics
+from tests.support.moving_texture import make_moving_frames
 from tests.support.small_metrics import RAFT
 
 WARP_ERROR = [8.0, 30.0, 4.0, 6.0]
@@ -34,19 +37,18 @@ def score_pairs(metric, warp_error=WARP_ERROR, motion=MOTION, motion_squared=MOT
 
 def test_the_defaults_are_those_of_the_official_script():
     """Source: StreamingT2V, `mawe.py:59-95`."""
-    assert Mawe() == Mawe(mode="official", coeff=9.5, flow="raft_large", size=720, flow_precision="float32")
+    assert Mawe() == Mawe(coeff=9.5, flow="raft_large", size=720, flow_precision="float32")
 
 
-@pytest.mark.parametrize(("mode", "value", "coeff"), [("official", 18.5, 0.5), ("paper", 1.2, None)])
-def test_value_and_details(mode, value, coeff):
+@pytest.mark.parametrize(("cls", "value"), [(MaweScript, 18.5), (Mawe, 1.2)])
+def test_value_and_details(cls, value):
     """With a coefficient of 0.5, the ratios of the pairs are 8, 60, 2 and 4."""
-    metric = Mawe(mode=mode, coeff=0.5, size=64)
+    metric = cls(coeff=0.5, size=64)
     score = score_pairs(metric)
     assert (score.value, score.reason) == (pytest.approx(value), "")
     assert score.parts == pytest.approx(
         {
-            "mode": mode,
-            "coeff": coeff,
+            "coeff": 0.5,
             "flow": "raft_large",
             "size": 64,
             "flow_pass": "pairs 2 raft_large ff5fadd5 64 float32",
@@ -74,8 +76,8 @@ def test_value_and_details(mode, value, coeff):
 )
 def test_a_window_has_the_pairs_whose_frames_are_both_inside(start, stop, official, paper):
     series = score_pairs(Mawe()).series
-    assert Mawe(coeff=1.0).window(series, start, stop) == pytest.approx(official)
-    assert Mawe(mode="paper").window(series, start, stop) == pytest.approx(paper)
+    assert MaweScript(coeff=1.0).window(series, start, stop) == pytest.approx(official)
+    assert Mawe().window(series, start, stop) == pytest.approx(paper)
 
 
 def test_a_prefix_gets_the_details_of_its_own_pairs():
@@ -88,7 +90,7 @@ def test_a_prefix_gets_the_details_of_its_own_pairs():
 
 
 def test_undefined_pairs_are_left_out_of_the_details():
-    score = score_pairs(Mawe(coeff=1.0), motion=[np.nan, 0.0, 4.0, 2.0])
+    score = score_pairs(MaweScript(coeff=1.0), motion=[np.nan, 0.0, 4.0, 2.0])
     assert (score.value, score.reason) == (None, "the flow of 1 of 4 frame pairs is not finite")
     assert score.series["motion"] == [None, 0.0, 4.0, 2.0]
     expected = {"official": None, "ratio_of_means": None, "mean_motion": 2, "median_pair_ratio": 2, "max_pair": 3}
@@ -168,3 +170,20 @@ def test_the_flow_is_unavailable_only_without_torch_or_without_its_default_weigh
     assert [feature.is_unavailable() for feature in features] == [True, True, False]
     monkeypatch.setattr("metrics.features.flow_statistics.is_torch_installed", lambda: False)
     assert [feature.is_unavailable() for feature in (*features, dis)] == [True, True, True, False]
+
+
+@pytest.mark.parametrize("names", [["mawe", "mawe_script"], ["mawe_script"], ["mawe_appendix"], ["MAWE (script)"]])
+def test_every_name_of_a_formula_scores_mawe(names):
+    assert list(resolve_metrics(names)) == ["mawe"]
+
+
+def test_one_pass_gives_both_formulas():
+    frames = make_moving_frames(3, 64)
+    frames[1] //= 2
+    settings = {"flow": "dis", "size": 0, "coeff": 2.0}
+    scores = score_frames(frames, 8, metrics=[Mawe(**settings)])
+    script = score_frames(frames, 8, metrics=[MaweScript(**settings)])
+    assert list(scores) == ["mawe", "mawe_script"]
+    assert scores["mawe"].value == scores["mawe"].parts["paper"] != script["mawe_script"].value
+    assert scores["mawe_script"].value == script["mawe_script"].value
+    assert scores.over_time("mawe_script").equals(script.over_time("mawe_script"))

@@ -5,7 +5,7 @@ import pytest
 
 from generators.weights import resolve_weights
 from metrics.errors import SettingError
-from metrics.motion.mawe import Mawe
+from metrics.motion.mawe import MaweScript
 from metrics.motion.mawe_fast import MaweFast
 from tests.support.moving_texture import make_moving_frames
 
@@ -20,11 +20,10 @@ def compute(metric, *chunks):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("mode", ["official", "paper"])
-def test_it_equals_mawe_without_sampling_and_downscaling(mode):
+def test_it_equals_the_scripts_mawe_without_sampling_and_downscaling():
     frames = make_moving_frames(5, 64)
-    expected = compute(Mawe(mode, **TOY_FLOW), frames).value
-    assert compute(MaweFast(mode, flow_size=64, **TOY_FLOW), frames).value == pytest.approx(expected, rel=1e-3)
+    expected = compute(MaweScript(**TOY_FLOW), frames).value
+    assert compute(MaweFast(flow_size=64, **TOY_FLOW), frames).value == pytest.approx(expected, rel=1e-3)
 
 
 def test_motion_is_measured_in_pixels_of_the_full_size():

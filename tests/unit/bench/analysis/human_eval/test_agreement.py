@@ -21,10 +21,10 @@ from tests.support.rankings import with_other_settings
 from tests.support.reports import make_sources
 
 
-@pytest.mark.parametrize(("mode", "share"), [("official", 0.0), ("paper", None)])
-def test_human_agreement_uses_only_comparable_scores(tmp_path: Path, mode: str, share: float | None) -> None:
+@pytest.mark.parametrize(("size", "share"), [(128, 0.0), (256, None)])
+def test_human_agreement_uses_only_comparable_scores(tmp_path: Path, size: str, share: float | None) -> None:
     """Judges prefer SVD, but SEINE has the better MAWE. This counts against MAWE only if the scores are comparable."""
-    data = with_other_settings(mode=mode)
+    data = with_other_settings(size=size)
     (tmp_path / FOLDER).mkdir()
     answers = [{"id": str(i), "a": f"svd-p{i}", "b": f"seine-p{i}", "answer": "a"} for i in range(8)]
     (tmp_path / FOLDER / "one.json").write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": answers}))
@@ -42,7 +42,7 @@ def test_agreement_is_the_fraction_of_pairs_ordered_alike() -> None:
 
 
 def test_outcomes_are_counted_for_the_first_model_on_either_side() -> None:
-    record = with_other_settings(mode="official").results.records[0]
+    record = with_other_settings(size=128).results.records[0]
     x, y, z = (replace(record, method=method) for method in "xyz")
     answers = [(x, y, "a"), (x, y, "a"), (y, x, "b"), (y, x, "tie"), (x, y, "tie"), (y, x, "a"), (z, y, "a")]
     pairs = count_outcomes([Judgement(*answer) for answer in answers], ["x", "y", "z"])

@@ -27,10 +27,10 @@ from tests.support.table_1 import (
 SURVIVES = "and other prompts are unlikely to change that"
 FRAGILE = "but other prompts could change that"
 TOO_FEW = "but on too few prompts"
-TIE = "share the best mean rank ({}) in script MAWE, SCuts and CLIP"
-ALL_FIRST = "(1st in script MAWE, 1st in SCuts, 1st in CLIP)"
+TIE = "share the best mean rank ({}) in MAWE, SCuts and CLIP"
+ALL_FIRST = "(1st in MAWE, 1st in SCuts, 1st in CLIP)"
 SEINE_LEADS = f"Seine leads. It has the best mean rank {ALL_FIRST}"
-A_LEADS = "A leads. It has the best mean rank (1st in script MAWE, joint 1st in SCuts, joint 1st in CLIP)"
+A_LEADS = "A leads. It has the best mean rank (1st in MAWE, joint 1st in SCuts, joint 1st in CLIP)"
 NO_MEAN_RANK = "has no mean rank: too few comparable scores for a place in"
 GOOD, POOR = (1.0, 1.0, 0.0, 31.0), (9.0, 9.0, 1.0, 30.0)
 WORSE = [value + 10 for value in STEADY]
@@ -51,7 +51,7 @@ def change_row(report, method, **changes):
         pytest.param(
             {"a": (10, 5, 30.1, 5), "b": (10.1, 6, 30, 5), "c": (30, 1, 10, 1), "still": (1, 1, 99, 1)},
             12,
-            f"No clear winner. A has the best mean rank (1st in script MAWE, 2nd in SCuts, 1st in CLIP), {FRAGILE}.",
+            f"No clear winner. A has the best mean rank (1st in MAWE, 2nd in SCuts, 1st in CLIP), {FRAGILE}.",
             id="neither a baseline nor a hidden column counts",
         ),
         pytest.param(
@@ -82,7 +82,7 @@ def test_every_format_has_the_same_answer_once_although_latex_renames_toy_models
 
 def test_a_model_is_not_best_because_it_has_too_few_videos_to_lose():
     report = build_from_values({"a": STEADY, "b": WORSE, "few": [1.0, 1.0, *[None] * 10]})
-    assert report.table_1.answer == f"{A_LEADS}, {SURVIVES}. Few {NO_MEAN_RANK} script MAWE, SCuts or CLIP."
+    assert report.table_1.answer == f"{A_LEADS}, {SURVIVES}. Few {NO_MEAN_RANK} MAWE, SCuts or CLIP."
 
 
 def test_a_model_is_not_best_because_it_lacks_a_score():
@@ -95,8 +95,8 @@ def test_a_model_without_a_mean_rank_keeps_its_places_and_is_no_rival():
     videos = make_scored_videos("a", GOOD) + make_scored_videos("b", POOR)
     videos += make_scored_videos("c", (None, None, 5.0, 40.0))
     assert build_from_videos(videos).table_1.answer == (
-        f"A leads. It has the best mean rank (1st in appendix MAWE, 1st in SCuts, 2nd in CLIP), {SURVIVES}. "
-        f"C {NO_MEAN_RANK} appendix MAWE."
+        f"A leads. It has the best mean rank (1st in MAWE, 1st in SCuts, 2nd in CLIP), {SURVIVES}. "
+        f"C {NO_MEAN_RANK} MAWE."
     )
 
 
@@ -104,9 +104,9 @@ def test_a_column_whose_best_mean_comes_from_easier_prompts_has_no_mark_and_does
     videos = make_scored_videos("a", (2.0, 2.0, 1.0, 20.0), range(8)) + make_scored_videos("b", GOOD, range(8))
     table = build_from_videos(videos + make_scored_videos("b", POOR, range(8, 12))).table_1
     assert table.answer.startswith(
-        "B leads. It has the best mean rank (1st in SCuts, 1st in CLIP), not counting appendix MAWE (no "
+        "B leads. It has the best mean rank (1st in SCuts, 1st in CLIP), not counting MAWE (no "
     )
-    assert not any("mawe_appendix" in model.marks for model in table.models)
+    assert not any("mawe" in model.marks for model in table.models)
 
 
 def test_a_best_model_with_errors_is_named_with_its_number_of_videos():
@@ -216,7 +216,7 @@ def test_no_competitor_betters_a_leader_in_every_column_and_no_order_changes_the
     losses = {}
     for model in table.models:
         if model.ranked and model.title not in uncounted:
-            mawe, cuts, clip = (model.scores[name].mean for name in ("mawe_appendix", "scuts", "clip"))
+            mawe, cuts, clip = (model.scores[name].mean for name in ("mawe", "scuts", "clip"))
             losses[model.title] = np.array([mawe, cuts, -clip])
     assert leaders
     for leader in leaders:

@@ -20,7 +20,7 @@ from tests.support.stable_runs import stability_scores
 from tests.support.table_1 import TERMINAL, build_from_videos, make_scored_video
 from tests.support.tiers import slow_except
 
-RANKED_COLUMNS = {"appendix MAWE": (0, 1), "SCuts": (2, 1), "CLIP": (3, -1)}
+RANKED_COLUMNS = {"MAWE": (0, 1), "SCuts": (1, 1), "CLIP": (2, -1)}
 """The position of each column that the sentence ranks, and the factor that makes lower better."""
 
 
@@ -67,7 +67,7 @@ def read_screen(report):
     sentences = text.replace(table, "")
     rows = {}
     for match in re.finditer(r"(?m)^(M\d|Variant|Pan|Still)(‡?) +(.*)", table):
-        cells = re.sub(r" \(\d+ of \d+\)", "", match[3]).split()[:4]
+        cells = re.sub(r" \(\d+ of \d+\)", "", match[3]).split()[:3]
         rows[match[1]] = parse_row(cells, not match[2] and match.start() < table.index("─"), "*", "+")
     return rows, " ".join(sentences.split())
 
@@ -77,7 +77,7 @@ def read_page(report):
     section = BeautifulSoup(re.search(r'<section id="table-1">.*?</section>', page, re.DOTALL)[0], "html.parser")
     rows = {}
     for row in section.select("tbody tr"):
-        cells = [f"{cell.span.text} {cell['class']}" for cell in row.select("td")[:4]]
+        cells = [f"{cell.span.text} {cell['class']}" for cell in row.select("td")[:3]]
         competes = row.parent is section.tbody and "‡" not in row.th.text
         rows[row["data-method"].title()] = parse_row(cells, competes, "best", "second")
     return rows, section.p.text

@@ -28,7 +28,6 @@ from tests.support.table_1 import write_formats
 
 SEEDS = range(6)
 
-COEFFICIENT = 9.5
 """MAWE is the warp error of `make_video` divided by this."""
 
 
@@ -76,14 +75,14 @@ def test_the_windows_of_equally_long_videos_add_up_to_the_mean_of_the_table(seed
     report = make_random_run(seed, is_uniform=True)
     points = report.table_1.curves.points
     fps = report.results.records[0].fps
-    assert points.groupby(["method", "metric"]).ngroups == 12
+    assert points.groupby(["method", "metric"]).ngroups == 9
     for (method, metric), curve in points.groupby(["method", "metric"]):
         in_table = next(row for row in report.rows if row.method == method).scores[metric]
         seconds = curve["stop_seconds"] - curve["start_seconds"]
         frames = (seconds * fps).round()
         if metric == "scuts":
             total = (curve["mean"] * seconds / 60).sum()
-        elif metric in ("mawe", "mawe_appendix"):  # The motion is constant, so both are means over frame pairs.
+        elif metric == "mawe":  # The motion is constant, so this is a mean over frame pairs.
             total = np.average(curve["mean"], weights=frames - (curve["start_seconds"] == 0))  # Frame 0 ends no pair.
         else:
             total = np.average(curve["mean"], weights=frames)
@@ -120,7 +119,7 @@ def test_every_frame_pair_and_cut_of_any_video_counts_in_exactly_one_window(seed
     stored = [replace(video, scores={name: video.scores[name] for name in METRICS}) for video in videos.values()]
     report = build_report(*stored, continuing=videos if seed % 2 else ())
     points = report.table_1.curves.summarize()
-    assert points.groupby(["method", "metric"]).ngroups == 4 * len(videos)
+    assert points.groupby(["method", "metric"]).ngroups == 3 * len(videos)
     for (key, metric), curve in points.groupby(["method", "metric"]):
         video = videos[key]
         starts, stops = ((curve[name] * video.fps).round() for name in ("start_seconds", "stop_seconds"))
@@ -129,7 +128,6 @@ def test_every_frame_pair_and_cut_of_any_video_counts_in_exactly_one_window(seed
             "mawe": (stops - starts.clip(lower=1)) / (video.num_frames - 1),
             "scuts": (stops - starts) / video.fps / 60,
         }
-        weights["mawe_appendix"] = weights["mawe"]
         assert (curve["mean"] * weights[metric]).sum() == pytest.approx(video.scores[metric].value, rel=1e-12)
 
 
@@ -141,7 +139,7 @@ def select_curve(report, method, metric):
 @pytest.mark.slow
 def test_a_pair_and_a_cut_belong_to_the_window_of_their_later_frame():
     errors = np.zeros(NUM_FRAMES - 1)
-    errors[79] = 80 * COEFFICIENT  # from frame 79 to frame 80
+    errors[79] = 80  # from frame 79 to frame 80
     report = build_report(make_video("a", error=errors, cuts=[79, 160]))
     assert select_curve(report, "a", "mawe")["mean"].tolist() == pytest.approx([0, 1, 0])
     assert select_curve(report, "a", "scuts")["mean"].tolist() == pytest.approx([7.5, 0, 7.5])
@@ -221,8 +219,8 @@ def test_steady_videos_of_different_lengths_have_no_drift():
 
 def make_flaky_videos(black_frames=NUM_FRAMES):
     """Return the videos of two models. The worse model has a black video, whose warp error is 0."""
-    videos = [make_video("sound", error=2 * COEFFICIENT, prompt=prompt) for prompt in PROMPTS]
-    videos += [make_video("flaky", error=2.5 * COEFFICIENT, prompt=prompt) for prompt in PROMPTS[1:]]
+    videos = [make_video("sound", error=2, prompt=prompt) for prompt in PROMPTS]
+    videos += [make_video("flaky", error=2.5, prompt=prompt) for prompt in PROMPTS[1:]]
     return [*videos, make_video("flaky", error=0.0, num_frames=black_frames, broken="blank")]
 
 
@@ -255,7 +253,7 @@ def test_a_broken_video_does_not_improve_the_plot_of_loaded_scores(tmp_path):
 
 
 def test_no_other_output_over_time_drops_the_pairs_at_its_borders():
-    errors = np.where(np.arange(1, NUM_FRAMES) % 4 == 0, 4 * COEFFICIENT, 0.0)  # A seam before every fourth frame.
+    errors = np.where(np.arange(1, NUM_FRAMES) % 4 == 0, 4.0, 0.0)  # A seam before every fourth frame.
     report = build_report(make_video("a", error=errors))
     timeline = tabulate_summaries(report)["timelines.csv"].query("metric == 'mawe' and start > 0")
     assert {*timeline["mean"].round(9)} == {1}

@@ -7,11 +7,11 @@ import pytest
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.protocols.table_1 import TABLE_1
-from bench.analysis.records.first_frames import _shorten_score
 from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
 from bench.config.protocol import read_protocol
 from bench.errors import ConfigError
+from bench.store.migrations.mawe import rename_mawe_in_run
 from bench.store.migrations.protocols import upgrade_protocols
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -53,14 +53,8 @@ def test_a_blank_video_improves_neither_formula(tmp_path):
 
 def test_runs_in_a_bundle_are_upgraded_and_a_users_table_is_not():
     own = {**EARLIER, "table": {**EARLIER["table"], "title": "Our Table 2"}}
-    bundled = replace(info("bundle", ()), settings={"a": EARLIER, "b": CURRENT, "c": own})
-    assert upgrade_protocols(bundled).settings == {"a": CURRENT, "b": CURRENT, "c": own}
-
-
-def test_a_shortened_video_has_both_formulas():
-    series = {"warp_error": [19.0, 38.0, None], "motion": [1.0, 2.0, None], "motion_squared": [1.0, 5.0, None]}
-    shortened = _shorten_score(StoredScore(None, {}, series, "2"), Mawe, record("ours", PROMPTS[0], 0.0, 4), 3)
-    assert (shortened.parts["official"], shortened.parts["paper"]) == (2.0, 9.5)
+    bundled = replace(info("bundle", ()), settings={"a": EARLIER, "b": CURRENT, "c": own}, merged_runs=tuple("abc"))
+    assert rename_mawe_in_run(upgrade_protocols(bundled)).settings == {"a": CURRENT, "b": CURRENT, "c": own}
 
 
 def test_a_part_has_no_time_windows():

@@ -44,7 +44,7 @@ def test_a_model_with_missing_videos_is_flagged() -> None:
 @pytest.mark.parametrize(
     ("changes", "word"),
     [
-        ({"mode": "paper"}, ""),
+        ({"size": 256}, ""),
         ({"height": 128}, "other size"),
         ({"fps": 24.0}, "other rate"),
         ({"source": "a.mp4", "lossy": True}, "other coding"),
@@ -78,7 +78,7 @@ def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: d
 def test_a_model_with_mixed_settings_is_not_compared() -> None:
     data = report_from_scores({"svd": [5.0] * 8, "seine": [6.0] * 8})
     records = [
-        replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"mode": "official" if i % 2 else "paper"})})
+        replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"size": 128 if i % 2 else 256})})
         for i, r in enumerate(data.results.records)
     ]
     mixed = make_report(data.info, records)

@@ -80,8 +80,8 @@ def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
 
 
 @pytest.mark.parametrize("kind", DISTRIBUTIONS)
-@pytest.mark.parametrize(("num_prompts", "mode"), [(7, "official"), (12, "paper"), (20, "official")])
-def test_a_report_of_two_models_has_the_p_values_of_compare(kind, num_prompts, mode) -> None:
+@pytest.mark.parametrize("num_prompts", [7, 12, 20])
+def test_a_report_of_two_models_has_the_p_values_of_compare(kind, num_prompts) -> None:
     """Rounding gives ties, and omitted or failed videos give missing prompts and unequal numbers of seeds."""
     rng = np.random.default_rng(num_prompts)
     videos = []
@@ -90,8 +90,6 @@ def test_a_report_of_two_models_has_the_p_values_of_compare(kind, num_prompts, m
         if model == "b":
             values += rng.integers(0, 2, 4)
         video = make_scored_video(model, number, values.tolist(), seed=seed)
-        mawe = video.scores["mawe"]
-        video.scores["mawe"] = replace(mawe, value=mawe.parts[mode], settings={"mode": mode})
         if rng.random() < 0.1:
             video = replace(video, status="failed", reason="out of memory", scores={})
         if rng.random() < 0.8:
@@ -102,6 +100,6 @@ def test_a_report_of_two_models_has_the_p_values_of_compare(kind, num_prompts, m
     for order in ("ab", "ba"):
         sides = combine_versions(*((report.results.sources, method, method) for method in order))
         compared = compare_versions(sides, CompareOptions()).table.set_index("metric")
-        assert len(compared) == 4
+        assert len(compared) == 3
         for column in ("p", "p_adjusted"):
             assert reported.loc[compared.index, column].tolist() == compared[column].tolist()

@@ -113,11 +113,11 @@ def test_a_title_of_two_metrics_is_refused():
         list_selected_metrics("Sharp", second="Sharp", first="Sharp")
 
 
-@pytest.mark.parametrize("title", ["MAWE (script)", "MAWE (appendix)"])
-def test_a_formula_of_mawe_selects_the_protocol_column_of_that_title(title):
+@pytest.mark.parametrize(("title", "column"), [("MAWE (script)", "mawe_script"), ("MAWE (appendix)", "mawe")])
+def test_a_formula_of_mawe_selects_the_protocol_column_of_that_title(title, column):
     run = replace(info("run", ["ours"]), metrics=(Mawe.info,))
     _, column_titles = select_metrics(run, get_protocol(load_profile("table1")), title)
-    assert list(column_titles.values()) == [title]
+    assert list(column_titles) == [column]
 
 
 @pytest.mark.parametrize("profile", packaged_profiles())

@@ -33,7 +33,7 @@ from metrics.api import MetricInfo
 from tests.support.commands import call
 from tests.support.reports import make_report
 from tests.support.stores import info, record
-from tests.support.table_1 import build_from_videos, make_scored_videos
+from tests.support.table_1 import build_from_videos, make_scored_video, make_scored_videos, save_run
 
 pytestmark = pytest.mark.usefixtures("blank_figures", "shared_image_features")
 
@@ -480,3 +480,34 @@ def test_only_a_third_ranked_model_changes_the_correction_of_the_report(third, c
     report = build_from_videos([*videos, *make_scored_videos(third, values, **changes)])
     assert ("Holm" in set(report.comparisons["correction"])) == is_ranked
     assert bool(describe_report_correction(report.results.sources, ["run", "run"])) == is_ranked
+
+
+def compare_mawe(path, paper, script, **options):
+    """Compare with a baseline whose MAWE is about 25, and about 9 by the script. The arguments are the changes."""
+    videos = []
+    for number in range(12):
+        videos.append(make_scored_video("old", number, (20.0 + number, 8.0 + number / 4, 0.0, 30.0)))
+        videos.append(make_scored_video("new", number, (20.0 + number + paper, 8.0 + number / 4 + script, 0.0, 30.0)))
+    save_run(path, videos)
+    return compare(f"{path}:old", f"{path}:new", **options)
+
+
+@pytest.mark.parametrize(
+    ("paper", "script", "options", "failures"),
+    [
+        (30, -4, {}, ["mawe"]),
+        (-9, 4, {}, ["mawe_script"]),
+        (4, 4, {"margin": "mawe=20%", "fail_if_worse": True}, []),
+        (9, 0, {"margin": "mawe_appendix=20%"}, ["mawe"]),
+        (4, 4, {"margin": "mawe=20%,mawe_script=20%"}, ["mawe_script"]),
+    ],
+)
+def test_the_gate_tests_each_formula_of_mawe_under_its_own_name(tmp_path, paper, script, options, failures):
+    comparison = compare_mawe(tmp_path, paper, script, **options)
+    assert comparison.table["metric"].tolist() == ["mawe", "scuts", "clip", "mawe_script"]
+    assert list(comparison.failures) == failures
+
+
+def test_two_margins_for_one_metric_are_refused(tmp_path):
+    with pytest.raises(ConfigError, match=r"mawe has two margins.*mawe_script"):
+        compare_mawe(tmp_path, 0, 0, margin="mawe=5%,mawe_appendix=20%")

@@ -31,19 +31,19 @@ def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
 
 
 @pytest.mark.parametrize(
-    ("model", "appendix_ratio", "script_ratio", "warns"),
+    ("model", "ratio", "script_ratio", "warns"),
     [("svd", 7, 2, True), ("svd", 6.5, 2, False), ("svd", 2, 50, False), ("pan", 50, 50, False)],
 )
-def test_intervals_of_a_ranked_heavy_tailed_mawe_are_called_too_narrow(model, appendix_ratio, script_ratio, warns):
+def test_intervals_of_a_ranked_heavy_tailed_mawe_are_called_too_narrow(model, ratio, script_ratio, warns):
     """Two values with a ratio of 6.8, on six prompts each, have logarithms with a standard deviation of 1."""
     videos = [
         *make_scored_videos("seine", (5.0, 5.0, 0.0, 30.0)),
         *make_scored_videos(model, (1.0, 1.0, 1.0, 20.0), range(6)),
-        *make_scored_videos(model, (appendix_ratio, script_ratio, 90.0, 25.0), range(6, 12)),
+        *make_scored_videos(model, (ratio, script_ratio, 90.0, 25.0), range(6, 12)),
     ]
     report = build_from_videos(videos)
     texts = write_formats(report) | build_text_files(report)
-    for name in ("page", "scores.tex", "table1.tex", "mawe-scuts-clip.tex"):
+    for name in ("page", "scores.tex", "table1.tex"):
         assert ("too narrow for MAWE" in texts[name]) == warns, name
     without_mawe = build_score_table(replace(report, columns=report.columns[1:]), "scores")
     assert "intervals over prompts." in without_mawe.caption
@@ -222,7 +222,7 @@ def test_every_table_names_a_skipped_check_for_stills_once(num_frames, has_still
         ("mine", "1", "0.16.0", 0),
         ("mine", "1+0123abcd", "0.16.0", 1),
         ("mine", "1", "", 1),
-        ("mawe_appendix", "1", "", 0),
+        ("mawe", "1", "", 0),
         ("time_to_failure", "1", "", 0),
     ],
 )

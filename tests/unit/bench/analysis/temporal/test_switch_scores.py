@@ -126,7 +126,7 @@ def test_the_jump_at_a_switch_is_the_seam_contrast_of_its_pixel_signals():
 def test_mawe_within_shots_leaves_out_only_the_requested_cut():
     errors = np.full(NUM_FRAMES - 1, 9.5)
     errors[[31, 63]] = 950.0
-    series = {"warp_error": errors.tolist(), "motion": [1.0] * len(errors), "motion_squared": [1.0] * len(errors)}
+    series = {"warp_error": errors.tolist(), "motion": [1.0] * len(errors), "motion_squared": [9.5] * len(errors)}
     scores = {"mawe": StoredScore(Mawe().window(series, 0, NUM_FRAMES), series=series, version=Mawe.info.version)}
     assert derive(video(scores, schedule()), Mawe.info) == {"mawe_within_shots": pytest.approx(1.0)}
     assert derive(video(scores, schedule(cuts=(32,))), Mawe.info)["mawe_within_shots"] > 2
