@@ -39,7 +39,7 @@ def find_url(path: object) -> str:
 
 
 def require_local_input(path: object) -> None:
-    """Raise ConfigError for a URL, unless an earlier release has written a local file under that name."""
+    """Raise ConfigError for a URL, unless a local file has that name."""
     if (url := find_url(path)) and not os.path.lexists(str(path)):
         raise ConfigError(
             f"{escape_text(url)} is a URL, but this input must be local. Download it, and pass the local copy"
