@@ -10,6 +10,7 @@ Columns (NaN where undefined):
 - exact: whether all sign flips were enumerated.
 - p_adjusted: the corrected p-value that decides significance, and with which the interval agrees.
 - correction: "Holm" over the pairs of models on one column or, for two models, "Westfall-Young" over their metrics.
+  In an ablation, "Westfall-Young" covers all models and metrics.
 - family_size: the number of tests that the correction covers. For two models, it includes the metrics that only
   `compare` shows.
 - equivalent_tests: the size of the Bonferroni family from which the number of prompts needed is estimated.
@@ -25,7 +26,7 @@ import pandas as pd
 
 from bench.analysis.metric_names import is_survival_time
 from bench.analysis.stats.intervals import DECIBELS, Array
-from bench.analysis.stats.joint_test import MIN_PROMPTS, PairedScores, run_joint_test
+from bench.analysis.stats.joint_test import MIN_PROMPTS, PairedScores, bound_interval, run_joint_test
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, fewest_prompts, paired_tests
 from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS, relative_to_larger
 from bench.analysis.temporal.windows import DIFFERENCES, VIDEO, column_metric, column_reading
@@ -82,7 +83,7 @@ def compare_pairs(
     # Every test scans the table, and most rows are sliding windows.
     scores = scores[scores["reading"].isin({VIDEO, *(column_reading(column.name) for column in columns)})]
     scored = scores.groupby(["metric", "reading"], observed=True)["method"].unique().to_dict()
-    by_name = {column.name: _as_tested(column) for column in columns if column.better != "neither"}
+    by_name = {column.name: as_tested(column) for column in columns if column.better != "neither"}
     rows = []
     for name, column in by_name.items():
         available = scored.get((column_metric(name), column_reading(name)), ())
@@ -98,7 +99,8 @@ def compare_pairs(
         family = [pair_scores(scores, by_name[row.metric], old_and_new, durations) for row in tested]
         if derive_scores is not None:
             family += derive_scores(old_and_new)
-        joint_rows = _test_jointly(family, first, second, prompt_codes(scores))
+        joint = _test_jointly([(first, paired) for paired in family], second, prompt_codes(scores))
+        joint_rows = {row.metric: row for row in joint}
         rows = [joint_rows[row.metric] if row.test.n else row for row in rows]
     return _tabulate(rows)
 
@@ -117,11 +119,31 @@ def compare_values(values: Mapping[str, Mapping[tuple[str, str], Array]], prompt
     return _tabulate(rows)
 
 
+def compare_with_baseline(
+    family: Sequence[tuple[str, PairedScores]], baseline: str, prompts: Sequence[int]
+) -> pd.DataFrame:
+    """Test models against a baseline, with one Westfall-Young correction over all models and metrics.
+
+    Args:
+        family: A method and its scores for each test. The old scores are the baseline's.
+        baseline: The method of the baseline, which is `second` in every row.
+        prompts: [videos] The prompt of each pair of videos.
+    """
+    tested = [(method, paired) for method, paired in family if paired.num_pairs]
+    rows = _test_jointly(tested, baseline, prompts) if tested else []
+    return _tabulate(
+        [
+            row._replace(test=bound_interval(row.test, paired, prompts))
+            for row, (_, paired) in zip(rows, tested, strict=True)
+        ]
+    )
+
+
 def _tabulate(rows: Sequence[_Row]) -> pd.DataFrame:
     return pd.DataFrame([row.to_dict() for row in rows], columns=[*COLUMNS]).astype(COLUMNS)
 
 
-def _as_tested(column: MetricInfo) -> MetricInfo:
+def as_tested(column: MetricInfo) -> MetricInfo:
     """Return a column without its unit if it holds differences. Only levels in decibels are tested as errors."""
     return replace(column, unit="") if column_reading(column.name) in DIFFERENCES else column
 
@@ -153,14 +175,14 @@ def _test_pairs(
     ]
 
 
-def _test_jointly(scores: Sequence[PairedScores], first: str, second: str, prompts: Sequence[int]) -> dict[str, _Row]:
-    """Test two models on all metrics at once, and return the rows by metric."""
-    joint = run_joint_test(scores, prompts)
+def _test_jointly(family: Sequence[tuple[str, PairedScores]], second: str, prompts: Sequence[int]) -> list[_Row]:
+    """Test the scores of some methods against those of the method `second`, as one Westfall-Young family."""
+    joint = run_joint_test([paired for _, paired in family], prompts)
     family_size = sum(test.n > 0 for test, _ in joint)
-    return {
-        paired.metric.name: _Row(paired.metric.name, first, second, test, WESTFALL_YOUNG, family_size, equivalent_tests)
-        for paired, (test, equivalent_tests) in zip(scores, joint, strict=True)
-    }
+    return [
+        _Row(paired.metric.name, first, second, test, WESTFALL_YOUNG, family_size, equivalent_tests)
+        for (first, paired), (test, equivalent_tests) in zip(family, joint, strict=True)
+    ]
 
 
 def pair_scores(

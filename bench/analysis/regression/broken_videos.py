@@ -2,13 +2,10 @@
 
 from dataclasses import replace
 
-import numpy as np
-
 from bench.analysis.broken import list_broken_videos
 from bench.analysis.regression import runs
 from bench.analysis.regression.metric_comparison import MetricComparison, Verdict, compare_counts
 from bench.analysis.results import Results
-from bench.analysis.stats.joint_test import PairedScores
 from bench.store.records import Record
 from metrics.api import MetricInfo
 
@@ -21,22 +18,6 @@ UNCHECKED_BASELINE = (
 )
 
 HOW_BROKEN_PAIRS_COUNT = "If both videos of a pair are broken, both get the worse of their two scores."
-
-
-def find_broken_pairs(results: Results) -> list[int]:
-    """Return the pairs in which both videos are broken, as indices into the arrays of a `PairedScores`."""
-    is_broken = np.array([bool(record.broken) for record in results.records], dtype=bool)
-    broken_scores = results.scores[is_broken[results.scores["video"].to_numpy()]]
-    num_versions = broken_scores.groupby("prompt_seed")["method"].nunique()
-    return [int(pair) for pair, count in num_versions.items() if count == len(runs.SIDES)]
-
-
-def tie_broken_pairs(scores: PairedScores, broken_pairs: list[int]) -> PairedScores:
-    """Give both videos of each broken pair the worse score, because no broken video is better than another."""
-    select_worse = np.maximum if scores.metric.better == "lower" else np.minimum
-    old, new = scores.old.copy(), scores.new.copy()
-    old[broken_pairs] = new[broken_pairs] = select_worse(old, new)[broken_pairs]
-    return replace(scores, old=old, new=new)
 
 
 def compare_broken_videos(results: Results) -> MetricComparison | None:

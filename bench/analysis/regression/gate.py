@@ -19,6 +19,7 @@ from bench._system.console import abbreviate, join_words, split_commas
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, name_video
 from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_survival_time, is_time_to_failure
+from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
 from bench.analysis.ranking.flags import find_static_flag
 from bench.analysis.records.common_duration import list_truncated_videos
 from bench.analysis.records.comparison_scores import add_derived_metrics
@@ -30,8 +31,6 @@ from bench.analysis.regression.broken_videos import (
     HOW_BROKEN_PAIRS_COUNT,
     compare_broken_videos,
     describe_unpaired_broken_videos,
-    find_broken_pairs,
-    tie_broken_pairs,
 )
 from bench.analysis.regression.metric_comparison import Change, Margin, MetricComparison
 from bench.analysis.regression.new_events import compare_model_events
@@ -309,7 +308,7 @@ def _collect_notes(aligned: _AlignedVersions, tests: _TestResults, options: Comp
 
     paired_videos = [video for pair in runs.pair_finished_videos(results) for video in pair]
     notes += describe_broken_videos(paired_videos)
-    if find_broken_pairs(results):
+    if find_broken_pairs(results, runs.SIDES):
         notes.append(HOW_BROKEN_PAIRS_COUNT)
     notes += describe_suspect_videos(results.records)
 
@@ -354,7 +353,7 @@ def _compare_metrics(
         return []
     old_videos, new_videos = zip(*runs.pair_videos(results), strict=True)
     obstacles = [runs.why_incomparable([*old_videos, *new_videos], metric.name) for metric in metrics]
-    broken_pairs = find_broken_pairs(results)
+    broken_pairs = find_broken_pairs(results, runs.SIDES)
     scores = []
     for metric, obstacle in zip(metrics, obstacles, strict=True):
         paired = pair_scores(results.scores, metric, runs.SIDES, results.durations)

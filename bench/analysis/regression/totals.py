@@ -19,8 +19,8 @@ from bench.analysis.leaderboard.protocol.values import (
     find_directions,
     read_model_values,
 )
+from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
 from bench.analysis.regression import runs
-from bench.analysis.regression.broken_videos import find_broken_pairs, tie_broken_pairs
 from bench.analysis.regression.metric_comparison import Margin, MetricComparison
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
@@ -85,7 +85,7 @@ def compare_totals(
         old, new = np.full((2, len(prompts)), np.nan)
         if total.formula is not None and not obstacle:
             old, new = split_for_paired_test(total.formula, aligned, prompts)
-        paired = tie_broken_pairs(PairedScores(totals.columns[name], old, new), find_broken_pairs(results))
+        paired = tie_broken_pairs(PairedScores(totals.columns[name], old, new), find_broken_pairs(results, runs.SIDES))
         (comparison,) = compare_scores([paired], prompts, margins, gains_count=gains_count)
         missing = () if obstacle else _describe_missing_values(results, aligned)
         comparisons.append(replace(comparison, obstacle=obstacle, missing=missing))

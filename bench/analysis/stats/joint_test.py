@@ -1,5 +1,7 @@
 """The test of two models on all of their metrics at once, which `compare` and `report` share.
 
+An ablation puts the metrics of several pairs of models into the same family.
+
 Example:
     >>> cuts = MetricInfo("scuts", "SCuts", "cuts", "lower", "1")
     >>> ((test, _),) = run_joint_test([PairedScores(cuts, old=np.zeros(6), new=np.arange(1.0, 7.0))], prompts=range(6))
@@ -8,13 +10,13 @@ Example:
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 import numpy as np
 
-from bench.analysis.stats.intervals import DECIBELS, Array, mean_defined
-from bench.analysis.stats.significance import Correction, PairedTest, fewest_prompts, paired_tests
+from bench.analysis.stats.intervals import DECIBELS, Array, cluster_codes, mean_defined
+from bench.analysis.stats.significance import Correction, PairedTest, fewest_prompts, mean_per_prompt, paired_tests
 from bench.analysis.stats.westfall_young import correct_jointly
 from metrics.api import MetricInfo
 from metrics.cards import apply_card
@@ -66,6 +68,17 @@ def run_joint_test(scores: Sequence[PairedScores], prompts: Sequence[int]) -> li
     ]
 
 
+def bound_interval(test: PairedTest, paired: PairedScores, prompts: Sequence[int]) -> PairedTest:
+    """Give a test whose corrected interval is unbounded the range of its prompts' differences.
+
+    That is the widest bounded interval of the sign-flip test. From `MIN_PROMPTS` on, its coverage exceeds 95%.
+    """
+    if test.low is not None or test.n < MIN_PROMPTS or paired.metric.unit == DECIBELS:
+        return test
+    differences = mean_per_prompt((paired.new - paired.old)[None], cluster_codes(prompts))
+    return replace(test, low=float(np.nanmin(differences)), high=float(np.nanmax(differences)))
+
+
 def is_degradation(metric: MetricInfo) -> bool:
     """Return whether a metric is the built-in `degradation`."""
     return metric.name == DEGRADATION and metric.is_built_in
@@ -86,11 +99,12 @@ def _find_primary(scores: Sequence[PairedScores]) -> int | None:
     The other metrics keep that half if degradation changes too little to be called worse. This condition ignores the
     signs of the changes, so the permutation test remains valid.
     """
-    for index, paired in enumerate(scores):
-        if is_degradation(paired.metric):
-            mean_change = mean_defined(np.abs(paired.new - paired.old).tolist()) or 0.0
-            return index if mean_change >= apply_card(paired.metric).resolution else None
-    return None
+    indices = [index for index, paired in enumerate(scores) if is_degradation(paired.metric)]
+    if len(indices) != 1:  # No pair of an ablation is preferred.
+        return None
+    paired = scores[indices[0]]
+    mean_change = mean_defined(np.abs(paired.new - paired.old).tolist()) or 0.0
+    return indices[0] if mean_change >= apply_card(paired.metric).resolution else None
 
 
 def _correct_differences(differences: Array, metrics: Sequence[MetricInfo], primary: int | None) -> Correction:

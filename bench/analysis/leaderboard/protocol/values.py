@@ -55,6 +55,7 @@ class ColumnValues:
         num_unmatched: The number of further videos in an imported mean, which match no record.
         is_filtered: Whether VBench's static filter omitted the videos that move.
         is_partly_replaced: Whether the model's imports mix two folders of videos. See `PARTLY_REPLACED`.
+        scale: The factor from the metric's unit to that of the table.
     """
 
     mean: float
@@ -64,6 +65,7 @@ class ColumnValues:
     num_unmatched: int = 0
     is_filtered: bool = False
     is_partly_replaced: bool = False
+    scale: float = 1.0
 
     @property
     def is_imported(self) -> bool:
@@ -197,7 +199,7 @@ def _read_column(results: Results, column: Column, videos: Sequence[int]) -> Col
     else:
         mean = column.times * float(scores.mean())
     by_video = scores.dropna().groupby(level=0).mean()  # A reading such as "sliding" has several windows per video.
-    return ColumnValues(mean, (column.times * by_video).to_dict(), column.metric)
+    return ColumnValues(mean, (column.times * by_video).to_dict(), column.metric, scale=column.times)
 
 
 def _read_dynamic_flags(results: Results, column: Column, videos: Sequence[int]) -> dict[int, float]:
@@ -249,7 +251,9 @@ def _read_imported_videos(
                 by_video[index] = protocol.full * value / get_video_scale(name)
                 suite = get_suite(score)
         if by_video:
-            return ColumnValues(fmean(by_video.values()), by_video, metric, suite)
+            return ColumnValues(
+                fmean(by_video.values()), by_video, metric, suite, scale=protocol.full / get_video_scale(name)
+            )
     return None
 
 
