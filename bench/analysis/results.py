@@ -20,7 +20,6 @@ from bench.analysis.dataframes.summary import build_summary_table
 from bench.analysis.dataframes.videos import build_videos_table
 from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
 from bench.analysis.records.sources import Sources
-from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.windows import WINDOW_READINGS
 from bench.store.cell_names import get_method
@@ -32,12 +31,11 @@ class Results:
     """The records of one or more runs and their DataFrames, which identify a video by its index in `records`.
 
     Args:
-        sources: The content of the results folders.
+        sources: The videos, from one of the steps of `bench.analysis.loader`.
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         method_infos: The installed methods. They supply the descriptions and notes that run.json lacks.
 
     Attributes:
-        sources: The given sources, with the derived column `time_to_failure`.
         records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with
             broken videos failed at 0 s (see `bench.analysis.broken`). The `videos` DataFrame has the stored seeds.
     """
@@ -48,7 +46,6 @@ class Results:
         classes: Mapping[str, type[Any]] = MappingProxyType({}),
         method_infos: Mapping[str, MethodInfo] = MappingProxyType({}),
     ) -> None:
-        sources = with_time_to_failure(sources)
         self.sources = sources
         self.info = sources.info
         self.classes = dict(classes)

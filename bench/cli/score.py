@@ -276,6 +276,7 @@ def _finish(
     work: PreparedWork, summary: RunSummary, json_path: Path | None, screen: Screen, requested: Sequence[str]
 ) -> NoReturn:
     """Print the scores, write them as JSON if requested, and exit. `requested` has the metrics that the user named."""
+    from bench.analysis.loader import Selection, load_results
     from bench.cli.progress import format_last_line
     from bench.reporting.terminal import scores_table
     from bench.reporting.terminal.score_summary import print_score_summary
@@ -293,12 +294,16 @@ def _finish(
         summary = replace(summary, not_computed=())  # The remarks have named these metrics.
     for warning in scores_table.describe_corrupt_videos(records):
         log_message(f"warning: {warning}")
-    if not summary.unsaved_failures:
+    keys = {video.key for video in (work.grid.cells if work.is_shard else records)}
+    loaded = load_results([store], Selection(keys=keys)) if records or not summary.unsaved_failures else None
+    if loaded is not None and not summary.unsaved_failures:
         if json_path is not None and work.is_shard:
             log_message(f"note: {json_path} gets only this shard's videos. For all videos, omit --shard afterward")
-        print_score_summary(records, metrics, store, screen, requested, work.grid.cells if work.is_shard else ())
+        print_score_summary(loaded, records, metrics, store, screen, requested)
         print_output(format_last_line(store, summary, screen))
     if json_path is not None:  # This comes last, so that the table is printed even if the disk is full.
         full_records = with_unsaved_failures(list(_read_records(grid, store)), summary.unsaved_failures)
+        if loaded is not None:
+            full_records = scores_table.copy_time_to_failure(full_records, loaded.whole)
         scores_table.write_results(json_path, full_records, metrics)
     sys.exit(summary.exit_code or int(bool(grid.cells) and not scores_table.has_any_score(records)))

@@ -15,7 +15,7 @@ from bench.reporting.progress import SILENT, ReportProgress
 
 if TYPE_CHECKING:
     from bench.analysis.leaderboard.options import ReportOptions
-    from bench.analysis.records.sources import Sources
+    from bench.analysis.loader import LoadedResults
     from bench.store.store import Store
 
 
@@ -23,7 +23,7 @@ def write_report(
     *stores: Store,
     folder: Path | None = None,
     options: ReportOptions | None = None,
-    sources: Sources | None = None,
+    loaded: LoadedResults | None = None,
     progress: ReportProgress = SILENT,
     inputs: Sequence[str] = (),
 ) -> Path:
@@ -34,7 +34,7 @@ def write_report(
             An unfinished run is reported with the videos that it has so far.
         folder: The output folder. Defaults to `report` inside the first results folder.
         options: Selects the models, metrics and extra files.
-        sources: The contents of `stores`, if the caller has already loaded them.
+        loaded: The contents of `stores`, if the caller has already loaded them.
         progress: Receives the summary as soon as it is known, and then the progress of the files.
         inputs: The paths from which `stores` were opened. A bundle replaces none of them.
 
@@ -43,7 +43,7 @@ def write_report(
         StoreError: A results folder cannot be read, or the report cannot be written.
     """
     from bench.analysis.leaderboard.options import ReportOptions
-    from bench.analysis.records.sources import gather
+    from bench.analysis.loader import load_results
     from bench.reporting.export.workbook import require_openpyxl
     from bench.reporting.write import write_report_files
     from bench.store.output_files import BUNDLE, check_output
@@ -56,19 +56,19 @@ def write_report(
     if options.xlsx:
         require_openpyxl()
     if folder is None:
-        stores[0].upload("run.json")  # A folder of release 0.1.0 is read from a temporary copy until its first write.
+        stores[0].upload("run.json")  # A converted folder is a temporary copy until its first write.
         folder = stores[0].path / "report"
     if options.compact and options.bundle is None:
         raise ConfigError("--compact applies to a bundle. Add --bundle FILE.zip")
     if options.bundle is not None:
         check_output(options.bundle, BUNDLE, made=folder, inputs=inputs)
     try:
-        sources = sources or gather(stores, options.methods, options.imports, all_runs=options.all_runs)
-        sources.log_warnings()
+        loaded = loaded or load_results(stores, options.selection)
+        loaded.stored.log_warnings()
         for store in stores:
             if store.is_remote:
                 store.remote_report.fetch(for_update=folder == store.remote_report.path)
-        return write_report_files(sources, folder, options, progress)
+        return write_report_files(loaded, folder, options, progress)
     except OSError as cause:
         raise StoreError(
             f"{folder}: the report cannot be written ({cause.strerror or cause}). "

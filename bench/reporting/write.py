@@ -19,9 +19,9 @@ from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.selection import find_shown_model
 from bench.analysis.records.sources import Sources
-from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.records.training_runs import MAX_NAMED_RUNS
 from bench.analysis.scores import build_tidy_scores
 from bench.analysis.sentences.unfinished import advise_on_finishing
@@ -62,25 +62,27 @@ from bench.store.findings.hidden_videos import describe_hidden_videos
 from bench.store.records import Record
 
 
-def write_report_files(sources: Sources, path: Path, options: ReportOptions, progress: ReportProgress) -> Path:
+def write_report_files(
+    unshortened: LoadedResults, path: Path, options: ReportOptions, progress: ReportProgress
+) -> Path:
     """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`.
 
     `progress.show_summary` prints Table 1 or the scorecard, so that the user sees it before the slow files are written.
     """
     # 1. Build the content. This checks all options before the first file is written.
-    whole_videos = sources
-    sources = select_frames(sources, options)
+    loaded = select_frames(unshortened, options)
+    sources = loaded.stored
     if options.bundle is not None and sources.hidden:  # A bundle must not reveal the path of the results folder.
         sources = replace(sources, hidden_notes=(describe_hidden_videos(sources.hidden, ["report", "FOLDER"]),))
-    with_failures = with_time_to_failure(sources)  # A bundle gets `sources`, because this column is never stored.
+        loaded = replace(loaded, stored=sources)
     table_1_note = explain_missing_table_1(sources, options.metrics)
     try:
-        report = build_full_report(with_failures, options)
+        report = build_full_report(loaded, options)
     except ConfigError as error:  # `--metrics` may name a metric of Table 1 that was not scored.
         if not table_1_note:
             raise
         raise ConfigError(f"{error}\nnote: {table_1_note}") from error
-    report = add_shorter_lengths(report, whole_videos, options)
+    report = add_shorter_lengths(report, unshortened, options)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
     filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
 
@@ -95,7 +97,7 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions, pro
 
             # 3. Write the tables, the figures and the previews.
             progress.show_step("tables")
-            tables = build_data_tables(report, with_failures)
+            tables = build_data_tables(report, loaded)
             _write_tables(report, tables, options, folder)
             with explain_missing_glyphs(row.title for row in report.rows):
                 progress.show_step("figures")
@@ -227,14 +229,14 @@ def find_highlighted_model(report: Report, name: str) -> str:
     raise ConfigError(f"--highlight {name}: unknown model. Available: {available}")
 
 
-def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFrame]:
-    """Return the DataFrame of each CSV file, by file name. `videos.csv` includes every metric in `sources`."""
+def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.DataFrame]:
+    """Return the DataFrame of each CSV file, by file name. `videos.csv` includes every loaded metric."""
     results = report.results
     whole = report.with_whole_videos
     tables = {
         "table1.csv": data_files.tabulate_results(report),
         "scores.csv": data_files.tabulate_mean_scores(report),
-        "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(sources), results.videos),
+        "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(loaded), results.videos),
         "comparisons.csv": data_files.tabulate_comparisons(report),
         "drift-tests.csv": data_files.tabulate_drift_tests(report.drift_tests),
         "segments.csv": data_files.tabulate_segments(whole),

@@ -20,9 +20,9 @@ from numpy.random import Generator
 from numpy.typing import NDArray
 
 from bench._system.console import print_output
+from bench.analysis.loader import load_results
 from bench.analysis.model_events.pooling import group_videos, pool_events
 from bench.analysis.model_events.videos import Video, collect_videos
-from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
 from bench.analysis.sentences.model_events import name_event
 from bench.store.bundles import open_records
@@ -117,7 +117,7 @@ def _encode_and_score(clip: Clip, prompt: str) -> Video:
 
 
 def _read_videos(folder: str) -> list[Video]:
-    results = Results(gather([open_records(folder)]))
+    results = Results(load_results([open_records(folder)]).whole)
     return collect_videos(results, results.info.methods)
 
 

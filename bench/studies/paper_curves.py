@@ -18,7 +18,7 @@ from matplotlib.figure import Figure
 
 from bench._system.console import log_message
 from bench.analysis.leaderboard.report import build_run_report
-from bench.analysis.records.sources import gather
+from bench.analysis.loader import load_results
 from bench.errors import BenchError, ConfigError
 from bench.reporting.export.data_files import tabulate_summaries
 from bench.reporting.figures.style import report_style
@@ -56,7 +56,7 @@ class Measurements(NamedTuple):
 
 def read_results(source: Path) -> Measurements:
     """Compute the curves of a results folder or bundle. It needs no report, which could be out of date."""
-    report = build_run_report(gather([open_records(str(source))]))
+    report = build_run_report(load_results([open_records(str(source))]))
     models = [row.method for row in report.rows if row.ranked]
     is_toy = any(row.is_toy for row in report.rows if row.method == STREAMING_T2V)
     return Measurements(tabulate_summaries(report)["curves.csv"], models, is_toy)

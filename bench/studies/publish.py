@@ -16,7 +16,8 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from bench.analysis.records.sources import Sources, gather
+from bench.analysis.loader import load_results
+from bench.analysis.records.sources import Sources
 from bench.errors import ConfigError
 from bench.reporting.export.bundle import encode_json, round_series, write_zip
 from bench.reporting.export.redact_paths import create_redactor
@@ -51,7 +52,7 @@ def select_preview_videos(sources: Sources, prompts: int, showcase: str = "") ->
 
 def publish(run: str, prompts: int, target: Path, showcase: str = "") -> None:
     """Write the bundle to `target`, with previews for `prompts` prompts, starting at the one with the ID `showcase`."""
-    sources = gather([open_store(run)])
+    sources = load_results([open_store(run)]).stored
     redactor = create_redactor(sources)
     versions = {
         name: sources.info.provenance[name] for name in ("packages", "python") if name in sources.info.provenance

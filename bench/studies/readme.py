@@ -37,9 +37,9 @@ from rich.text import Text
 
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.leaderboard.table_1 import Table1
+from bench.analysis.loader import Selection, load_results
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.reporting.figures.table_1_curves import WINDOWS_FIGURE, draw_table_1_curves
 from bench.reporting.folder import ReportFolder
@@ -107,7 +107,7 @@ MARKS = {"best": "**{}**", "second": "<ins>{}</ins>"}
 
 def format_readme_scorecard(store: Store) -> str:
     """Return the scorecard of the five real models as Markdown, with people's ratings as a further column."""
-    scorecard = build_run_report(gather([store])).scorecard
+    scorecard = build_run_report(load_results([store])).scorecard
     header, *body = tabulate_scorecard(scorecard)
     table = [
         [*map(str.capitalize, (*header, FINDING_HEADER)), "People's rating, 1 to 4"],
@@ -186,7 +186,7 @@ def _mark_as_toy(name: str) -> str:
 
 def draw_curves(methods: list[str], path: Path) -> None:
     """Save the stability curves of some models of the toy benchmark as SVG."""
-    report = build_run_report(gather([open_records(str(TOY_BUNDLE))], ",".join(methods)))
+    report = build_run_report(load_results([open_records(str(TOY_BUNDLE))], Selection(methods=",".join(methods))))
     assert report.table_1 is not None
     with TemporaryDirectory() as name:
         folder = ReportFolder(Path(name))
@@ -197,7 +197,7 @@ def draw_curves(methods: list[str], path: Path) -> None:
 
 def draw_animation(store: Store, path: Path) -> None:
     """Save a looping animation of the paper's models side by side, on the first prompt whose videos a run has."""
-    sources = gather([store])
+    sources = load_results([store]).stored
     viewable_keys = sources.viewable_keys
     videos = [video for video in sources.records if video.key in viewable_keys]
     videos = [video for video in videos if find_published_row(video.method).values]
@@ -317,7 +317,7 @@ def main() -> None:
     report = options.run / "report" if (options.run / "report").is_dir() else options.run
     replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8")))
     if (report / CURVES.name).is_file():
-        toy_report = build_run_report(gather([open_records(str(TOY_BUNDLE))]))
+        toy_report = build_run_report(load_results([open_records(str(TOY_BUNDLE))]))
         assert toy_report.table_1 is not None
         replace_table(README, format_readme_table_1(toy_report.table_1), TABLE_1_MARK)
         draw_curves([row.method for row in toy_report.rows if row.published], CURVES)

@@ -34,8 +34,9 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from bench.analysis.dataframes.comparisons import pair_values
+from bench.analysis.loader import load_results
 from bench.analysis.records.comparison_scores import add_derived_metrics
-from bench.analysis.records.sources import Sources, gather
+from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, VersionComparison, compare_versions
 from bench.analysis.regression.new_failures import COUNTED_KINDS, has_failure
 from bench.analysis.regression.runs import SIDES
@@ -216,7 +217,7 @@ def load_real_videos(folder: str, label_file: Path) -> RealVideos:
     Raises:
         ConfigError: A metric of the `gate` profile is missing, or the videos cannot form both kinds of pairs.
     """
-    results = Results(add_derived_metrics(gather([open_records(folder)])))
+    results = Results(add_derived_metrics(load_results([open_records(folder)]).whole))
     names = [*build_profile_metrics(PROFILE, ()), *(metric.name for metric in DERIVED_METRICS)]
     known = {metric.name: metric for metric in results.info.metrics}
     if missing := [name for name in names if name not in known]:

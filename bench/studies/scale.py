@@ -32,6 +32,7 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import Sources
 from bench.config.prompt import Prompt, serialize_prompt
 from bench.inputs.collection import collect
@@ -182,7 +183,7 @@ def build_sweep(original: Store, num_models: int) -> Report:
     cells = tuple(f"{record.method}/{record.key}" for record in records)
     info = replace(info, methods=tuple(method_infos), method_infos=method_infos, prompts=prompts, cells=cells)
     places = {record.key: (original, record) for record in records}
-    return build_full_report(Sources(info, tuple(records), places), ReportOptions())
+    return build_full_report(LoadedResults(Sources(info, tuple(records), places)), ReportOptions())
 
 
 class TimedFolder(ReportFolder):

@@ -7,6 +7,7 @@ import pytest
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import gather
 from bench.config.catalog import find_plugins
 from bench.reporting.tables.display import arrange_for_display
@@ -28,7 +29,7 @@ def sources(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def report(sources):
-    return arrange_for_display(build_full_report(sources, ReportOptions()))
+    return arrange_for_display(build_full_report(LoadedResults(sources), ReportOptions()))
 
 
 def test_the_bundle_is_small_and_has_no_frame_and_no_prompt_text(sources):

@@ -11,6 +11,7 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from bench.analysis.temporal.breaks import drop_newer_series
@@ -104,7 +105,7 @@ def run_gate(sources):
 def evaluate(origins, derive):
     """Return the gate's comparison and the report for the source and a version that is derived from it."""
     sources = combine(score_source(origins), score_version(origins, derive))
-    return run_gate(sources), build_full_report(sources, ReportOptions())
+    return run_gate(sources), build_full_report(LoadedResults(sources), ReportOptions())
 
 
 @pytest.mark.parametrize(("derive", "gate_words", "report_words"), USELESS_VERSIONS)
@@ -132,7 +133,9 @@ def test_reencoding_passes_with_the_p_values_of_the_report(origins):
     assert {"time_to_failure", "degradation"} <= set(reported.index)
     assert reported.tolist() == comparison.table.set_index("metric")["p_adjusted"][reported.index].tolist()
     assert set(report.comparisons["family_size"]) == {len(comparison.rows)}
-    fewer_columns = build_full_report(report.results.sources, ReportOptions(metrics="exposure")).comparisons
+    fewer_columns = build_full_report(
+        LoadedResults(report.results.sources), ReportOptions(metrics="exposure")
+    ).comparisons
     assert fewer_columns.set_index("metric")["p_adjusted"]["exposure"] == reported["exposure"]
     assert set(fewer_columns["family_size"]) == {len(comparison.rows)}
 

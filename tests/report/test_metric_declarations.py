@@ -12,6 +12,7 @@ from PIL import Image
 import bench
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults, load_results
 from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
 from bench.reporting.tables.display import arrange_for_display
@@ -75,12 +76,12 @@ def folder(tmp_path_factory):
 
 def build_report(folder, frames=None):
     options = ReportOptions(frames=frames, plugins=(str(folder / "fade.py"),))
-    return build_full_report(select_frames(gather([Store(folder / "out")]), options), options)
+    return build_full_report(select_frames(load_results([Store(folder / "out")]), options), options)
 
 
 @pytest.mark.slow
 def test_the_onset_and_the_resolution_are_read_without_the_plugin_file(folder):
-    results = Results(gather([Store(folder / "out")]))
+    results = Results(LoadedResults(gather([Store(folder / "out")])).whole)
     (event,) = results.breaks.query("metric == 'fade'").itertuples()
     assert (event.seconds, event.kind, event.label, event.unit) == (1.5, "exposure", "fade", "gray levels")
     assert event.certainty == pytest.approx(0.75)

@@ -9,6 +9,7 @@ import pytest
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.first_frames import keep_first_frames
 from bench.reporting.figures.curves_caption import write_windows_caption
 from bench.reporting.figures.table_1_curves import write_curves_caption
@@ -25,7 +26,9 @@ def write_example(**options):
     videos += make_scored_videos("beta", (25.0, 5.0, 0.0, 29.0), range(2))
     videos += make_scored_videos("delta", (26.0, 8.0, 1.0, 28.0), range(2))
     videos += make_scored_videos("gamma", (30.0, 6.0, 2.0, 33.0), range(2), flag="loop")
-    return write_formats(build_full_report(build_from_videos(videos).results.sources, ReportOptions(**options)))
+    return write_formats(
+        build_full_report(LoadedResults(build_from_videos(videos).results.sources), ReportOptions(**options))
+    )
 
 
 @pytest.mark.slow
@@ -74,7 +77,7 @@ def test_a_pipe_with_three_columns_marks_a_joint_first_place():
 def test_every_caption_says_whether_the_videos_were_shortened(length, limit, sentence):
     sources = build_report(make_video("a"), make_video("b", num_frames=length)).results.sources
     sources = keep_first_frames(sources, limit, {name: plugin.cls for name, plugin in METRICS.items()})
-    report = build_full_report(sources, ReportOptions())
+    report = build_full_report(LoadedResults(sources), ReportOptions())
     formats = write_formats(report) | {"curves": write_windows_caption(report, report.table_1.curves.points)}
     for name in (*PAPER_TABLES, "curves"):
         assert sentence in formats[name], name
@@ -84,7 +87,7 @@ def test_every_caption_says_whether_the_videos_were_shortened(length, limit, sen
 def test_shortened_videos_of_different_frame_rates_are_described_in_seconds():
     sources = build_report(make_video("a"), make_video("b", fps=20.0)).results.sources
     sources = keep_first_frames(sources, 80, {name: plugin.cls for name, plugin in METRICS.items()})
-    assert build_full_report(sources, ReportOptions()).shortening_note.endswith("their first 4 s.")
+    assert build_full_report(LoadedResults(sources), ReportOptions()).shortening_note.endswith("their first 4 s.")
 
 
 @pytest.mark.parametrize(

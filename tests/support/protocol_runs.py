@@ -11,6 +11,7 @@ import numpy as np
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import gather
 from bench.analysis.result_files.saved_imports import save_results
 from bench.config.profile import load_profile
@@ -86,7 +87,7 @@ def import_long_results(store, model, dimensions, stated=None):
 
 
 def build_report(store, **options):
-    return build_full_report(gather([store], options.get("methods", "")), ReportOptions(**options))
+    return build_full_report(LoadedResults(gather([store], options.get("methods", ""))), ReportOptions(**options))
 
 
 LEVELS = {

@@ -8,6 +8,7 @@ from pathlib import Path
 from bench.analysis.human_eval.judgements import save_exports
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.report import build_short_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.config.prompt import Prompt
@@ -27,7 +28,7 @@ def make_sources(info, records, folder=Path("nowhere")) -> Sources:
 
 
 def make_report(info, records, classes=None, **options) -> Report:
-    return build_short_report(Results(make_sources(info, records), classes or {}), **options)
+    return build_short_report(Results(LoadedResults(make_sources(info, records)).whole, classes or {}), **options)
 
 
 def report_from_scores(

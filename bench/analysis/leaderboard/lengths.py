@@ -10,6 +10,7 @@ from bench._system.console import join_words, muted_messages
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.protocols.deviations import DURATION_RTOL
 from bench.analysis.records.imported_lengths import is_nearly_whole
 from bench.analysis.records.selection import select_models
@@ -19,15 +20,15 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 
 
-def add_shorter_lengths(report: Report, sources: Sources, options: ReportOptions) -> Report:
-    """Return the report of the longest length with those of the shorter ones. `sources` has the whole videos."""
+def add_shorter_lengths(report: Report, loaded: LoadedResults, options: ReportOptions) -> Report:
+    """Return the report of the longest length with those of the shorter ones. `loaded` has the whole videos."""
     if not options.shorter_lengths:
         return report
     block_options = []
     for length in options.shorter_lengths:
         alone = replace(options, seconds=length) if options.frames is None else replace(options, frames=int(length))
         block_options.append(alone)
-    shorter = tuple(_build_block(sources, alone) for alone in block_options)
+    shorter = tuple(_build_block(loaded, alone) for alone in block_options)
     longest = _name_length(report, options)
     tables = "The protocol's table and paper-table.tex have" if report.protocol else "paper-table.tex has"
     note = f"Scores and figures without a stated length describe the longest one, {longest}."
@@ -35,17 +36,20 @@ def add_shorter_lengths(report: Report, sources: Sources, options: ReportOptions
     report = replace(report, length=longest, shorter=shorter, length_note=note, warnings=(*report.warnings, warning))
     if report.protocol is None:
         return report
-    return _add_protocol_blocks(report, sources, [*block_options, options], warning)
+    return _add_protocol_blocks(report, loaded, [*block_options, options], warning)
 
 
-def _build_block(sources: Sources, options: ReportOptions) -> Report:
+def _build_block(loaded: LoadedResults, options: ReportOptions) -> Report:
     with muted_messages():  # The tables have notes on the values that a block lacks.
-        block = build_full_report(select_frames(sources, options), options)
+        block = build_full_report(select_frames(loaded, options), options)
     return replace(block, length=_name_length(block, options))
 
 
-def _add_protocol_blocks(report: Report, sources: Sources, options: Sequence[ReportOptions], warning: str) -> Report:
+def _add_protocol_blocks(
+    report: Report, loaded: LoadedResults, options: Sequence[ReportOptions], warning: str
+) -> Report:
     """Return the report with separate blocks for the protocol's table, unless every block has every model."""
+    sources = loaded.stored
     blocks = [*report.shorter, report]
     methods = [row.method for row in report.rows if row.ok]
     members = _assign_models(blocks, sources, options)
@@ -57,7 +61,7 @@ def _add_protocol_blocks(report: Report, sources: Sources, options: Sequence[Rep
     notes = [warning]
     for index, (block, selected) in enumerate(zip(blocks, selections, strict=True)):
         if selected is not None:
-            block = _build_block(selected, options[index])
+            block = _build_block(replace(loaded, stored=selected), options[index])
             own_blocks.append(block)
         later = dict.fromkeys(title for own in titles[index:] for title in own if title not in titles[index])
         if later:

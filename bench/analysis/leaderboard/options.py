@@ -3,14 +3,12 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import numpy as np
 
+from bench.analysis.loader import LoadedResults, Selection
 from bench.analysis.ranking.columns import table_columns
-from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
-from bench.analysis.records.plugins import load_report_catalog
-from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title, list_column_titles
@@ -48,6 +46,11 @@ class ReportOptions:
     all_runs: bool = False
     compact: bool = False
     shorter_lengths: Sequence[float] | None = None
+
+    @property
+    def selection(self) -> Selection:
+        """What the report loads from its folders."""
+        return Selection(methods=self.methods, imports=self.imports, plugins=self.plugins, all_runs=self.all_runs)
 
     def with_lengths(self, frames: Sequence[int], seconds: Sequence[float]) -> "ReportOptions":
         """Return these options with any number of lengths, in any order."""
@@ -87,23 +90,14 @@ def find_sort_column(columns: Sequence[MetricInfo], sort: str) -> MetricInfo:
     return by_metric[column_metric(sort)]
 
 
-def select_frames(sources: Sources, options: ReportOptions) -> Sources:
-    """Apply `--frames` or `--seconds`. All files of a report are then written from the returned sources."""
+def select_frames(loaded: LoadedResults, options: ReportOptions) -> LoadedResults:
+    """Apply `--frames` or `--seconds`. All files of a report are then written from the returned results."""
     if options.frames is not None and options.seconds is not None:
         raise ConfigError("--frames and --seconds both set the length of the videos. Use only one of them.")
-    if options.frames is not None:
-        return keep_first_frames(sources, options.frames, _prepare_shortening(sources, options, "--frames"))
-    if options.seconds is not None:
-        return keep_first_seconds(sources, options.seconds, _prepare_shortening(sources, options, "--seconds"))
-    return sources
-
-
-def _prepare_shortening(sources: Sources, options: ReportOptions, option: str) -> dict[str, type[Any]]:
-    """Check that `option` suits the other options, and return the metric classes that can read the stored series."""
-    if options.bundle is not None:
+    if options.bundle is not None and (options.frames, options.seconds) != (None, None):
+        option = "--seconds" if options.frames is None else "--frames"
         raise ConfigError(
             f"{option} cannot be combined with --bundle, which stores the scores of whole videos. "
             f"Write the bundle without {option}; `report BUNDLE {option} N` then gives this report."
         )
-    catalog, _ = load_report_catalog(sources.info, options.plugins)
-    return {name: plugin.cls for name, plugin in catalog.metrics.items()}
+    return loaded.shorten(options.frames, options.seconds)

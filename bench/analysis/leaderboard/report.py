@@ -1,7 +1,7 @@
 """Build a `Report` from the results of a run and the user's options.
 
 Example:
-    >>> report = build_full_report(gather([Store("results/run")]), ReportOptions(sort="mawe"))  # doctest: +SKIP
+    >>> report = build_full_report(load_results([Store("results/run")]), ReportOptions(sort="mawe"))  # doctest: +SKIP
     >>> report.rows[0].scores["mawe"].mean  # doctest: +SKIP
     52.3
 """
@@ -35,17 +35,16 @@ from bench.analysis.leaderboard.protocol.table import (
     sort_by_column,
 )
 from bench.analysis.leaderboard.selection_notes import list_selection_notes
+from bench.analysis.loader import LoadedResults
 from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS
 from bench.analysis.ranking.columns import table_columns
 from bench.analysis.ranking.marks import mark_best, sort_rows
 from bench.analysis.ranking.model_tests import compare_models
 from bench.analysis.ranking.rows import BLOCKS, table_rows
 from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
-from bench.analysis.records.common_duration import describe_uncut, keep_common_duration
-from bench.analysis.records.plugins import describe_changed_directions, load_report_catalog
+from bench.analysis.records.common_duration import describe_uncut
+from bench.analysis.records.plugins import describe_changed_directions
 from bench.analysis.records.selection import select_metrics
-from bench.analysis.records.sources import Sources
-from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.analysis.results import Results
 from bench.analysis.scorecard.review import summarize_review
 from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
@@ -60,7 +59,6 @@ from bench.analysis.sentences.identical_videos import describe_identical_models
 from bench.analysis.sentences.inherited_settings import describe_inherited_settings
 from bench.analysis.sentences.joined_clips import describe_joined_clips
 from bench.analysis.temporal.windows import VIDEO, column_metric
-from bench.config.catalog import Catalog
 from bench.config.training_steps import parse_step_name
 from metrics.api import MetricInfo
 from metrics.failures.jumps import CUT_DETECTORS
@@ -172,40 +170,33 @@ def _as_notes(sentences: Sequence[str], metrics: tuple[str, ...] = ()) -> tuple[
     return tuple(Note(NoteKind.OTHER, sentence, metrics=metrics) for sentence in sentences if sentence)
 
 
-def build_run_report(sources: Sources) -> Report:
+def build_run_report(loaded: LoadedResults) -> Report:
     """Build the report that `run` and `score` print. They draw no curves, so a missing plugin needs no note."""
-    catalog, _ = load_report_catalog(sources.info, ())
-    return _assemble_report(sources, ReportOptions(), catalog, missing=())
+    return _assemble_report(loaded, ReportOptions(), missing=())
 
 
-def build_full_report(sources: Sources, options: ReportOptions) -> Report:
+def build_full_report(loaded: LoadedResults, options: ReportOptions) -> Report:
     """Build the report for some options, including fidelity and the published results of the protocol."""
-    catalog, missing = load_report_catalog(sources.info, options.plugins)
     for note in (
-        *missing,
-        *describe_changed_directions(sources, catalog),
-        *list_selection_notes(sources, options.methods),
+        *loaded.plugin_notes,
+        *describe_changed_directions(loaded.whole, loaded.catalog),
+        *list_selection_notes(loaded.whole, options.methods),
     ):
         log_message(f"note: {note}")
-    return _assemble_report(sources, options, catalog, missing)
+    return _assemble_report(loaded, options, loaded.plugin_notes)
 
 
-def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog, missing: Sequence[str]) -> Report:
+def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Sequence[str]) -> Report:
     """Build a report on the common duration of the videos. `missing` has the notes on plugins that were not loaded."""
-    classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
-    method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
-    sources = with_time_to_failure(sources)
-    common = keep_common_duration(sources, classes)
-    all_results = Results(common.sources, classes, method_infos)
-    whole_results = all_results
-    if common.note:
-        whole_results = Results(sources, classes, method_infos)
+    sources, common, catalog = loaded.whole, loaded.common, loaded.catalog
+    all_results = loaded.tabulate(common.sources)
+    whole_results = loaded.tabulate(sources) if common.note else all_results
     protocol = find_protocol(sources)
     results = all_results
     column_titles: dict[str, str] = {}
     if options.metrics:
         info, column_titles = select_metrics(all_results.info, protocol, options.metrics)
-        results = Results(replace(all_results.sources, info=info), classes, method_infos)
+        results = loaded.tabulate(replace(all_results.sources, info=info))
     reading = options.drift or options.scale or VIDEO
     sort_column = find_protocol_column(protocol, all_results.info, options.sort)
     sort = "" if sort_column else find_sort_name(options.sort, results, reading)
@@ -213,7 +204,7 @@ def _assemble_report(sources: Sources, options: ReportOptions, catalog: Catalog,
     report = _apply_user_order(report, options)
     report = set_variants_apart(report, find_variants(catalog), are_chosen=bool(options.methods))
     if common.note:
-        uncut_results = Results(replace(whole_results.sources, info=results.info), classes, method_infos)
+        uncut_results = loaded.tabulate(replace(whole_results.sources, info=results.info))
         report = replace(report, duration_note=common.note, uncut_results=uncut_results)
 
     outdated = tuple(describe_outdated_scores(results.records))

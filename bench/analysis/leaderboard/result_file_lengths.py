@@ -9,6 +9,7 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.lengths import merge_sentences
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import Sources
 from bench.analysis.sentences.names import format_model_list
 
@@ -38,11 +39,11 @@ def build_length_blocks(by_length: SourcesByLength, options: ReportOptions) -> R
     """Return the report of the longest length, with a block for every length and the warnings on all their files."""
     *shorter, longest = by_length
     if not shorter:
-        return build_full_report(by_length[longest], options)
+        return build_full_report(LoadedResults(by_length[longest]), options)
     warnings = tuple(merge_by_length({length: sources.import_warnings for length, sources in by_length.items()}))
-    report = build_full_report(replace(by_length[longest], import_warnings=warnings), options)
+    report = build_full_report(LoadedResults(replace(by_length[longest], import_warnings=warnings)), options)
     with muted_messages():  # The longest length has logged the same notes.
-        blocks = [build_full_report(by_length[length], options) for length in shorter]
+        blocks = [build_full_report(LoadedResults(by_length[length]), options) for length in shorter]
     blocks = [
         replace(own, length=_name_length(length)) for length, own in zip(by_length, [*blocks, report], strict=True)
     ]

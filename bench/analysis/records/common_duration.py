@@ -5,7 +5,7 @@ and so loses no score by it: a metric whose series cannot be cut keeps its score
 hide a failure: failures are found on the whole videos, and only their times are capped.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -15,7 +15,7 @@ from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.first_frames import MIN_FRAMES, count_frames, list_rates, shorten_sources
 from bench.analysis.records.imported_lengths import mention_imports
 from bench.analysis.records.sources import Sources
-from bench.analysis.records.time_to_failure import cap_time_to_failure, with_time_to_failure
+from bench.analysis.records.time_to_failure import cap_time_to_failure
 from bench.analysis.titles import display_title
 from bench.errors import PluginError
 from bench.formats.common_format import nearly_equal
@@ -28,6 +28,9 @@ MIN_DURATION_RATIO = 0.9
 
 MAX_TRUNCATED_FRACTION = 0.25
 """Up to this fraction of pairs may differ more, and are still compared. Beyond it, the versions differ in length."""
+
+ClassLoader = Callable[[], Mapping[str, type[Any]]]
+"""Returns the metric classes by name. Importing them takes longer than loading a small table."""
 
 
 @dataclass(frozen=True)
@@ -45,19 +48,18 @@ class CommonDuration:
     uncut_metrics: tuple[MetricInfo, ...] = ()
 
 
-def keep_common_duration(sources: Sources, classes: Mapping[str, type[Any]]) -> CommonDuration:
+def keep_common_duration(sources: Sources, load_classes: ClassLoader) -> CommonDuration:
     """Cut the videos of several models to the shortest one, if their durations differ only slightly.
 
     Args:
-        sources: The runs, with the stability scores already in one variant.
-        classes: The metric classes by name.
+        sources: The runs, with the time to failure of their whole videos.
+        load_classes: Called only if a video is cut.
     """
-    sources = with_time_to_failure(sources)
     limits = find_common_lengths(sources.records) if sources.has_videos else {}
     if not limits:
         return CommonDuration(sources)
     note = mention_imports(_describe_cut(_list_finished(sources.records)), sources.records)
-    return _cut_videos(sources, limits, classes, note)
+    return _cut_videos(sources, limits, load_classes(), note)
 
 
 def find_common_lengths(records: Sequence[Record]) -> dict[str, int]:
@@ -79,7 +81,7 @@ def with_capped_times(records: Sequence[Record]) -> list[Record]:
 
 
 def keep_pair_durations(
-    sources: Sources, pairs: Sequence[Sequence[Record]], classes: Mapping[str, type[Any]]
+    sources: Sources, pairs: Sequence[Sequence[Record]], load_classes: ClassLoader
 ) -> CommonDuration:
     """Cut the longer video of each pair to the shorter one. See `keep_common_duration` for the other arguments."""
     unequal = [pair for pair in pairs if len(_list_finished(pair)) == 2 and _find_limits(pair, min_ratio=0)]
@@ -91,7 +93,7 @@ def keep_pair_durations(
     limits: dict[str, int] = {}
     for pair in unequal:
         limits |= _find_limits(pair, min_ratio=0)
-    common = _cut_videos(sources, limits, classes, _describe_short_videos(unequal))
+    common = _cut_videos(sources, limits, load_classes(), _describe_short_videos(unequal))
     compared = [metric for metric in common.uncut_metrics if metric.better != "neither"]
     if not compared:
         return common

@@ -22,7 +22,7 @@ from bench.analysis.result_files.import_warnings import (
     summarize_problems,
 )
 from bench.analysis.result_files.imports import ImportedResults, match_files, merge_files
-from bench.analysis.result_files.reader import ResultsFile, check_scale, load_results
+from bench.analysis.result_files.reader import ResultsFile, check_scale, load_result_file
 from bench.analysis.result_files.saved_imports import SavedResults, load_saved_results, save_results
 from bench.analysis.result_files.video_matching import ModelResults, assign_results, select_finished
 from bench.analysis.temporal.derived_scores import with_long_dynamics
@@ -96,7 +96,7 @@ def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedRe
     files = []
     for file in sorted(run.imports, key=lambda file: (file.time, file.results.file)):
         files += [file] if file.method else _assign_table(run, file.results)
-    given = [(model, load_results(path)) for model, path in expand_imports(arguments)]
+    given = [(model, load_result_file(path)) for model, path in expand_imports(arguments)]
     models = _find_models((model for model, _ in given), run)
     for model, results in given:
         files += models[model].assign(results)
@@ -153,7 +153,7 @@ def _find_current_name(model: str, run: RunRecords) -> str:
 def check_imports(arguments: Sequence[str], store: Store) -> None:
     """Raise ConfigError if a file contains no valid results, or if the store cannot save imports."""
     for row, path in expand_imports(arguments):
-        check_scale(load_results(path), row)
+        check_scale(load_result_file(path), row)
     if arguments and store.is_remote:
         raise ConfigError(f"{store} is in object storage, where imports cannot be saved. Pass --import to `report`")
 

@@ -1,4 +1,4 @@
-"""Add the column `time_to_failure` to the records of a table. Every command and function gets the column from here.
+"""Add the column `time_to_failure` to the records of a table. `bench.analysis.loader` does so for every command.
 
 `metrics.failures` finds the failures of each video. The column is never stored, because it depends on the table: it
 counts only the checks that every video allows. It describes whole videos, until `common_duration` caps their times.
@@ -27,12 +27,6 @@ LIMITS_CHECKS = "limits_checks"
 
 DIFFERS_ALONE = "differs_alone"
 """A part of the score of a video that has another time or cause by its own checks than by those of the table."""
-
-
-def with_time_to_failure(sources: Sources, *, paired: bool = False) -> Sources:
-    """Return the sources with the column. Select the videos first. See `add_time_to_failure`."""
-    metrics, records = add_time_to_failure(sources.info.metrics, sources.records, paired=paired)
-    return replace(sources, info=replace(sources.info, metrics=metrics), records=records)
 
 
 def add_time_to_failure(

@@ -13,7 +13,7 @@ from bench.store.bundles import is_bundle
 from bench.store.run_info import external_methods, list_aliases
 
 
-class Selection(NamedTuple):
+class ChosenModel(NamedTuple):
     """One side of a comparison: the argument `location:name`, and the model `method` that it selects in its run."""
 
     run: Sources
@@ -22,7 +22,7 @@ class Selection(NamedTuple):
     method: str
 
 
-def check_ambiguous_names(sides: Sequence[Selection]) -> list[str]:
+def check_ambiguous_names(sides: Sequence[ChosenModel]) -> list[str]:
     """Return a note for each name that also fits a model that it does not select.
 
     Raises:
@@ -49,7 +49,7 @@ def _list_hashes(run: Sources, method: str) -> set[str]:
     return {record.video_sha256 for record in run.records if record.method == method}
 
 
-def _list_namesakes(side: Selection) -> list[str]:
+def _list_namesakes(side: ChosenModel) -> list[str]:
     """Return the other models whose folders would have given them the requested name."""
     info = side.run.info
     others = sorted(external_methods(info.method_infos) - {side.method})
@@ -64,7 +64,7 @@ def _list_namesakes(side: Selection) -> list[str]:
     return [other for other in others if other in fitting]
 
 
-def _match_former_name(side: Selection, model_folders: Mapping[str, Path]) -> set[str]:
+def _match_former_name(side: ChosenModel, model_folders: Mapping[str, Path]) -> set[str]:
     """Return the models that a former name fits. If `ours` selects exp1/ours/videos, it also fits exp2/ours/videos."""
     video_folders = {record.method: Path(record.source).parent for record in side.run.records}
     folders = {**video_folders, **model_folders}

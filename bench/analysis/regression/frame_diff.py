@@ -8,6 +8,7 @@ from pathlib import Path
 import numpy as np
 
 from bench.analysis.leaderboard.fidelity import MIN_MATCHING_PSNR
+from bench.analysis.loader import LoadedResults
 from bench.analysis.regression import runs
 from bench.analysis.regression.gate import CompareOptions, VersionComparison, assemble_comparison
 from bench.analysis.regression.metric_comparison import Margin, MarginTest, MetricComparison
@@ -55,7 +56,7 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
             )
     metrics = [_load_metric(name) for name in margins]
     versions = runs.open_versions(old, new, all_runs=options.all_runs, reads_frames=True)
-    results = Results(versions)
+    results = Results(LoadedResults(versions).whole)
     pairs = [
         (old_video, new_video)
         for old_video, new_video in _pair_videos(versions.records)

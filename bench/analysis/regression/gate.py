@@ -18,13 +18,14 @@ import pandas as pd
 from bench._system.console import abbreviate, join_words, split_commas
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, name_video
 from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes
+from bench.analysis.loader import LoadedResults
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_survival_time, is_time_to_failure
 from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
 from bench.analysis.ranking.flags import find_static_flag
 from bench.analysis.records.common_duration import list_truncated_videos
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
-from bench.analysis.records.time_to_failure import list_limiting_scores, with_time_to_failure
+from bench.analysis.records.time_to_failure import list_limiting_scores
 from bench.analysis.regression import runs
 from bench.analysis.regression.added_metrics import drop_unusable
 from bench.analysis.regression.broken_videos import (
@@ -247,15 +248,12 @@ class _TestResults(NamedTuple):
 
 def _align_versions(versions: Sources) -> _AlignedVersions:
     """Cut each pair of videos to its common duration, and add the scores that are derived from the stored ones."""
-    whole = with_time_to_failure(versions, paired=True)
-    cut = runs.cut_to_common_duration(whole)
-    results = Results(add_derived_metrics(cut))
-    runs.pair_videos(results)  # raises if the versions have no video in common
+    loaded = LoadedResults(versions, list_pairs=runs.pair_videos)
+    cut, note = loaded.common.sources, loaded.common.note
+    results = Results(add_derived_metrics(replace(cut, notes=(note, *cut.notes)) if note else cut))
     rules_notes = tuple(list_limiting_scores(results.sources))
-    if cut is whole:
-        return _AlignedVersions(results, rules_notes)
-    truncated = _describe_truncated_videos(Results(whole))
-    return _AlignedVersions(results, rules_notes, length_note=cut.notes[0], truncated=truncated)
+    truncated = _describe_truncated_videos(Results(loaded.whole)) if note else ()
+    return _AlignedVersions(results, rules_notes, length_note=note, truncated=truncated)
 
 
 def _test_versions(aligned: _AlignedVersions, options: CompareOptions) -> _TestResults:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 import numpy as np
 import pandas as pd
 
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.regression.gate import CompareOptions, choose_metrics
@@ -58,7 +59,7 @@ def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
     Raises:
         ConfigError: A requested metric is unknown, diagnostic or a total.
     """
-    results = Results(add_derived_metrics(old))
+    results = Results(add_derived_metrics(LoadedResults(old).whole))
     totals = find_totals(results).columns
     options = options.resolve_titles(list_compared_titles(results))
     if named_totals := [name for name in options.named if name in totals]:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from bench._system.console import abbreviate, log_message, to_one_line
-from bench.analysis.result_files.reader import load_results
+from bench.analysis.result_files.reader import load_result_file
 from bench.errors import ConfigError
 
 RESULT_FILES = "*eval_results.json"
@@ -100,7 +100,7 @@ def log_renamed_files(files: Sequence[Path]) -> None:
 def _has_vbench_format(file: Path) -> bool:
     """Return whether a file lists videos as VBench does. One that may be damaged gets a note."""
     try:
-        results = load_results(file)
+        results = load_result_file(file)
     except ConfigError as error:
         is_unreadable = error.__cause__ is not None
         if is_unreadable or _mentions_video_results(file):

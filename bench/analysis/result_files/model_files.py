@@ -9,7 +9,7 @@ from bench._system.console import abbreviate, escape_surrogates, join_words, to_
 from bench._system.containers import group_by
 from bench.analysis.result_files.file_sources import FilesByLength, FileSource
 from bench.analysis.result_files.import_warnings import describe_empty_dimensions
-from bench.analysis.result_files.reader import ResultsFile, check_scale, load_results
+from bench.analysis.result_files.reader import ResultsFile, check_scale, load_result_file
 from bench.analysis.result_files.samples_in_names import select_fitting
 from bench.analysis.result_files.video_paths import reverse_posix_path
 from bench.errors import ConfigError
@@ -74,7 +74,7 @@ def assign_models(loaded: LoadedFiles, pattern: str) -> dict[float | None, Model
 
 def _load_file(path: Path, title: str) -> ResultsFile:
     name = escape_surrogates(Path(*path.parts[-2:]).as_posix())  # Subfolders may have files of one name.
-    results = replace(load_results(path), file=name)
+    results = replace(load_result_file(path), file=name)
     check_scale(results, title)
     return results
 

@@ -394,7 +394,7 @@ def load_content(path: Path) -> dict[str, Any]:
     return content
 
 
-def load_results(path: Path) -> ResultsFile:
+def load_result_file(path: Path) -> ResultsFile:
     """Load a result file. Raise ConfigError if it is unreadable or contains no results."""
     try:
         return read_results(load_content(path), path.name)

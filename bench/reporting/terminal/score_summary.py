@@ -1,15 +1,13 @@
 """Print the result of `score`: the scorecard of its videos and, in a pipe or with `--details`, their tables."""
 
 from collections.abc import Collection, Sequence
-from dataclasses import replace
 
 from bench._system.console import print_output
-from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.report import build_run_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.records.common_duration import find_common_lengths
-from bench.analysis.records.sources import Sources, gather
 from bench.analysis.sentences.detector import advise_on_detector
 from bench.formats.common_format import advise_on_formats
 from bench.reporting.tables.table_1_text import add_table_1_answer
@@ -19,38 +17,35 @@ from bench.reporting.terminal.protocol import format_protocol_lead, shows_metric
 from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_own_metrics, list_table_1_paragraphs
-from bench.store.cell import Cell
-from bench.store.cell_names import get_key
 from bench.store.files import encode_text
 from bench.store.records import Record
 from bench.store.store import Store
 from metrics.api import MetricInfo
-from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 VIDEO_TABLE = "scores-per-video.txt"
 """The file in the results folder that gets the per-video table if there are many videos."""
 
 
 def print_score_summary(
+    loaded: LoadedResults,
     records: Sequence[Record],
     metrics: Sequence[MetricInfo],
     store: Store,
     screen: Screen,
     requested: Collection[str],
-    planned: Sequence[Cell] = (),
 ) -> None:
     """Print the tables, the unreadable videos and the scorecard. Without details, Table 1 replaces it if it applies.
 
     Args:
+        loaded: The videos that the scorecard covers. For a shard, they are those of all shards.
         records: The videos of the command. They need no series.
         metrics: The metrics of the command.
         store: Its results folder, which may have other videos too.
         screen: Where the text is printed.
         requested: The metrics that the user named. If the scorecard lacks one, the table of models precedes it.
-        planned: For a shard, the videos of all shards. The scorecard covers them instead of `records`.
     """
-    report = build_run_report(_select_videos(store, planned or records))
-    records = _with_time_to_failure(records, report)
+    report = build_run_report(loaded)
+    records = scores_table.copy_time_to_failure(records, loaded.whole)
     derived = [metric for metric in report.info.metrics if is_time_to_failure(metric) and metric not in metrics]
     columns = (*derived, *metrics)
     scorecard = add_table_1_answer(report)
@@ -92,28 +87,3 @@ def print_score_summary(
         print_output(format_protocol_lead(report, lead, screen))
     elif has_scorecard:
         print_output(format_scorecard(scorecard, screen, brief=True))
-
-
-def _select_videos(store: Store, planned: Sequence[Cell | Record]) -> Sources:
-    """Read some videos of a folder, with their series."""
-    sources = gather([store], keep_variants=True)
-    keys = {video.key for video in planned}
-    records = tuple(record for record in sources.records if record.key in keys)
-    methods = {record.method for record in records}
-    pending_keys = keys - {record.key for record in records}
-    pending = [cell for cell in sources.info.cells if get_key(cell) in pending_keys]
-    info = replace(
-        sources.info,
-        methods=tuple(method for method in sources.info.methods if method in methods),
-        cells=(*(record.cell_name for record in records), *pending),
-        prompts=tuple(dict.fromkeys(record.prompt for record in records)),
-    )
-    return replace(sources, info=info, records=records).with_common_variant()
-
-
-def _with_time_to_failure(records: Sequence[Record], report: Report) -> list[Record]:
-    """Add the time to failure that the report found in the whole videos to the stored scores."""
-    name = TIME_TO_FAILURE.name
-    checked = [record for record in report.with_whole_videos.results.records if name in record.scores]
-    times = {record.key: {name: record.scores[name]} for record in checked}
-    return [replace(record, scores={**record.scores, **times.get(record.key, {})}) for record in records]

@@ -18,7 +18,8 @@ from bench.analysis.dataframes.summary import summarize_records
 from bench.analysis.metric_names import is_survival_time, is_time_to_failure
 from bench.analysis.ranking.precision import choose_decimals, format_significant, format_value, is_identical
 from bench.analysis.records.common_duration import with_capped_times
-from bench.analysis.records.time_to_failure import add_time_to_failure
+from bench.analysis.records.sources import Sources
+from bench.analysis.records.time_to_failure import read_shared_checks
 from bench.analysis.sentences.outcomes import count_first_failures, name_first_failure
 from bench.analysis.sentences.signs import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
@@ -32,6 +33,7 @@ from bench.store.json_files import write_json
 from bench.store.records import Record, StoredScore, describe_status
 from metrics.api import MetricInfo
 from metrics.content import KINDS
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.features.hub_models import HUB_PREFIX
 from metrics.flow import DIS_WARNING
 from metrics.registry import metric_entry_points
@@ -163,9 +165,17 @@ def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -
     return entries
 
 
+def copy_time_to_failure(records: Sequence[Record], whole: Sources) -> list[Record]:
+    """Add the time to failure that the loader has found to records as they are stored."""
+    name = TIME_TO_FAILURE.name
+    times = {record.key: {name: record.scores[name]} for record in whole.records if name in record.scores}
+    return [replace(record, scores={**record.scores, **times.get(record.key, {})}) for record in records]
+
+
 def write_results(path: Path, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> None:
     """Write the output of `score --json`, with the model summaries in `rows` and the records in `videos`."""
-    metrics, records = add_time_to_failure(metrics, records)
+    if TIME_TO_FAILURE not in metrics and read_shared_checks(records):
+        metrics = (*metrics, TIME_TO_FAILURE)
     rows = summarize_models(records, metrics)
     skip_reasons = {name: score.reason for name, score in _find_skipped_scores(records).items()}
     content = {

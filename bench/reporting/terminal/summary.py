@@ -12,9 +12,9 @@ from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.leaderboard.table_1 import Table1
+from bench.analysis.loader import Selection, load_results
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.sources import gather
 from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, NO_VALUE, ScorecardRow
 from bench.analysis.scorecard.findings import NOT_RANKED, OMISSION_SIGN, REFERENCE_TITLES, explain_main_cause
 from bench.analysis.sentences.names import format_ordinal
@@ -49,7 +49,7 @@ def format_run_summary(
     store: Store, screen: Screen = PIPE, requested: Collection[str] = (), table_advice: str = ""
 ) -> str:
     """Return the summary of everything in a results folder. See `format_summary`."""
-    return format_summary(build_run_report(gather([store])), screen, requested, table_advice=table_advice)
+    return format_summary(build_run_report(load_results([store])), screen, requested, table_advice=table_advice)
 
 
 def format_partial_table_1(store: Store, methods: Collection[str], screen: Screen) -> str:
@@ -57,7 +57,7 @@ def format_partial_table_1(store: Store, methods: Collection[str], screen: Scree
     present = [method for method in store.info().methods if method in methods]
     if not present:
         return ""
-    report = build_run_report(gather([store], ",".join(present)))
+    report = build_run_report(load_results([store], Selection(methods=",".join(present))))
     if report.table_1 is None:
         return ""
     return escape_lines(format_table_1(report.table_1, report.scorecard, screen))
@@ -75,7 +75,7 @@ class InterimSummary:
 
     def format_if_new(self) -> str:
         """Return the summary if a model tops the table or leads significantly for the first time, otherwise ""."""
-        report = build_run_report(gather([self._store]))
+        report = build_run_report(load_results([self._store]))
         models = [row.model for row in report.scorecard.rows if row.model.ok and row.model.is_model]
         first = {model.method for model in models[:1]}
         leaders = {model.method for model in models if model.leads}

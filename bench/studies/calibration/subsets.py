@@ -7,10 +7,10 @@ from itertools import combinations, product
 import numpy as np
 
 from bench.analysis.dataframes.comparisons import pair_scores, prompt_codes
+from bench.analysis.loader import load_results
 from bench.analysis.metric_names import MAWE
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.records.comparison_scores import add_derived_metrics
-from bench.analysis.records.sources import gather
 from bench.analysis.regression.gate import CompareOptions, choose_metrics
 from bench.analysis.regression.measurements import measure_differences
 from bench.analysis.results import Results
@@ -34,7 +34,7 @@ def find_differences(
 
 def tabulate_findings(run: str) -> str:
     """Return the fraction of the differences on all prompts and metrics that random subsets find, as Markdown."""
-    results = Results(add_derived_metrics(gather([open_records(run)])))
+    results = Results(add_derived_metrics(load_results([open_records(run)]).whole))
     ranked = choose_metrics(results, CompareOptions(metrics=RANKED_METRICS))
     every_metric = choose_metrics(results, CompareOptions())
     families = {f"All {len(every_metric)}": every_metric, "Table 1's three": ranked}

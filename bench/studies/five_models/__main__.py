@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 import pandas as pd
 
 from bench import score
-from bench.analysis.records.sources import gather
+from bench.analysis.loader import load_results
 from bench.errors import BenchError, ConfigError
 from bench.reporting.html.failures import PUBLIC_URL
 from bench.store.bundles import open_records
@@ -93,7 +93,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     options = parser.parse_args(arguments)
     try:
         if options.source is None:
-            print(markdown_table(compare_variants(gather([open_records(str(options.file))]))))
+            print(markdown_table(compare_variants(load_results([open_records(str(options.file))]).stored)))
             return
         score_videos(options.source, options.out)
         publish(options.out, prompts=0, target=options.file)

@@ -8,6 +8,7 @@ import pandas as pd
 
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.leaderboard.report import build_run_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import Sources
 from bench.config.degradation_default import VARIANT_METRICS
 from bench.store.records import Record
@@ -21,7 +22,7 @@ def compare_variants(sources: Sources) -> pd.DataFrame:
     winners_and_losers = {}
     for variant in (DINOV2, *BUNDLED):
         records = tuple(_select_variant(record, variant) for record in sources.records)
-        report = build_run_report(replace(sources, records=records))
+        report = build_run_report(LoadedResults(replace(sources, records=records)))
         tests = report.comparisons[report.comparisons["metric"] == TIME_TO_FAILURE.name]
         pairs = {
             (test.first, test.second) if test.difference > 0 else (test.second, test.first)

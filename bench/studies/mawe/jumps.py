@@ -16,7 +16,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from bench.analysis.records.sources import gather
+from bench.analysis.loader import load_results
 from bench.config.profile import load_profile
 from bench.errors import BenchError, ConfigError
 from bench.store.bundles import open_records
@@ -92,7 +92,7 @@ def main() -> None:
     parser.add_argument("run", help="a results folder or a bundle")
     options = parser.parse_args()
     try:
-        models = tabulate_models(gather([open_records(options.run)]).records)
+        models = tabulate_models(load_results([open_records(options.run)]).stored.records)
     except BenchError as error:
         parser.exit(2, f"error: {error}\n")
     print(markdown_table(models, ".4g"), markdown_table(tabulate_rendered_clips(count=20), ".4g"), sep="\n\n")

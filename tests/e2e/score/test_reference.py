@@ -17,7 +17,7 @@ from PIL import Image
 import bench
 from bench import report, run, score
 from bench.analysis.leaderboard.report import build_run_report
-from bench.analysis.records.sources import gather
+from bench.analysis.loader import load_results
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
@@ -96,7 +96,7 @@ def test_every_table_labels_its_first_seconds_columns(rows: Path, blank_figures:
 @pytest.mark.slow
 def test_the_table_of_the_first_seconds_says_that_its_models_are_toys(rows: Path) -> None:
     scored(rows, "int4", reference=rows / "bf16")
-    data = build_run_report(gather([Store(rows / "out")]))
+    data = build_run_report(load_results([Store(rows / "out")]))
     toys = replace(data, rows=tuple(replace(row, is_toy=True) for row in data.rows))
     (caption,) = (line for line in format_results_latex(toys).splitlines() if FIRST_SECONDS_CAPTION in line)
     assert "Toy models" in caption

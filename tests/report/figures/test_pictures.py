@@ -17,6 +17,7 @@ from matplotlib.colors import to_rgb
 
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.report import build_short_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.results import Results
 from bench.config.catalog import find_plugins
 from bench.reporting import write_report
@@ -132,7 +133,7 @@ def test_the_first_ten_colors_differ_clearly_and_none_fades_in_gray_print() -> N
 )
 def test_timelines_explain_only_the_marks_that_they_show(changes: dict[str, object], label: str) -> None:
     sources = make_sources(run_info(("pan",), Path()), [record("pan", PROMPTS[0], 1.0, **changes)])
-    report = build_short_report(Results(sources, {}, {"pan": find_plugins().methods["pan"].info}))
+    report = build_short_report(Results(LoadedResults(sources).whole, {}, {"pan": find_plugins().methods["pan"].info}))
     windows = pd.DataFrame({"start": [0, 8], "mean": [1.0, 2.0], "n": [1, 1]})
     figure = draw_timelines(report, {"wobble": {"pan": windows}})
     assert not figure.findobj(lambda artist: artist.get_rasterized())  # Each takes the memory of the whole figure.

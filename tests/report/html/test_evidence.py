@@ -15,6 +15,7 @@ from bench.analysis.leaderboard import failed_videos, preview_selection
 from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence, list_failed_videos
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import load_results
 from bench.analysis.records.sources import gather
 from bench.cli import cli, main
 from bench.reporting import write_report
@@ -106,7 +107,7 @@ def test_previews_go_to_borderline_failures_and_then_to_other_failures(tmp_path,
     monkeypatch.setattr(preview_selection, "MAX_PREVIEWS", 1)
     monkeypatch.setattr(preview_selection, "SHARED_PROMPTS", 2)
     monkeypatch.setattr(preview_selection, "pick_best_middle_worst", lambda *_: [])
-    report = build_full_report(gather([store]), ReportOptions())
+    report = build_full_report(load_results([store]), ReportOptions())
     keys, _ = preview_selection.sample_videos(report)
     assert keys == {"a-p2", "b-p2", "a-p3", "b-p3"}
     monkeypatch.setattr(preview_selection, "PREVIEW_PIXELS", 0)

@@ -8,7 +8,7 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
-from bench.analysis.records.sources import gather
+from bench.analysis.loader import load_results
 from bench.config.profile import load_profile, packaged_profiles
 from bench.reporting.renderers.tex_layout import SmallPrint, TexTable, fit_to_page
 from bench.reporting.write import build_text_files
@@ -34,7 +34,7 @@ MODELS = ("causvid", "longlive", "self_forcing", "reward_forcing_without_ema")
 def measure_font_sizes(folder, metrics, settings=None, models=MODELS):
     means = {model: dict.fromkeys(metrics, 10.95 + rank) for rank, model in enumerate(models)}
     store = write_scored_run(folder / "run", means, counts={"longlive": 9}, settings=settings)
-    files = build_text_files(build_full_report(gather([store]), ReportOptions()))
+    files = build_text_files(build_full_report(load_results([store]), ReportOptions()))
     tables = "".join(text for name, text in files.items() if name.endswith(".tex") and name != "table1.tex")
     (folder / "all.tex").write_text(DOCUMENT.replace("TABLES", tables))
     command = ["pdflatex", "-interaction=nonstopmode", "-halt-on-error", "-no-shell-escape", "-draftmode", "all.tex"]

@@ -9,7 +9,7 @@ from bs4 import BeautifulSoup
 import bench
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
-from bench.analysis.records.sources import gather
+from bench.analysis.loader import LoadedResults, load_results
 from bench.config.profile import load_profile
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
@@ -48,7 +48,7 @@ def list_close_means(metric):
 
 def write_outputs(store, **options):
     """Return a report, and its outputs as text with one line for each row of a table."""
-    report = build_full_report(gather([store]), ReportOptions(**options))
+    report = build_full_report(load_results([store]), ReportOptions(**options))
     outputs = {name: re.sub(r"(?m)^%.*", "", text) for name, text in build_text_files(report).items()}
     page = BeautifulSoup(render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {}), "html.parser")
     first_table = ".model .lane, #scorecard .caption, .main-table tr"  # A protocol's table replaces the scorecard.
@@ -69,7 +69,7 @@ def test_every_output_prints_the_means_of_scores_csv(metric, tmp_path):
     means = {model: {metric: mean} for model, mean in zip(MODELS, list_close_means(metric), strict=True)}
     store = write_scored_run(tmp_path, means, plugins=[PLUGIN], source="video.mp4", cost={})
     report, outputs = write_outputs(store, metrics=f"{metric}=Renamed")
-    scores = build_data_tables(report, report.results.sources)["scores.csv"]
+    scores = build_data_tables(report, LoadedResults(report.results.sources))["scores.csv"]
     stored = scores[scores["metric"] == metric].set_index("method")["mean"]
     score_table = format_model_table(report.results.records, report.columns)
 
@@ -121,7 +121,7 @@ def test_a_joint_winner_of_table_1_is_bold_in_every_table_but_the_data_file_mark
     formats = write_formats(report)
     for name in ("mawe-scuts-clip.tex", "paper-table.tex", "scores.tex"):
         assert find_row(formats[name], "B ").startswith(r"B & \textbf{10.00}"), name
-    data = build_data_tables(report, report.results.sources)["table1.csv"]
+    data = build_data_tables(report, LoadedResults(report.results.sources))["table1.csv"]
     assert data["mawe_mark"].tolist() == ["best", "second", ""]
 
 
@@ -157,7 +157,7 @@ def test_our_dynamic_degree_has_its_unit_unless_it_is_on_the_scale_of_vbench(tmp
 def test_the_last_column_of_protocol_csv_names_the_formula(metrics, formula, tmp_path):
     store = write_scored_run(tmp_path, {"alpha": {"mawe": 5.0, "scuts": 1.0}}, settings=get_protocol_settings("table1"))
     report, _ = write_outputs(store, metrics=metrics)
-    table = build_data_tables(report, report.results.sources)["protocol.csv"]
+    table = build_data_tables(report, LoadedResults(report.results.sources))["protocol.csv"]
     assert [*table.columns[-2:]] == ["imported", "mawe_formula"]
     assert {*table["mawe_formula"]} == {formula}
 

@@ -9,6 +9,7 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.config.profile import load_profile
 from bench.reporting.figures.table_1_curves import write_curves_caption
 from bench.reporting.tables.display import arrange_for_figures
@@ -45,7 +46,7 @@ def list_captions(weights, num_pending):
             "methods": {method: {"weights": weights} for method in MODELS},
         },
     )
-    report = build_full_report(make_sources(info, videos), ReportOptions())
+    report = build_full_report(LoadedResults(make_sources(info, videos)), ReportOptions())
     captions = {"curves": write_curves_caption(arrange_for_figures(report), report.table_1)}
     for name, source in build_text_files(report).items():
         if name.endswith(".tex"):

@@ -13,6 +13,7 @@ from matplotlib.colors import to_hex
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults, load_results
 from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.reporting import write_report
@@ -222,7 +223,7 @@ def test_filmstrip_shows_the_frames_at_its_time_labels(store, tmp_path, monkeypa
 
 
 def test_filmstrip_takes_the_chosen_prompt(store):
-    data = build_full_report(gather([store]), ReportOptions())
+    data = build_full_report(load_results([store]), ReportOptions())
     for query, prompt in (("", "fox"), ("crane", "crane"), ("PAPER cr", "crane")):
         assert {video.prompt.id for video in filmstrip.choose_filmstrip_videos(data, query)} == {prompt}
 
@@ -231,7 +232,7 @@ def test_filmstrip_accepts_the_ids_of_a_prompt_list(store, capsys):
     sources = gather([store])
     ids = {"fox": "paper", "otter": "7; 12", "crane": "fox"}
     records = tuple(replace(record, extra={"id": ids[record.prompt.id]}) for record in sources.records)
-    data = build_full_report(replace(sources, records=records), ReportOptions())
+    data = build_full_report(LoadedResults(replace(sources, records=records)), ReportOptions())
     for query, prompt in (("paper", "fox"), ("12", "otter"), ("fox", "fox")):
         assert {video.prompt.id for video in filmstrip.choose_filmstrip_videos(data, query)} == {prompt}
         assert ("also the `extra.id` of crane" in capsys.readouterr().err) == (query == "fox")

@@ -12,6 +12,7 @@ from bench.analysis.leaderboard.lengths import add_shorter_lengths
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.imported_scores import save_imports
 from bench.analysis.records.sources import gather
 from bench.reporting.saved_options import read_saved_options
@@ -229,7 +230,9 @@ def import_run(folder, gains, profile="vbench-long-quality", names=None, **field
 def build_lengths(stores, *seconds):
     options = ReportOptions().with_lengths([], seconds)
     sources = gather(stores)
-    return add_shorter_lengths(build_full_report(select_frames(sources, options), options), sources, options)
+    return add_shorter_lengths(
+        build_full_report(select_frames(LoadedResults(sources), options), options), LoadedResults(sources), options
+    )
 
 
 def get_printed(tex):

@@ -6,8 +6,8 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import load_results
 from bench.analysis.protocols.table_1 import TABLE_1
-from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
 from bench.config.protocol import read_protocol
 from bench.errors import ConfigError
@@ -34,7 +34,7 @@ def build_table(folder, settings, mode="official", broken=""):
         parts = {"official": 3.0 * number, "paper": 300.0 * number}
         score = StoredScore(parts[mode], parts, version="2", settings={"mode": mode})
         store.save(replace(record("ours", prompt, 0.0), scores={"mawe": score}, broken="" if number else broken))
-    return build_full_report(gather([store]), ReportOptions()).protocol
+    return build_full_report(load_results([store]), ReportOptions()).protocol
 
 
 @pytest.mark.parametrize(("settings", "mode"), [(CURRENT, "official"), (CURRENT, "paper"), (EARLIER, "official")])

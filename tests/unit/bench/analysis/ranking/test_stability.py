@@ -10,6 +10,7 @@ import pytest
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
+from bench.analysis.loader import LoadedResults
 from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
@@ -212,13 +213,13 @@ def test_the_terminal_is_sorted_by_time_to_failure_and_needs_no_legend():
     "options", [ReportOptions(methods="blurry,garish,shaky,steady"), ReportOptions(sort="stagnation")]
 )
 def test_an_order_chosen_by_the_user_is_kept(options):
-    report = build_full_report(make_sources(*stability_run(VIDEOS)), options)
+    report = build_full_report(LoadedResults(make_sources(*stability_run(VIDEOS))), options)
     assert [row.method for row in arrange_for_display(report).rows] == list(VIDEOS)
 
 
 def test_a_title_chosen_by_the_user_is_kept():
     sources = make_sources(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
-    report = build_full_report(sources, ReportOptions(metrics="stillness=Idle,stable_time"))
+    report = build_full_report(LoadedResults(sources), ReportOptions(metrics="stillness=Idle,stable_time"))
     assert [column.title for column in arrange_for_display(report).columns] == ["Idle", "Stable time"]
 
 

@@ -12,6 +12,7 @@ import pytest
 import bench
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report, build_run_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.common_duration import keep_common_duration
 from bench.reporting.tables.latex import format_stability_latex
 from bench.reporting.tables.paper_table import format_paper_table
@@ -43,7 +44,9 @@ def make_run(*models):
 def test_all_models_are_ranked_on_all_columns_if_their_durations_are_close(seed):
     rng = random.Random(seed)
     rates = rng.choices([8.0, 16.0, 24.0, 29.97, 30.0], k=3)
-    report = build_run_report(make_run(*[(round(fps * rng.uniform(18.2, 20)), fps, 5.0) for fps in rates]))
+    report = build_run_report(
+        LoadedResults(make_run(*[(round(fps * rng.uniform(18.2, 20)), fps, 5.0) for fps in rates]))
+    )
     assert report.caveats == (report.duration_note,)
     for row in report.rows:
         assert row.ranked
@@ -63,7 +66,7 @@ def test_no_model_is_called_best_beside_a_model_that_is_left_out(seed, metrics):
     info = replace(sources.info, metrics=tuple(column for column in sources.info.metrics if column.name in metrics))
     prompts = sources.info.prompts[: rng.choice([3, 7])]
     records = [record for record in sources.records if record.prompt in prompts]
-    report = build_run_report(make_sources(info, records))
+    report = build_run_report(LoadedResults(make_sources(info, records)))
 
     assert not report.rows[-1].ranked
     verdict = report.scorecard.verdict
@@ -73,7 +76,7 @@ def test_no_model_is_called_best_beside_a_model_that_is_left_out(seed, metrics):
 
 
 def test_a_failure_after_the_common_duration_counts_at_its_end():
-    report = build_full_report(make_run((120, 2.0, None), (132, 2.0, 61.0)), ReportOptions())
+    report = build_full_report(LoadedResults(make_run((120, 2.0, None), (132, 2.0, 61.0))), ReportOptions())
     assert report.duration_note.endswith("on the first 60 s.")
     assert "Quality covers the whole videos." in report.list_column_notes(report.columns)
     assert [row.scores["stable_time"].mean for row in report.rows] == [60, 60]
@@ -89,7 +92,9 @@ def test_a_note_names_a_metric_only_beside_its_column(metrics):
     sources = make_run((120, 2.0, None), (132, 2.0, 61.0))
     last = sources.records[-1]
     last = replace(last, scores=last.scores | {"quality": StoredScore(1.0, version="2")})
-    report = build_full_report(replace(sources, records=(*sources.records[:-1], last)), ReportOptions(metrics=metrics))
+    report = build_full_report(
+        LoadedResults(replace(sources, records=(*sources.records[:-1], last))), ReportOptions(metrics=metrics)
+    )
     assert "Quality" not in " ".join(report.scorecard.all_notes)
     assert "Quality" not in format_stability_latex(report)
     for text in (format_paper_table(report), format_summary(report)):
@@ -100,7 +105,7 @@ def test_a_note_names_a_metric_only_beside_its_column(metrics):
 def test_videos_without_a_frame_rate_are_cut_by_frames():
     sources = make_run((100, 10.0, None), (96, 10.0, None))
     records = tuple(replace(record, flags=(ASSUMED_RATE_FLAG,)) for record in sources.records)
-    assert "the first 96 frames." in keep_common_duration(replace(sources, records=records), {}).note
+    assert "the first 96 frames." in LoadedResults(replace(sources, records=records)).common.note
 
 
 def test_a_plugin_that_fails_on_its_series_does_not_stop_the_report(capsys):
@@ -110,13 +115,13 @@ def test_a_plugin_that_fails_on_its_series_does_not_stop_the_report(capsys):
         def window(self, series, start, stop):
             raise RuntimeError("no window")
 
-    common = keep_common_duration(make_run((100, 10.0, None), (96, 10.0, None)), {"stagnation": Failing})
+    common = keep_common_duration(make_run((100, 10.0, None), (96, 10.0, None)), lambda: {"stagnation": Failing})
     assert {record.scores["stagnation"].value for record in common.sources.records} == {0.0}
     assert capsys.readouterr().err.count("no window") == 1
 
 
 def test_seconds_are_advised_instead_of_scoring_again():
-    (caveat,) = build_run_report(make_run((160, 16.0, None), (480, 24.0, None))).caveats
+    (caveat,) = build_run_report(LoadedResults(make_run((160, 16.0, None), (480, 24.0, None)))).caveats
     assert caveat.endswith("; pass --seconds 10 to `report` to compare equal durations.")
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.config.catalog import find_plugins
 from bench.errors import ConfigError
 from bench.store.external_videos import ASSUMED_RATE_FLAG
@@ -23,7 +24,7 @@ EXACT = ("scuts", "stillness", "exposure", "flickering", "mawe", "stable_time")
 
 def report_on(info, records, frames=None, seconds=None):
     options = ReportOptions(frames=frames, seconds=seconds)
-    return build_full_report(select_frames(make_sources(info, records), options), options)
+    return build_full_report(select_frames(LoadedResults(make_sources(info, records)), options), options)
 
 
 def make_video(cut):
@@ -102,20 +103,20 @@ def test_a_video_that_only_moves_later_is_not_dynamic():
     info, records = stability_run({"a": [{dynamic.name: StoredScore(4.4, {"dynamic": True}, series, dynamic.version)}]})
     sources = make_sources(replace(info, metrics=(dynamic,)), [replace(records[0], num_frames=80)])
     for frames, is_dynamic in ((40, False), (70, True)):
-        (record,) = select_frames(sources, ReportOptions(frames=frames)).records
+        (record,) = select_frames(LoadedResults(sources), ReportOptions(frames=frames)).stored.records
         assert record.scores[dynamic.name].parts["dynamic"] is is_dynamic
         assert (record.scores["dynamic_degree_long"].value > 0) is is_dynamic
 
 
 def test_a_limit_beyond_every_video_changes_nothing():
     sources = make_sources(*mixed_lengths())
-    assert select_frames(sources, ReportOptions(frames=80)) is sources
+    assert select_frames(LoadedResults(sources), ReportOptions(frames=80)).stored is sources
 
 
 @pytest.mark.parametrize("options", [ReportOptions(frames=1), ReportOptions(frames=24, bundle="a.zip")])
 def test_invalid_options_are_rejected(options):
     with pytest.raises(ConfigError, match="--frames"):
-        select_frames(make_sources(*mixed_lengths()), options)
+        select_frames(LoadedResults(make_sources(*mixed_lengths())), options)
 
 
 def equal_videos_at(*shapes):

@@ -16,9 +16,9 @@ from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT, fit_judgement
 from bench.analysis.human_eval.review_import import import_review
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.reviews import REVIEWED_METRIC
 from bench.analysis.records.sources import gather
-from bench.analysis.records.time_to_failure import with_time_to_failure
 from bench.reporting.export.bundle import write_bundle
 from bench.reporting.folder import ReportFolder
 from bench.reporting.write import build_data_tables
@@ -80,10 +80,12 @@ def review_all(sources):
 
 def build_tables(*names):
     """Return the report's CSV tables, with folders instead of the models' labels, and with sorted rows."""
-    sources = with_time_to_failure(open_folders(*names))
+    sources = LoadedResults(open_folders(*names)).whole
     folders = {method: get_folder(sources, method)[:4] for method in sources.info.methods}
     tables = {}
-    for name, table in build_data_tables(build_full_report(sources, ReportOptions()), sources).items():
+    for name, table in build_data_tables(
+        build_full_report(LoadedResults(sources), ReportOptions()), LoadedResults(sources)
+    ).items():
         labels = ["title", "first_title", "second_title", "run"]
         rows = table.drop(columns=labels, errors="ignore").astype(object).replace(folders).to_dict("records")
         for row in rows:

@@ -8,6 +8,7 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import load_results
 from bench.analysis.records.imported_scores import check_imports, save_imports
 from bench.analysis.records.sources import gather
 from bench.analysis.result_files.arguments import expand_imports
@@ -19,7 +20,7 @@ COPIES = [f"A tram at stop {number}-0" for number in range(len(NAMES))]
 
 def read_values(*stores):
     """Return each model's row and the scores of its videos, by the hash of its first video."""
-    report = build_full_report(gather(stores), ReportOptions())
+    report = build_full_report(load_results(stores), ReportOptions())
     values = {}
     for row in report.protocol.rows:
         videos = report.results.finished(row.method)

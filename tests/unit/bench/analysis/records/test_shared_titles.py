@@ -10,6 +10,7 @@ import pytest
 import bench
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import gather
 from bench.config.catalog import find_plugins
@@ -49,7 +50,9 @@ def select_from_scores(text, methods=""):
 
 
 def select_by_highlight(text, methods=""):
-    return find_highlighted_model(build_full_report(gather([Store("out")], methods), ReportOptions()), text)
+    return find_highlighted_model(
+        build_full_report(LoadedResults(gather([Store("out")], methods)), ReportOptions()), text
+    )
 
 
 def select_in_compare(text):

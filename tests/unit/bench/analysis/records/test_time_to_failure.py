@@ -9,6 +9,7 @@ import pytest
 from bench import load
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import gather
 from bench.analysis.records.time_to_failure import add_time_to_failure
 from bench.analysis.sentences.outcomes import describe_video
@@ -132,7 +133,7 @@ def test_the_most_frequent_cause_is_the_main_finding():
 @pytest.mark.slow
 def test_hiding_the_column_does_not_hide_a_failure():
     sources = make_sources(*stability_run({"a": [FREEZES] * 2, "b": [CLEAN] * 2}))
-    report = build_full_report(sources, ReportOptions(metrics="stable_time"))
+    report = build_full_report(LoadedResults(sources), ReportOptions(metrics="stable_time"))
     assert [column.name for column in report.columns] == ["stable_time"]
     assert [(row.failed_text, row.finding_text) for row in report.scorecard.rows] == [
         ("0/2", ""),

@@ -10,8 +10,8 @@ import pytest
 import bench
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.ranking.mismatches import find_other_settings
-from bench.analysis.records.common_duration import keep_common_duration
 from bench.analysis.records.imported_scores import save_imports
 from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
@@ -70,7 +70,7 @@ def write_long(path, clips_by_video, dimension="dynamic_degree", layout="/x/spli
 
 
 def report(store, *imports, **options):
-    return build_full_report(gather([store], imports=imports), ReportOptions(**options))
+    return build_full_report(LoadedResults(gather([store], imports=imports)), ReportOptions(**options))
 
 
 def means(result, metric="dynamic_degree"):
@@ -206,7 +206,7 @@ def test_imported_scores_survive_the_cut_to_a_common_duration(tmp_path):
         store.save(replace(video, num_frames=477 if video.method == "a" else 480))
     file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (1, 0)))
     sources = gather([store], imports=[f"a={file}", f"b={file}"])
-    common = keep_common_duration(sources, {}).sources
+    common = LoadedResults(sources).common.sources
     assert {video.scores["dynamic_degree"].value for video in common.records} == {0.5}
 
 
@@ -216,7 +216,9 @@ def test_a_shortened_model_loses_its_imported_scores(tmp_path, capsys, options):
     for index, video in enumerate(store.records()):
         store.save(replace(video, fps=8.0, num_frames=32 if index else 64))
     file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (0.5,)), "aesthetic_quality")
-    result = build_full_report(select_frames(gather([store], imports=[f"a={file}", f"b={file}"]), options), options)
+    result = build_full_report(
+        select_frames(LoadedResults(gather([store], imports=[f"a={file}", f"b={file}"])), options), options
+    )
     assert means(result, "aesthetic_quality") == {"a": None, "b": 0.5}
     assert sum("aesthetic_quality" in row.values for row in result.protocol.rows) == 1
     assert "are not shown" in capsys.readouterr().err

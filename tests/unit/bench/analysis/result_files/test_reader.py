@@ -7,7 +7,7 @@ from statistics import stdev
 import pytest
 
 from bench.analysis.result_files import reader
-from bench.analysis.result_files.reader import check_scale, load_results, read_results
+from bench.analysis.result_files.reader import check_scale, load_result_file, read_results
 from bench.errors import ConfigError
 
 
@@ -90,14 +90,14 @@ def test_selected_videos_keep_the_stated_mean_only_if_they_are_all_of_them():
 def test_a_csv_file_is_told_the_formats(tmp_path):
     (tmp_path / "scores.csv").write_text("video,color\na.mp4,0.5\n")
     with pytest.raises(ConfigError, match=r"not a JSON file\. Pass VBench's NAME_eval_results\.json"):
-        load_results(tmp_path / "scores.csv")
+        load_result_file(tmp_path / "scores.csv")
 
 
 def test_a_file_beyond_the_limit_is_refused_unread(tmp_path, monkeypatch):
     (tmp_path / "a.json").write_text("not read")
     monkeypatch.setattr(reader, "MAX_FILE_BYTES", 7)
     with pytest.raises(ConfigError, match=r"a\.json: exceeds the limit"):
-        load_results(tmp_path / "a.json")
+        load_result_file(tmp_path / "a.json")
 
 
 def test_running_out_of_memory_names_the_file(tmp_path, monkeypatch):
@@ -107,4 +107,4 @@ def test_running_out_of_memory_names_the_file(tmp_path, monkeypatch):
     (tmp_path / "a.json").write_text("{}")
     monkeypatch.setattr(json, "loads", fail)
     with pytest.raises(ConfigError, match=r"a\.json: does not fit in the available memory"):
-        load_results(tmp_path / "a.json")
+        load_result_file(tmp_path / "a.json")

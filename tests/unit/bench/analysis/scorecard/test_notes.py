@@ -6,6 +6,7 @@ import pytest
 
 from baselines.truth import Truth
 from bench.analysis.leaderboard.report import build_short_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.results import Results
 from bench.reporting.tables.paper_table import format_paper_table
 from bench.store.run_info import external_method_info
@@ -16,7 +17,7 @@ from tests.support.stable_runs import stability_run, stability_scores
 def make_results(stored_info):
     info, records = stability_run({"a": [stability_scores()] * 2, "truth": [stability_scores(2.0)] * 2})
     sources = make_sources(replace(info, method_infos={"truth": stored_info}), records)
-    return Results(sources, method_infos={"truth": Truth.info})
+    return Results(LoadedResults(sources).whole, method_infos={"truth": Truth.info})
 
 
 def test_the_row_of_the_rendered_truth_has_its_note_and_keeps_its_failures():

@@ -15,6 +15,7 @@ from bench import load
 from bench.analysis.human_eval.review_import import import_review, withdraw_review
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.reviews import REVIEWED_METRIC, list_review_prompts
 from bench.analysis.results import Results
 from bench.cli import main
@@ -61,7 +62,9 @@ class Study:
         return review
 
     def report(self, **options):
-        return build_full_report(select_frames(self.sources, ReportOptions(**options)), ReportOptions(**options))
+        return build_full_report(
+            select_frames(LoadedResults(self.sources), ReportOptions(**options)), ReportOptions(**options)
+        )
 
     def cells(self, **options):
         rows = self.report(**options).scorecard.reviewed_rows
@@ -123,7 +126,7 @@ def test_the_form_names_no_model_file_or_extended_prompt(study):
 
 
 def test_previews_that_were_selected_for_their_failures_are_not_offered(study):
-    results = Results(study.sources)
+    results = Results(LoadedResults(study.sources).whole)
     everything = {video.key for video in study.records}
     failed = Previews({key: Preview("videos/0.mp4", 32, 32) for key in ("alpha-p0", "beta-p0")}, ())
     assert "not a fair sample" in choose_review_sample(results, failed.by_key, failed, 0).obstacle

@@ -7,6 +7,7 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from tests.support.reports import make_sources
@@ -81,7 +82,7 @@ def test_versions_are_not_compared_if_more_than_a_quarter_of_their_pairs_differ_
 @pytest.mark.parametrize("seed", range(3))
 def test_no_model_is_green_beside_a_failure_that_the_report_lists(seed):
     cause, frame, lengths = draw_case(seed, shortest=270)
-    report = build_full_report(make_run(cause, frame, lengths), ReportOptions())
+    report = build_full_report(LoadedResults(make_run(cause, frame, lengths)), ReportOptions())
     assert report.duration_note
     rows = {row.model.method: row for row in report.scorecard.rows}
     assert rows["old"].holds_up

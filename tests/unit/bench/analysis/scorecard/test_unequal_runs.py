@@ -13,6 +13,7 @@ import pytest
 
 from bench.analysis.leaderboard.failed_videos import list_failed_videos
 from bench.analysis.leaderboard.report import build_run_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from bench.reporting.tables.comparison_text import list_comparison_notes
@@ -209,7 +210,7 @@ def test_the_sentence_the_bold_cells_the_evidence_and_the_gate_follow_from_the_v
     monkeypatch.setattr("bench.reporting.tables.paper_table.list_comments", lambda *_: [])  # Slow, and not read here.
     run, old_models = draw_run(random.Random(seed))
     sources = build_sources(run, old_models)
-    report = build_run_report(sources)
+    report = build_run_report(LoadedResults(sources))
     check_evidence(report, run, bool(old_models))
     check_leaders(report, run, bool(old_models))
     check_note_on_older_scores(report.scorecard.notes, run, old_models)

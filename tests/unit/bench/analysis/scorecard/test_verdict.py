@@ -10,6 +10,7 @@ import pytest
 
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.scorecard.findings import Finding, select_for_table_1
 from bench.reporting.tables.paper_table import format_paper_table
 from bench.reporting.terminal.scorecard import format_scorecard
@@ -226,7 +227,7 @@ def test_details_precede_the_scorecard_and_have_every_note():
 @pytest.mark.slow
 def test_a_metric_that_the_user_names_is_shown_without_details():
     sources = make_sources(*stability_run({"a": [HOLDS] * 2, "b": [EARLY] * 2}))
-    report = build_full_report(sources, ReportOptions(metrics="time_to_failure,stagnation"))
+    report = build_full_report(LoadedResults(sources), ReportOptions(metrics="time_to_failure,stagnation"))
     assert "Stagnation ↓" in format_summary(report, TERMINAL, requested=["time_to_failure", "stagnation"])
 
 
@@ -234,7 +235,7 @@ def test_a_metric_that_the_user_names_is_shown_without_details():
 @pytest.mark.parametrize("models", [["ours"], ["ours", "theirs"]])
 def test_a_table_without_the_time_to_failure_has_a_verdict_that_hides_no_failure(models, options):
     run = stability_run({model: [stability_scores(4.0)] * 3 for model in models})
-    report = build_full_report(make_sources(*run), ReportOptions(**options))
+    report = build_full_report(LoadedResults(make_sources(*run)), ReportOptions(**options))
     assert "No failure" not in report.scorecard.verdict
     assert not any(row.holds_up for row in report.scorecard.rows)
 

@@ -9,6 +9,7 @@ from bench import compare, load
 from bench.analysis.dataframes.breaks import build_breaks_table
 from bench.analysis.leaderboard.report import build_short_report
 from bench.analysis.leaderboard.segments import build_segment_tables, find_common_switches
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
 from bench.analysis.temporal.breaks import find_breaks
@@ -160,7 +161,7 @@ def run(tmp_path_factory):
 
 def test_the_model_that_obeys_wins_and_keeps_its_published_score(run):
     assert load(run.path).query("metric == 'scuts' and method == 'obeys'")["value"].unique().tolist() == [2.0]
-    report = build_short_report(Results(gather([run], "ignores,obeys")))
+    report = build_short_report(Results(LoadedResults(gather([run], "ignores,obeys")).whole))
     assert {row.method: [name for name, mark in row.marks.items() if mark == "best"] for row in report.rows} == {
         "ignores": [],
         "obeys": ["cuts_made"],

@@ -13,9 +13,10 @@ import pytest
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.protocol.table import ProtocolTable
 from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults, load_results
 from bench.analysis.protocols.deviations import _all_video_deviations, _setting_deviations, _video_deviations
 from bench.analysis.records.sources import gather
-from bench.analysis.result_files.reader import load_results
+from bench.analysis.result_files.reader import load_result_file
 from bench.analysis.result_files.saved_imports import save_results
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
@@ -63,7 +64,7 @@ def write_scored_run(
 
 
 def table(store: Store, *imports: str) -> ProtocolTable:
-    result = build_full_report(gather([store], imports=imports), ReportOptions()).protocol
+    result = build_full_report(LoadedResults(gather([store], imports=imports)), ReportOptions()).protocol
     assert result is not None
     return result
 
@@ -119,7 +120,7 @@ def test_a_moviegen_run_without_these_requirements_is_checked_and_joins_a_new_ru
     old = write_scored_run(tmp_path / "old", settings={"table": {**current, "asked": asked}}, rows=("theirs",))
     new = write_scored_run(tmp_path / "new", "moviegen-128")
     for stores in ([old], [old, new]):
-        result = build_full_report(gather(stores), ReportOptions()).protocol
+        result = build_full_report(load_results(stores), ReportOptions()).protocol
         assert "videos of 16 × 16, not 832 × 480" in result.deviations
 
 
@@ -261,7 +262,9 @@ def test_models_and_columns_follow_the_selection(tmp_path: Path) -> None:
     store = write_scored_run(tmp_path / "a", "reward-forcing-60s", rows=("ours", "base"))
     methods = "LongLive,base,ours=Ours (1.3B)"
     sources = gather([store], methods=methods)
-    report = build_full_report(sources, ReportOptions(methods=methods, metrics="drift,aesthetic_quality=Beauty"))
+    report = build_full_report(
+        LoadedResults(sources), ReportOptions(methods=methods, metrics="drift,aesthetic_quality=Beauty")
+    )
     assert [row.title for row in report.rows] == ["Base", "Ours (1.3B)"]
     assert [column.title for column in report.columns] == ["imaging_quality", "Beauty"]
     result = report.protocol
@@ -270,7 +273,7 @@ def test_models_and_columns_follow_the_selection(tmp_path: Path) -> None:
     assert [column.title for column in result.columns.values()] == ["Drift", "Beauty"]
     assert "No Total for Base and Ours (1.3B). Missing scores: " in " ".join(lay_out_protocol(report).legend)
     with pytest.raises(ConfigError, match=r"--metrics beauty: unknown name\. Available: total, subject_consistency"):
-        build_full_report(sources, ReportOptions(metrics="beauty"))
+        build_full_report(LoadedResults(sources), ReportOptions(metrics="beauty"))
     with pytest.raises(ConfigError, match=r"--methods LongLive: selects no model of this run\. Available: ours, base"):
         gather([store], methods="LongLive")
 
@@ -357,7 +360,7 @@ def test_results_that_match_two_models_need_a_name(tmp_path: Path) -> None:
 def test_a_file_without_results_is_refused(tmp_path: Path, text: str) -> None:
     (tmp_path / "x.json").write_text(text)
     with pytest.raises(ConfigError, match=r"x\.json"):
-        load_results(tmp_path / "x.json")
+        load_result_file(tmp_path / "x.json")
 
 
 def test_helios_ratings_use_the_helios_table(tmp_path: Path) -> None:
@@ -396,7 +399,7 @@ def test_real_result_files_are_parsed() -> None:
     folder = shared_data("lists", "results")
     for path in folder.glob("*.json"):
         if "full_info" not in path.name:
-            assert any(load_results(path).means.values())
+            assert any(load_result_file(path).means.values())
 
 
 @pytest.mark.usefixtures("blank_figures")
@@ -404,7 +407,7 @@ def test_exported_results_can_be_imported(tmp_path: Path) -> None:
     store = write_scored_run(tmp_path / "a")
     write_report(store, options=ReportOptions(export="vbench"))
     (file,) = (store.path / "report" / "vbench").glob("*.json")
-    results = load_results(file)
+    results = load_result_file(file)
     assert results.means[""] == pytest.approx(
         {"subject_consistency": 0.95, "temporal_flickering": 0.98, "imaging_quality": 0.62, "aesthetic_quality": 0.6}
     )
