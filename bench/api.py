@@ -207,7 +207,8 @@ def score(
         rate: Resample all videos to this frame rate.
         reference: A model, or a folder of videos, that all other models are compared with frame by frame.
         names: How file names identify prompts, such as "rank{_}-{n}-{seed}_ema". {n} is the prompt's number from 1,
-            {n0} from 0, {prompt} its text, and {_} matches anything. "*" matches by order. Detected by default.
+            {n0} from 0, {prompt} its text, and {_} matches anything. "*" matches by order, and so do "AABB" and
+            "ABAB" for several videos per prompt. Detected by default.
         executor, plugins, set, redo, shard, switch_every, score_prompt: See `run`.
 
     Returns:

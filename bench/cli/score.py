@@ -148,8 +148,8 @@ VIDEOS = "Videos"
     default="",
     metavar="PATTERN",
     help="How file names identify prompts, such as 'rank{_}-{n}-{seed}'. {n} is the prompt's number from 1, {n0} from "
-    "0, {prompt} its text, and {_} matches anything. {model} splits a folder into models. '*' matches by order. "
-    "Default: detected.",
+    "0, {prompt} its text, and {_} matches anything. {model} splits a folder into models. '*' matches by order, "
+    "and so do AABB and ABAB for several videos per prompt. Default: detected.",
 )
 @grouped_option(
     SETTINGS,

@@ -33,7 +33,7 @@ from bench.inputs.folders import (
 from bench.inputs.generator_files import SVI_FILE, SVI_VIDEO_NAME, read_generator_file
 from bench.inputs.list_pairing import apply_listed_prompt, has_video_per_line, pair_with_list, pair_with_selection
 from bench.inputs.manifest import VideoEntry, read_manifest
-from bench.inputs.models_in_names import attach_named_models, warn_of_pooled_checkpoints
+from bench.inputs.models_in_names import attach_named_models, check_pooled_checkpoints
 from bench.inputs.pairing import (
     IN_ORDER,
     PromptList,
@@ -45,18 +45,19 @@ from bench.inputs.prompt_lists import (
     ListedPrompt,
     attach_score_prompts,
     find_caption_file,
+    get_list_file,
     list_lines_with_comments,
     read_caption_files,
     read_prompts,
 )
 from bench.inputs.prompt_schedules import Generator, TimedText, normalize_integer
-from bench.inputs.rank_repeats import warn_of_repeats_across_ranks
+from bench.inputs.rank_repeats import drop_repeats_across_ranks
 from bench.inputs.schedule_checks import check_schedules, split_at_bars
-from bench.inputs.skipped_videos import CommandFormatter, format_plain_command, warn_of_skipped_videos
+from bench.inputs.skipped_videos import CommandFormatter, check_skipped_videos, format_plain_command
 from bench.inputs.switch_frames import SVI_MAX_CLIPS, find_svi_frames
 from bench.inputs.tables.columns import normalize_column_name
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
-from bench.inputs.unknown_columns import describe_merged_models, describe_split_models
+from bench.inputs.unknown_columns import check_model_columns, describe_split_models
 from bench.inputs.unread_fields import format_warning
 from generators.paths import is_dir
 from metrics.decoding.headers import read_header
@@ -70,7 +71,7 @@ class ListOptions:
 
     score_prompt: str | Sequence[str]
     names: str
-    bars_join_prompts: bool
+    has_interval: bool
     requirements: VideoRequirements
 
     def read(
@@ -86,11 +87,11 @@ class ListOptions:
         label = _get_list_label(source)
         with suppress(ConfigError), muted_messages():  # This is a trial. The real attempt reports any error.
             if has_video_per_line(paths, list_lines_with_comments(label)):
-                entries = read_prompts(source, self.score_prompt, one_video, self.bars_join_prompts)
+                entries = read_prompts(source, self.score_prompt, one_video, self.has_interval)
                 paired = pair_with_list([VideoEntry(path) for path in paths], entries, label, self.names)
                 if {video.prompt for video in paired} > {entry.text for entry in entries}:
                     return entries
-        return read_prompts(source, self.score_prompt, one_video, self.bars_join_prompts)
+        return read_prompts(source, self.score_prompt, one_video, self.has_interval)
 
 
 def _copy_id_to_extra(entry: ListedPrompt) -> ListedPrompt:
@@ -121,27 +122,34 @@ def collect(
         names: the pattern of the file names (see `bench.inputs.pairing`). If empty, it is inferred.
         switch_every: the value of `--switch-every`. With it, `rain | sun` is a prompt that changes.
         requirements: those of the protocol, which may select some of the prompts.
-        format_command: formats the command that a warning advises for other paths.
+        format_command: formats the command that an error advises for other paths.
 
     Raises:
         ConfigError: there are no videos, a glob matches nothing, or the prompts cannot be paired with the videos.
     """
     options = ListOptions(score_prompt, names, bool(switch_every), requirements or VideoRequirements())
+    if not manifest and paths and all(map(_is_table, paths)):
+        manifest, *paths = paths
 
     def collect_by(pattern: str) -> list[VideoEntry]:
         videos = _collect_videos(paths, prompts, manifest, replace(options, names=pattern), format_command)
         return attach_named_models(videos, pattern)
 
     videos = collect_by(names)
-    if not manifest:
-        warn_of_pooled_checkpoints(videos, names, collect_by)
-    warn_of_repeats_across_ranks(videos)
+    # A manifest's seeds state that the videos of a prompt are samples of one model.
+    check_pooled_checkpoints([video for video in videos if not (manifest and video.seed)], names, collect_by)
+    videos = drop_repeats_across_ranks(videos)
     schedules = split_at_bars([video.texts or (TimedText("", video.prompt),) for video in videos], switch_every)
-    check_schedules(schedules, switch_every)
+    literal = {video.prompt for video in videos if video.score_prompt or video.paired_by == BY_METADATA}
+    check_schedules(schedules, switch_every, literal, get_list_file(prompts))
     return [
         replace(video, prompt=schedule[0].text, texts=schedule) if len(schedule) > 1 and not video.texts else video
         for video, schedule in zip(videos, schedules, strict=True)
     ]
+
+
+def _is_table(path: str) -> bool:
+    return Path(path).suffix.lower() in TABLE_EXTENSIONS and Path(path).is_file()
 
 
 def _collect_videos(
@@ -151,21 +159,19 @@ def _collect_videos(
     options: ListOptions,
     format_command: CommandFormatter,
 ) -> list[VideoEntry]:
-    tables = [path for path in paths if Path(path).suffix.lower() in TABLE_EXTENSIONS and Path(path).is_file()]
-    if not manifest and paths and len(tables) == len(paths):
-        manifest, *paths = paths
     if manifest and paths:
         raise ConfigError(f"{escape_text(manifest)} already lists the videos. Remove the other paths from the command")
     if manifest:
         return _check_manifest(_collect_manifest(manifest, prompts, options), manifest)
 
-    arguments = [path for path in paths if path not in tables]  # A shell glob may also match tables.
+    tables = list(filter(_is_table, paths))  # A shell glob may also match tables.
+    arguments = [path for path in paths if path not in tables]
     sources = [discover_videos(path) for path in skip_empty_folders(arguments)]
     if not sources:
         raise ConfigError("no videos to score: give video files, folders, globs, or --manifest FILE")
     if tables:
         log_message(f"note: skipped files that are not videos: {_format_file_names(tables)}")
-    warn_of_skipped_videos(sources, format_command)
+    check_skipped_videos(sources, format_command)
     if prompts:
         files = [path for source in sources for path in source.videos]
         entries = options.read(prompts, files, _is_svi_schedule(prompts, sources))
@@ -237,7 +243,7 @@ def _collect_manifest(manifest: str, prompts: str | Sequence[str], options: List
     The manifest and the list are joined on `id` if both have one. Otherwise each model's videos are paired by name.
     """
     folder = absolute_path(Path(manifest).parent)
-    videos = [replace(video, folder=folder) for video in read_manifest(Path(manifest))]
+    videos = [replace(video, folder=folder) for video in read_manifest(Path(manifest), options.has_interval)]
     if not prompts:
         return attach_score_prompts(options.score_prompt, videos, "videos")
     if any(video.prompt for video in videos):
@@ -261,17 +267,15 @@ def _collect_manifest(manifest: str, prompts: str | Sequence[str], options: List
 def _check_manifest(videos: Sequence[VideoEntry], manifest: str) -> list[VideoEntry]:
     """Check a manifest against the videos' metadata, and fill in missing prompts from the metadata.
 
-    A warning is printed if the manifest seems to list several models as one, or one model as several.
-
     Raises:
-        ConfigError: the files contradict the manifest's prompts.
+        ConfigError: the files contradict the manifest's prompts, or it lists several models as one.
     """
     # A manifest is explicit, so seeds in file names are ignored.
     videos = [_use_embedded_prompt(replace(video, seed_hint=None)) for video in attach_metadata(videos)]
     check_embedded_prompts(videos, inferred=False)
-    for warning in (describe_merged_models(videos, manifest), describe_split_models(videos, manifest)):
-        if warning:
-            log_message(f"warning: {warning}")
+    check_model_columns(videos, manifest)
+    if warning := describe_split_models(videos, manifest):
+        log_message(f"warning: {warning}")
     return videos
 
 
@@ -325,35 +329,36 @@ def _collect_with_local_prompts(source: DiscoveredVideos, options: ListOptions) 
     """Return the videos of one path argument, with prompts from its metadata table, prompt list or caption files."""
     if source.metadata is not None:
         folder = absolute_path(source.argument)
-        videos = _apply_metadata_table(_build_entries(source), folder, source.metadata, options.score_prompt)
+        videos = _apply_metadata_table(_build_entries(source), folder, source.metadata, options)
         return _check_manifest(videos, str(source.metadata))
     if source.prompts is not None:
         entries = options.read(str(source.prompts), source.videos, _is_svi_schedule(str(source.prompts), [source]))
         return pair_with_list(_build_entries(source, entries), entries, str(source.prompts), options.names)
-    return [apply_pattern_seed(video, options.names) for video in _attach_captions(_build_entries(source))]
+    captioned = _attach_captions(_build_entries(source), options.has_interval)
+    return [apply_pattern_seed(video, options.names) for video in captioned]
 
 
 def _apply_metadata_table(
-    videos: Sequence[VideoEntry], folder: Path, metadata: Path, score_prompt: str | Sequence[str]
+    videos: Sequence[VideoEntry], folder: Path, metadata: Path, options: ListOptions
 ) -> list[VideoEntry]:
     """Return the videos that a folder's metadata table lists, followed by the folder's other videos."""
     listed = [
         replace(video, folder=folder) if folder in absolute_path(video.path).parents else video
-        for video in read_manifest(metadata)
+        for video in read_manifest(metadata, options.has_interval)
     ]
     listed_paths = {absolute_path(video.path) for video in listed}
     unlisted = [video for video in videos if absolute_path(video.path) not in listed_paths]
     if unlisted:
         names = _format_file_names(video.path for video in unlisted)
         log_message(f"warning: {escape_text(str(metadata))} does not list {names}; scoring without a prompt")
-    return [*attach_score_prompts(score_prompt, listed, "videos"), *unlisted]
+    return [*attach_score_prompts(options.score_prompt, listed, "videos"), *unlisted]
 
 
-def _attach_captions(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
+def _attach_captions(videos: Sequence[VideoEntry], has_interval: bool) -> list[VideoEntry]:
     """Give each video the prompt in its caption file, or else the prompt in its metadata."""
     captioned = []
     files = [find_caption_file(Path(video.path)) for video in videos]
-    schedules = iter(read_caption_files([file for file in files if file]))
+    schedules = iter(read_caption_files([file for file in files if file], has_interval))
     for video, file in zip(videos, files, strict=True):
         schedule = next(schedules) if file else ()
         captioned.append(apply_listed_prompt(video, ListedPrompt(schedule), "caption files", 0) if schedule else video)

@@ -27,12 +27,13 @@ from bench.inputs.pairing import (
     PromptList,
     VideoNames,
     check_batches,
+    check_doubts,
     make_ambiguity_error,
     numbers_cover_list,
     pair_videos,
 )
-from bench.inputs.pairing.advice import Advisor, warn_of_doubtful_numbers, warn_of_strays
-from bench.inputs.pairing.ambiguity import AmbiguityError
+from bench.inputs.pairing.advice import Advisor, check_strays
+from bench.inputs.pairing.ambiguity import AmbiguityError, DoubtfulPairingError
 from bench.inputs.pairing.by_pattern import identifies_prompts
 from bench.inputs.pairing.repeated_prompts import find_lines
 from bench.inputs.prompt_lists import (
@@ -81,11 +82,11 @@ def pair_with_selection(
     """Pair videos with a list of which a protocol may use only some prompts.
 
     The videos were generated either from the selected prompts alone, or from the whole list. Videos of other prompts
-    are skipped only if every selected prompt has a video. The five calls of `pair_with_list` are, in order:
+    are skipped only if every selected prompt has a video. The five attempts are, in order:
 
     1. The protocol selects no prompt, so the whole list is used.
     2. A silent trial with the selected prompts, if each could have equally many videos.
-    3. The trial paired the videos by their names, so it is repeated with its warnings, and is the result.
+    3. The trial paired the videos by their names, so it is repeated with all checks, and is the result.
     4. Otherwise the whole list is tried. If it fails and the trial failed too, its error is raised.
     5. The whole list failed, but the trial paired the videos by their order. That pairing is used.
     """
@@ -96,10 +97,10 @@ def pair_with_selection(
     with_selection: list[VideoEntry] = []
     if len(videos) % len(selected) == 0:
         with suppress(ConfigError), muted_messages():  # The names may refer to the whole list, which is tried next.
-            with_selection = pair_with_list(videos, selected, label, name_pattern)
+            with_selection = _pair_models(videos, selected, label, name_pattern, is_trial=True)
     if with_selection and not any(video.in_list_order for video in with_selection):
         log_message(f"{note}; the videos are paired with these")
-        return pair_with_list(videos, selected, label, name_pattern)  # The trial logged no warnings.
+        return pair_with_list(videos, selected, label, name_pattern)
     try:
         paired = pair_with_list(videos, prompts, label, name_pattern)
     except ConfigError:
@@ -129,7 +130,8 @@ def pair_with_list(
     except AmbiguityError as error:
         lines = list_lines_with_comments(label)
         lacks_only_comments = [line for line in lines if not starts_with_hash(line)] == [item.text for item in prompts]
-        if lacks_only_comments and has_video_per_line([video.path for video in videos], lines):
+        fits_lines = lacks_only_comments and has_video_per_line([video.path for video in videos], lines)
+        if fits_lines and not isinstance(error, DoubtfulPairingError):
             log_message(f"warning: every line of {escape_text(label)} has a video, so its comments count as prompts")
             return _pair_models(videos, read_prompts(lines), label, name_pattern)
         if name_pattern:
@@ -138,15 +140,20 @@ def pair_with_list(
 
 
 def _pair_models(
-    videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, name_pattern: str
+    videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, name_pattern: str, is_trial: bool = False
 ) -> list[VideoEntry]:
-    """Pair videos with a prompt list. Each model's videos are returned in list order."""
+    """Pair videos with a prompt list. Each model's videos are returned in list order.
+
+    A trial only asks whether the list fits, so it accepts names with a second reading.
+    """
     if "{model}" in name_pattern and not identifies_prompts(name_pattern):
-        return _pair_each_named_model(videos, prompts, label, name_pattern)
+        return _pair_each_named_model(videos, prompts, label, name_pattern, is_trial)
     if len(prompts) == 1:
         paired = [apply_listed_prompt(video, prompts[0], "one prompt for all", 1) for video in videos]
         check_embedded_prompts(paired, inferred=True)
-        warn_of_strays(videos, prompts[0].text)
+        if not name_pattern and not is_trial:
+            for model, _ in group_by_model(videos, [prompts[0].text]):
+                check_strays(model, prompts[0].text)
         return [apply_pattern_seed(video, name_pattern) for video in paired]
     texts = _choose_texts_to_match(prompts, [get_stem(video.path) for video in videos])
     first_line_by_text = {text: line for line, text in reversed(list(enumerate(texts)))}
@@ -169,19 +176,18 @@ def _pair_models(
     if not name_pattern and any(pairing.rule != BY_METADATA for _, pairing in pairings):
         check_batches(pairings, listing)
         _check_concatenated_list(pairings, listing)
-        if any(pairing.by_line for _, pairing in pairings):
-            used = {text for _, pairing in pairings for text in pairing.texts}
-            check_wrapped_prompts(prompts, [line for line, text in enumerate(texts) if text in used])
-        warn_of_doubtful_numbers(pairings, listing)
+        if not is_trial:
+            check_wrapped_prompts(prompts, pairings, listing)
+            check_doubts(pairings, listing)
     return paired
 
 
 def _pair_each_named_model(
-    videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, name_pattern: str
+    videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, name_pattern: str, is_trial: bool
 ) -> list[VideoEntry]:
     """Infer the prompts of each model's videos separately, for a pattern that identifies only the models."""
     videos_by_model = group_by(attach_named_models(videos, name_pattern), lambda video: video.model_in_name)
-    paired = [video for own in videos_by_model.values() for video in _pair_models(own, prompts, label, "")]
+    paired = [video for own in videos_by_model.values() for video in _pair_models(own, prompts, label, "", is_trial)]
     if "{seed}" in name_pattern:  # The pattern overrides inferred seeds.
         return [apply_pattern_seed(replace(video, seed=""), name_pattern) for video in paired]
     return paired

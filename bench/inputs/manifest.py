@@ -121,14 +121,16 @@ class VideoEntry:
         return self.folder or absolute_path(self.path).parent
 
 
-def read_manifest(path: Path) -> list[VideoEntry]:
+def read_manifest(path: Path, has_interval: bool = False) -> list[VideoEntry]:
     """Return the videos of a manifest, in its order. Relative paths are resolved against the manifest's folder.
+
+    `has_interval` says whether `--switch-every` gives the times of prompts that change.
 
     Raises:
         ConfigError: the table cannot be read, is empty, or has an invalid row.
     """
     name = f"manifest {escape_text(str(path))}"
-    rows = read_video_rows(_read_table(path), name)
+    rows = read_video_rows(_read_table(path), name, has_interval)
     if not rows:
         raise ConfigError(f"{name} lists no videos. Add one row per video")
     videos = list(map(_parse_row, rows, mask_secrets(map(_read_other_columns, rows), name)))

@@ -1,12 +1,13 @@
-"""Read models from file names by `{model}` in `--names`, and warn if one model's names hold several checkpoints."""
+"""Read models from file names by `{model}` in `--names`, and reject a model whose names state several checkpoints."""
 
 import re
-from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
-from pathlib import Path
+from itertools import pairwise
 
-from bench._system.console import abbreviate, escape_text, log_message, muted_messages
+from bench._system.console import abbreviate, escape_text, muted_messages
+from bench._system.containers import group_by
 from bench._system.portability import quote_argument
 from bench.errors import ConfigError
 from bench.inputs.embedded import get_relative_name
@@ -35,47 +36,71 @@ def attach_named_models(videos: Sequence[VideoEntry], pattern: str) -> list[Vide
     return named
 
 
-def warn_of_pooled_checkpoints(videos: Sequence[VideoEntry], pattern: str, collect_by: Collector) -> None:
-    """Warn if a model has videos of one prompt whose names state different checkpoints or settings."""
-    matches: dict[tuple[Path, str, str, str], dict[str, re.Match[str]]] = defaultdict(dict)
+def check_pooled_checkpoints(videos: Sequence[VideoEntry], pattern: str, collect_by: Collector) -> None:
+    """Raise ConfigError if a model has videos of one prompt whose names state different checkpoints or settings."""
+    unnamed = [video for video in videos if not video.method]
+    for (folder, _), own in group_by(unnamed, lambda video: (video.model_folder, video.model_in_name)).items():
+        labels = [label for label in _find_differing_labels(own) if label + "{seed}" not in pattern]
+        if not labels:
+            continue
+        names = list(map(get_relative_name, own))
+        example = max(names, key=lambda name: len(_find_numbers(name, labels)))
+        remedy = "put each in its own folder"
+        for candidate in _list_model_patterns(_find_numbers(example, labels), pattern):
+            if _separates_checkpoints(candidate, labels, videos, collect_by):
+                remedy = f"pass --names {quote_argument(candidate)}"
+                break
+        numbers = dict.fromkeys(match[0] for name in names for match in _find_numbers(name, labels))
+        raise ConfigError(
+            escape_text(
+                f"{folder.name}: the file names state several checkpoints or settings, so "
+                f"{abbreviate(list(numbers), 3)} would be averaged as one model. To score each as a model, {remedy}. "
+                "If they are samples of one model, list them in a --manifest with the column `method`"
+            )
+        )
+
+
+def _find_differing_labels(videos: Sequence[VideoEntry]) -> list[str]:
+    """Return the labels, such as `step_`, whose numbers differ between the videos of one prompt."""
+    numbers: dict[tuple[str, str], set[tuple[str, ...]]] = defaultdict(set)
+    num_videos: Counter[str] = Counter()
     for video in videos:
         name = get_relative_name(video)
         subject = video.prompt or MODEL_NUMBER.sub("", name)
-        for match in MODEL_NUMBER.finditer(name):
-            if not video.method and match["label"] + "{seed}" not in pattern:
-                matches[video.model_folder, video.model_in_name, subject, match["label"]].setdefault(match[0], match)
-    pooled = {folder: by_text for (folder, *_), by_text in matches.items() if len(by_text) > 1}
-    tried: dict[str, bool] = {}
-    for folder, by_text in pooled.items():
-        remedy = "put each in its own folder, or name the models in a --manifest"
-        match = next(iter(by_text.values()))
-        for candidate in _list_model_patterns(match, pattern):
-            if candidate not in tried:
-                tried[candidate] = _separates_checkpoints(candidate, match["label"], videos, collect_by)
-            if tried[candidate]:
-                remedy = f"mark that number with {{model}}, as in --names {quote_argument(candidate)}"
-                break
-        warning = (
-            f"{folder.name}: the videos of {abbreviate(list(by_text), 3)} are averaged as one model. If they come "
-            f"from different checkpoints or settings, {remedy}"
-        )
-        log_message(f"warning: {escape_text(warning)}")
+        for label, matches in group_by(MODEL_NUMBER.finditer(name), lambda match: match["label"]).items():
+            numbers[label, subject].add(tuple(match[0] for match in matches))
+            num_videos[label] += 1
+    labels = dict.fromkeys(label for (label, _), stated in numbers.items() if len(stated) > 1)
+    # A random id may contain `e123` by chance, but not in most names.
+    return [label for label in labels if label.lower() != "e" or 2 * num_videos[label] > len(videos)]
 
 
-def _list_model_patterns(match: re.Match[str], pattern: str) -> list[str]:
-    """Return patterns in which `{model}` stands for a labeled number: the user's own, and general ones."""
-    label = match["label"]
-    before = "{_}" if match.start() else ""
-    next_char = match.string[match.end() :][:1]
+def _find_numbers(name: str, labels: Collection[str]) -> list[re.Match[str]]:
+    return [match for match in MODEL_NUMBER.finditer(name) if match["label"] in labels]
+
+
+def _list_model_patterns(matches: Sequence[re.Match[str]], pattern: str) -> list[str]:
+    """Return patterns in which `{model}` stands for the labeled numbers of a name: the user's own, and general ones."""
+    own = pattern
+    for match in matches:
+        own = own.replace(match["label"] + "{_}", match["label"] + "{model}")
+    name = matches[0].string
+    marked = matches[0]["label"] + "{model}"
+    for previous, match in pairwise(matches):
+        between = name[previous.end() : match.start()]
+        marked += (between[0] + "{_}" if len(between) > 1 else between) + match["label"] + "{model}"
+    before = "{_}" if matches[0].start() else ""
+    previous_char = name[: matches[0].start()][-1:]  # A short label, such as `e`, also occurs inside words.
+    next_char = name[matches[-1].end() :][:1]
     after = next_char + "{_}" if next_char else ""
-    candidates = [pattern.replace(label + "{_}", label + "{model}"), before + label + "{model}" + after]
-    previous_char = match.string[: match.start()][-1:]  # A short label, such as `e`, also occurs inside words.
-    candidates.append(before + previous_char + label + "{model}" + after)
+    candidates = [own, before + marked + after, before + previous_char + marked + after]
     return [candidate for candidate in candidates if candidate != pattern]
 
 
-def _separates_checkpoints(pattern: str, label: str, videos: Sequence[VideoEntry], collect_by: Collector) -> bool:
-    """Return whether a pattern keeps every video's prompt, and gives one model per number that follows `label`."""
+def _separates_checkpoints(
+    pattern: str, labels: Collection[str], videos: Sequence[VideoEntry], collect_by: Collector
+) -> bool:
+    """Return whether a pattern keeps every video's prompt, and gives one model per checkpoint."""
     try:
         with muted_messages():
             named = collect_by(pattern)
@@ -86,7 +111,7 @@ def _separates_checkpoints(pattern: str, label: str, videos: Sequence[VideoEntry
     earlier_models = {video.path: video.model_in_name for video in videos}
     groupings = set()
     for video in named:
-        numbers = [found[0] for found in MODEL_NUMBER.finditer(get_relative_name(video)) if found["label"] == label]
-        groupings.add((video.model_in_name, (earlier_models[video.path], *numbers[:1])))
+        numbers = [match[0] for match in _find_numbers(get_relative_name(video), labels)]
+        groupings.add((video.model_in_name, (earlier_models[video.path], *numbers)))
     models, checkpoints = zip(*groupings, strict=True)
     return len(set(models)) == len(set(checkpoints)) == len(groupings)

@@ -62,7 +62,7 @@ from bench.inputs.tables.reader import (
     read_table,
 )
 from bench.inputs.times import find_time_labels
-from bench.inputs.unread_fields import describe_unread_fields, format_warning, read_video_rows
+from bench.inputs.unread_fields import check_unread_fields, format_warning, read_video_rows
 from bench.store.files import is_visible
 from generators.paths import is_file
 from metrics.decoding.natural_order import natural_order
@@ -160,10 +160,11 @@ def load_prompts(
     Raises:
         ConfigError: the list cannot be read, or two prompts have the same id.
     """
-    listed = read_prompts(source, score_prompt, bars_join_prompts=bool(switch_every))
+    listed = read_prompts(source, score_prompt, has_interval=bool(switch_every))
     label = _choose_label(source, listed)
     schedules = split_at_bars([entry.texts for entry in listed], switch_every)
-    check_schedules(schedules, switch_every)
+    literal = {entry.text for entry in listed if entry.score_prompt}
+    check_schedules(schedules, switch_every, literal, get_list_file(source))
     all_entries = [replace(entry, texts=schedule) for entry, schedule in zip(listed, schedules, strict=True)]
     occurrences = group_by(all_entries, lambda entry: entry.comparison_key)
     entries = [first for first, *_ in occurrences.values()]
@@ -198,7 +199,7 @@ def read_prompts(
     source: str | Sequence[str],
     score_prompt: str | Sequence[str] = "",
     one_video: bool = False,
-    bars_join_prompts: bool = False,
+    has_interval: bool = False,
 ) -> tuple[ListedPrompt, ...]:
     """Return all entries of a prompt list, including duplicates.
 
@@ -207,14 +208,20 @@ def read_prompts(
             several words, or a sequence of prompts.
         score_prompt: an optional second list. The videos of the n-th prompt are scored against its n-th entry.
         one_video: whether `prompts = [...]` lists the consecutive prompts of one video, as in SVI.
-        bars_join_prompts: whether to keep a line such as `rain | sun` whole, for `split_at_bars`.
+        has_interval: whether `--switch-every` is given. A line such as `rain | sun` then stays whole, for
+            `split_at_bars`.
 
     Raises:
         ConfigError: the source is unknown, unreadable or empty, or the two lists differ in length.
     """
-    rows = _read_rows(source, one_video, bars_join_prompts)
+    rows = _read_rows(source, one_video, has_interval)
     entries = _parse_rows(rows, source if isinstance(source, str) else INLINE_PROMPTS_LABEL)
     return tuple(attach_score_prompts(score_prompt, entries, "prompts"))
+
+
+def get_list_file(source: str | Sequence[str]) -> str:
+    """Return the file or folder of a prompt list, or an empty string if it has none."""
+    return source if isinstance(source, str) and os.path.lexists(source) else ""
 
 
 def list_lines_with_comments(label: str) -> list[str]:
@@ -268,7 +275,7 @@ def _choose_label(source: str | Sequence[str], entries: Sequence[ListedPrompt]) 
     return identify_known_list([segment.text for segment in entry.texts] for entry in entries) or Path(source).name
 
 
-def _read_rows(source: str | Sequence[str], one_video: bool = False, bars_join_prompts: bool = False) -> Sequence[Row]:
+def _read_rows(source: str | Sequence[str], one_video: bool = False, has_interval: bool = False) -> Sequence[Row]:
     if not isinstance(source, str):
         return [build_row(f"prompt {n}", {"prompt": text}, {"prompt": "prompt"}) for n, text in enumerate(source, 1)]
     if source in list_packaged_sets():
@@ -281,9 +288,9 @@ def _read_rows(source: str | Sequence[str], one_video: bool = False, bars_join_p
         require_local_input(source)
         if schedule := read_generator_file(path, one_video):
             return [Row(source, {"schedule": schedule}, {})]
-        table = read_table(path, replace(PROMPT_LIST_SCHEMA, bars_join_prompts=bars_join_prompts))
+        table = read_table(path, replace(PROMPT_LIST_SCHEMA, bars_join_prompts=has_interval))
         table = replace(table, rows=_attach_video_names(table.rows, path.with_name(VIDEO_LIST_FILE)))
-        return read_video_rows(table, f"{PROMPT_LIST_SCHEMA.kind} {escape_text(source)}")
+        return read_video_rows(table, f"{PROMPT_LIST_SCHEMA.kind} {escape_text(source)}", has_interval)
     if _is_inline_prompt(source):
         log_message(f"note: one prompt for all: {escape_text(source)}")
         return _read_rows([source])
@@ -305,7 +312,7 @@ def _read_caption_folder(folder: Path) -> list[Row]:
             break
     rows = []
     paths = list(map(Path, natural_order(files).names))
-    for file, schedule in zip(paths, read_caption_files(paths, needs_prompts=True), strict=True):
+    for file, schedule in zip(paths, read_caption_files(paths), strict=True):
         name = file.stem if file.parent == folder else file.parent.name
         if schedule and schedule[0].generator is Generator.LONGLIVE_2:
             name = file.name.removesuffix(LONGLIVE_SUFFIX)
@@ -429,11 +436,10 @@ def find_caption_file(video: Path) -> Path | None:
     return next(filter(os.path.isfile, map(video.with_name, names)), None)  # Path.is_file raises for long names.
 
 
-def read_caption_files(files: Sequence[Path], *, needs_prompts: bool = False) -> list[Schedule]:
+def read_caption_files(files: Sequence[Path], has_interval: bool = False) -> list[Schedule]:
     """Return the prompts in the caption file of each video, and log the parts that are removed or not used.
 
-    Settings of no video, or of several, give no prompts. With `needs_prompts`, a text stays whole if cleaning it
-    would leave nothing.
+    Settings of no video, or of several, give no prompts. `read_prompts` describes `has_interval`.
 
     Raises:
         ConfigError: a text file is unreadable or too long for a prompt, or a generator's file is invalid.
@@ -442,7 +448,7 @@ def read_caption_files(files: Sequence[Path], *, needs_prompts: bool = False) ->
     problems_by_file = {}
     captions = {}
     for file in files:
-        schedule, problems, caption = _read_caption_file(file, needs_prompt=needs_prompts)
+        schedule, problems, caption = _read_caption_file(file, has_interval)
         schedules.append(schedule)
         if problems:
             problems_by_file[escape_text(str(file))] = problems
@@ -456,55 +462,36 @@ def read_caption_files(files: Sequence[Path], *, needs_prompts: bool = False) ->
 
 
 def _log_caption_findings(captions: Mapping[str, Caption]) -> None:
-    """Log the removed text and the doubtful lines of all captions, given by file name. Each kind gets one message."""
+    """Log the removed text and the doubtful lines of all captions, given by file name."""
     if names := [name for name, caption in captions.items() if caption.removed]:
         kinds = list(dict.fromkeys(kind for name in names for kind in captions[name].removed))
         log_message(f"note: {abbreviate(names, 1)}: read without {join_words(kinds)}")
-    if names := [name for name, caption in captions.items() if caption.settings]:
-        line = captions[names[0]].settings[0][:MAX_QUOTED_LENGTH]
-        log_message(
-            f"warning: {abbreviate(names, 1)}: {line!r} looks like a setting, but is read as part of the prompt. "
-            "Delete the settings, or pass a list as --prompts"
-        )
-    if names := [name for name, caption in captions.items() if caption.unclear]:
-        line = captions[names[0]].unclear[0][:MAX_QUOTED_LENGTH]
-        log_message(
-            f"warning: {abbreviate(names, 1)}: {line!r} is not used, because it follows a negative prompt or settings. "
-            "If it is part of the prompt, move it above them"
-        )
-    if names := [name for name, caption in captions.items() if caption.resumed]:
-        line = captions[names[0]].resumed[0][:MAX_QUOTED_LENGTH]
-        log_message(
-            f"warning: {abbreviate(names, 1)}: {line!r} follows a negative prompt or settings, but is read as part of "
-            "the prompt. Move it above them, or delete it"
-        )
+    if names := [name for name, caption in captions.items() if caption.doubts]:
+        line, doubt = captions[names[0]].doubts[0]
+        log_message(f"warning: {abbreviate(names, 1)}: {line[:MAX_QUOTED_LENGTH]!r} {doubt}")
 
 
-def _read_caption_file(file: Path, *, needs_prompt: bool) -> tuple[Schedule, list[str], Caption | None]:
+def _read_caption_file(file: Path, has_interval: bool) -> tuple[Schedule, list[str], Caption | None]:
     """Return a caption file's prompts, a sentence on each field that is not used, and its content if it is text."""
     if schedule := read_generator_file(file, one_video=True):
         return schedule, [], None
     name = f"caption file {escape_text(str(file))}"
     text = decode_text(read_file_bytes(file, name), name)
     if file.suffix.lower() in SETTINGS_EXTENSIONS:
-        return *_read_settings_file(file, text), None
+        return *_read_settings_file(file, text, has_interval), None
     if len(text) > MAX_TEXT_LENGTH:
         raise ConfigError(f"{name} has {len(text):,} characters, but the limit is {MAX_TEXT_LENGTH:,}. Shorten it")
     if text.lstrip().startswith("{"):  # Either settings in JSON, or a structured caption that stays whole.
-        schedule, problems = _read_settings_file(file, text) if '"prompt"' in text else ((), [])
+        schedule, problems = _read_settings_file(file, text, has_interval) if '"prompt"' in text else ((), [])
         if schedule:
             return schedule, problems, None
         caption = Caption(text)
     else:
         caption = parse_caption(text)
-    if needs_prompt and caption.removed and not caption.prompt:
-        kinds = join_words(caption.removed)
-        log_message(f"warning: {name} has only {kinds}, so its whole text is used. Add the prompt")
-        caption = Caption(text)
     return parse_schedule({"prompt": " ".join(caption.prompt.split())}, name), [], caption
 
 
-def _read_settings_file(file: Path, text: str) -> tuple[Schedule, list[str]]:
+def _read_settings_file(file: Path, text: str, has_interval: bool) -> tuple[Schedule, list[str]]:
     """Return the prompts in a file that may contain arbitrary data, and a sentence on each part that is not used."""
     try:
         table = read_table(file, PROMPT_LIST_SCHEMA, quiet=True)
@@ -525,4 +512,4 @@ def _read_settings_file(file: Path, text: str) -> tuple[Schedule, list[str]]:
     if not isinstance(rows[0].known.get("prompts", rows[0].known.get("prompt")), str | list):
         return (), []
     schedule = tuple(replace(segment, text=" ".join(segment.text.split())) for segment in schedule)
-    return schedule, describe_unread_fields(table, rows, has_one_video=True)
+    return schedule, check_unread_fields(table, rows, f"caption file {escape_text(str(file))}", has_interval)

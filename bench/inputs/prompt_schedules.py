@@ -45,13 +45,6 @@ WAN_FPS = 16
 BLOCK_FRAMES = 12
 """The frames in a block of three latents, which Self-Forcing and its successors generate at once."""
 
-DEFAULT_DURATION = 10.5
-"""The seconds that a prompt without a duration lasts in Infinity-RoPE."""
-
-_MISSING_DURATION_WARNING = (
-    f"warning: a prompt without a duration is assumed to last {DEFAULT_DURATION} s, as in Infinity-RoPE, but "
-    "Echo-Forcing gives it 15.75 s. End each prompt with its duration, as in `rain[10s] | sun[10s]`"
-)
 _SUBTITLES_NOTE = (
     "note: the text after `;` is not part of the prompts: Infinity-RoPE and Echo-Forcing show it as subtitles"
 )
@@ -95,7 +88,7 @@ class TimedText:
         cut: whether the switch to this prompt is a requested cut.
         generator: the generator whose format the schedule has, if any.
         frame: the frame at which that generator switches to this prompt, if its file alone determines that.
-        messages: notes and warnings about what had to be assumed. `check_schedules` logs each once.
+        messages: notes about what had to be assumed. `check_schedules` logs each once.
     """
 
     at: str
@@ -256,7 +249,7 @@ def parse_durations(line: str, where: str) -> Schedule:
         [('10s', 153, True), ('15s', 225, False)]
 
     Raises:
-        ConfigError: a prompt is empty, or contains `;`.
+        ConfigError: a prompt is empty, lacks its duration, or contains `;`.
     """
     prompts, _, subtitles = line.partition(";")
     if _FINAL_DURATION.search(subtitles):
@@ -269,7 +262,10 @@ def parse_durations(line: str, where: str) -> Schedule:
     messages = [_SUBTITLES_NOTE] if subtitles.strip() else []
     parts = prompts.strip().removesuffix("|").split("|")
     if not all(re.search(_DURATION, part) for part in parts[:-1]):
-        messages.append(_MISSING_DURATION_WARNING)
+        raise ConfigError(
+            f"{where}: a prompt has no duration, so it lasts 10.5 s in Infinity-RoPE, but 15.75 s in Echo-Forcing. End "
+            "each prompt with its duration, as in `rain[10.5s] | sun[10.5s]`"
+        )
     for part in parts:
         text = _LONE_HASH.sub("", re.sub(_DURATION, "", part)).strip()
         if not text:
@@ -277,7 +273,7 @@ def parse_durations(line: str, where: str) -> Schedule:
         frame = max(0, BLOCK_FRAMES * num_blocks - 3)
         schedule.append(TimedText(format_seconds(start), text, is_cut, Generator.INFINITY_ROPE, frame, tuple(messages)))
         duration = re.search(_DURATION, part)
-        seconds = float(duration["seconds"]) if duration else DEFAULT_DURATION
+        seconds = float(duration["seconds"]) if duration else 0.0  # Only the last prompt may have none.
         start += seconds
         num_blocks += max(1, int(seconds * WAN_FPS / BLOCK_FRAMES))
         is_cut = bool((duration and duration["mark"]) or _LONE_HASH.search(part))

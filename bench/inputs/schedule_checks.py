@@ -1,4 +1,4 @@
-"""Apply `--switch-every` to the prompts of a command, and report schedules that may not be read as intended.
+"""Apply `--switch-every` to the prompts of a command, and reject switch times that would not take effect.
 
 Example:
     >>> rain, sun = split_at_bars([(TimedText("", "rain | sun"),)], every="5s")[0]
@@ -9,10 +9,12 @@ Example:
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import pairwise
 
 from bench._system.console import count_noun, escape_text, log_message
+from bench._system.portability import quote_argument
+from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import SCHEDULE_ADVICE, Generator, Schedule, TimedText
 from bench.inputs.times import NUMBER, TIME_WITH_UNIT, UNIT
 
@@ -40,13 +42,19 @@ _SCHEDULE_MARKUP = re.compile(
 _MARKUP_CHARACTERS = re.compile(r"[\d|>→\[]|;;|BREAK")
 """Any such sign contains one of these, which are much faster to find."""
 
+_TIME_MARK = re.compile(rf"(?<![\w:.])(?![2-9]0s){TIME_WITH_UNIT}", re.IGNORECASE)
+"""A time that cannot be a decade or an age, unlike `80s`."""
+
+_FRAME_ZERO = re.compile(r"""\[0\b|0["'\])]?: ?\D""")
+"""The start of markup that gives times in frames: `[0] rain [40] sun`, `"0": "rain", "40": "sun"`."""
+
 MAX_SEARCHED_LENGTH = 10_000
 
 
 def split_at_bars(schedules: Sequence[Schedule], every: str) -> list[Schedule]:
     """Read `rain | sun` as two prompts if `--switch-every` is given and would otherwise have no effect.
 
-    A text with loop numbers stays whole, and `check_schedules` says so.
+    A text with loop numbers stays whole, and `check_schedules` rejects it.
     """
     if not every or any(len(schedule) > 1 for schedule in schedules):
         return list(schedules)
@@ -67,36 +75,54 @@ def _has_loop_numbers(text: str) -> bool:
     return any(is_number[1:-1]) and not any(first and second for first, second in pairwise(is_number))
 
 
-def check_schedules(schedules: Sequence[Schedule], every: str) -> None:
-    """Log the guesses in the schedules of a command, prompts that look like schedules, and an unused `every`."""
+def check_schedules(schedules: Sequence[Schedule], every: str, literal: Collection[str], source: str) -> None:
+    """Check that the switch times of a command take effect, and log the guesses in its schedules.
+
+    Args:
+        schedules: the prompts of each video.
+        every: the value of `--switch-every`.
+        literal: the prompts that are known to be one text: those with a score prompt, or from a video's metadata.
+        source: the file of the prompt list, if there is one.
+
+    Raises:
+        ConfigError: a single prompt contains switch times, or `every` has no effect.
+    """
     segments = [segment for schedule in schedules for segment in schedule]
     for message in dict.fromkeys(message for segment in segments for message in segment.messages):
         log_message(message)
 
-    texts = dict.fromkeys(segment.text for segment in segments)
-    numbered = [text for text in texts if _has_loop_numbers(text)]
-    if numbered:
-        log_message(
-            f"warning: {count_noun(len(numbered), 'prompt has', 'prompts have')} numbers between bars, such as "
-            f"{escape_text(numbered[0])[:60]!r}. Open-Sora's loop numbers state no times, so each line is read as one "
-            f"prompt, even with --switch-every. {SCHEDULE_ADVICE}"
+    changing = [schedule for schedule in schedules if len(schedule) > 1]
+    single = {schedule[0].text for schedule in schedules if len(schedule) == 1}
+    texts = dict.fromkeys(segment.text for segment in segments if segment.text not in literal)
+    suspects = {text: markup for text in texts if (markup := find_schedule_markup(text))}
+    for text in texts:
+        if text in single and (_has_loop_numbers(text) or _has_switch_times(text, suspects.get(text, ""))):
+            fix = "repeat it in the column `score_prompt` of a prompt list or a manifest"
+            if source and not changing:
+                fix = f"add --score-prompt {escape_text(quote_argument(source))}"
+            raise ConfigError(
+                f"the prompt {escape_text(text)[:60]!r} seems to contain switch times or loop numbers, in a form that "
+                f"cannot be read. {SCHEDULE_ADVICE}. To score the whole text as one prompt, {fix}"
+            )
+    if every and not changing:
+        raise ConfigError(
+            f"--switch-every has no effect, because no video has several prompts. Remove it. {SCHEDULE_ADVICE}"
         )
-
-    markup_by_text = {text: find_schedule_markup(text) for text in texts if not _has_loop_numbers(text)}
-    suspects = [(text, markup) for text, markup in markup_by_text.items() if markup]
+    if every and all(map(_states_times, changing)):
+        raise ConfigError("--switch-every has no effect, because the prompts have their own times. Remove it")
     if suspects:
-        text, markup = suspects[0]
+        text, markup = next(iter(suspects.items()))
         advice = "If bars join the prompts of a video, pass --switch-every" if "|" in markup else SCHEDULE_ADVICE
         log_message(
-            f"warning: {count_noun(len(suspects), 'prompt')} may contain switch times or further prompts, such as "
+            f"warning: {count_noun(len(suspects), 'prompt')} may contain further prompts, such as "
             f"{escape_text(markup)[:40]!r} in {escape_text(text)[:60]!r}. Each is read as one prompt. {advice}"
         )
 
-    changing = [schedule for schedule in schedules if len(schedule) > 1]
-    if every and not changing and not numbered:
-        log_message(f"warning: --switch-every has no effect, because no video has several prompts. {SCHEDULE_ADVICE}")
-    elif every and changing and all(map(_states_times, changing)):
-        log_message("warning: --switch-every has no effect, because the prompts have their own times")
+
+def _has_switch_times(text: str, markup: str) -> bool:
+    """Return whether a text with markup states when its parts begin. One duration, as in `a [5s] timer`, does not."""
+    is_switch = markup.startswith(("@", "::")) and _TIME_MARK.search(markup.lstrip("@:"))
+    return bool(markup and (is_switch or _FRAME_ZERO.match(markup) or len(_TIME_MARK.findall(text)) > 1))
 
 
 def find_schedule_markup(text: str) -> str:

@@ -1,6 +1,6 @@
-"""Warn if a folder's images are scored as frames, while video files below the same path are left out.
+"""Reject a path whose images would be scored as frames, while video files below it are left out.
 
-The images may be thumbnails, or the videos may be previews. The files cannot decide, so the choice does not change.
+The images may be thumbnails, or the videos may be previews. Only the user knows which are meant.
 
 Example:
     >>> [Path(pattern).as_posix() for pattern in _build_globs(Path("ours"), [Path("ours/videos/0.mp4")])]
@@ -11,8 +11,9 @@ import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
-from bench._system.console import abbreviate, count_noun, escape_text, log_message
+from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.portability import join_arguments
+from bench.errors import ConfigError
 from bench.inputs.folders import VIDEO_EXTENSIONS, DiscoveredVideos
 from bench.store.files import is_visible
 from metrics.decoding.images import IMAGE_EXTENSIONS
@@ -27,8 +28,8 @@ def format_plain_command(replacements: Mapping[str, Sequence[str]]) -> str:
     return join_arguments(["python", "-m", "bench", "score", *paths])
 
 
-def warn_of_skipped_videos(sources: Sequence[DiscoveredVideos], format_command: CommandFormatter) -> None:
-    """Log one warning for all path arguments, with the command that scores the skipped videos."""
+def check_skipped_videos(sources: Sequence[DiscoveredVideos], format_command: CommandFormatter) -> None:
+    """Raise ConfigError if any path argument has both, with the command that scores the videos."""
     scored = {Path(video).absolute() for source in sources for video in source.videos}
     replacements = {source.argument: [source.argument] for source in sources}
     scored_images: list[str] = []
@@ -44,10 +45,10 @@ def warn_of_skipped_videos(sources: Sequence[DiscoveredVideos], format_command: 
             skipped.update(files)
             replacements[source.argument] = _build_globs(Path(os.path.commonpath(roots)), files)
     if skipped:
-        log_message(
-            f"warning: the images in {abbreviate(scored_images, 2)} are scored as frames, but "
-            f"{count_noun(len(skipped), 'video file is', 'video files are')} skipped, such as "
-            f"{escape_text(str(min(skipped)))}. To score the videos instead, run: "
+        raise ConfigError(
+            f"the images in {abbreviate(scored_images, 2)} would be scored as frames, without "
+            f"{count_noun(len(skipped), 'video file')} such as {escape_text(str(min(skipped)))}. If the images are "
+            "meant, pass a folder with nothing else, or list their folders in a --manifest. To score the videos, run: "
             f"{escape_text(format_command(replacements))}"
         )
 

@@ -32,6 +32,7 @@ from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import (
     BLOCK_FRAMES,
     DEFAULT_SWITCH_INTERVAL,
+    SCHEDULE_ADVICE,
     WAN_FPS,
     Generator,
     Switches,
@@ -95,22 +96,28 @@ def resolve_switches(schedule: Sequence[TimedText], video: SourceVideo, every: s
         every: the value of `--switch-every`.
 
     Raises:
-        ConfigError: a time is invalid, the times do not increase, or they need a frame rate that is unknown.
+        ConfigError: a time is invalid, the times do not increase, they need a frame rate that is unknown, or they
+            are assumed and do not fit the video's length.
     """
     if every and schedule[0].generator in (Generator.SVI, Generator.DITCTRL):  # Their files state no times.
         schedule = [TimedText("", segment.text, segment.cut) for segment in schedule]
-    frames, warning = _find_generator_frames(schedule, video)
+    frames = _find_generator_frames(schedule, video)
     if frames:
         switches = _place_at_frames(schedule, frames, video)
         shown = [frame for frame in frames if frame < video.num_frames] or frames
         messages = [f"note: the prompts switch at {_format_frames(shown)}, as in {schedule[0].generator}"]
     else:
         switches, messages = _place_at_stated_times(schedule, video, normalize_time(every))
-    if warning:
-        messages.append(f"warning: {warning}")
     num_scored = video.scored_frame(video.num_frames)
     if late := [frame for frame in switches.frames if frame >= num_scored]:
-        if schedule[0].generator is Generator.SVI and not warning:
+        if not (frames or every or schedule[1].at):
+            raise ConfigError(
+                f"{video.name} has {num_scored} frames, too few for {len(schedule)} prompts of "
+                f"{DEFAULT_SWITCH_INTERVAL}, and the list has no times. State how long each prompt lasts: "
+                f"--switch-every {max(1, num_scored // len(schedule))} if they share the video equally, or "
+                f"--switch-every {DEFAULT_SWITCH_INTERVAL} if the video ends early"
+            )
+        if schedule[0].generator is Generator.SVI:
             reason = f"SVI stopped after {video.num_frames} frames: it generates at most `--num_clips` clips"
         else:
             reason = (
@@ -190,36 +197,35 @@ def _match_published_setting(starts: Sequence[int], video: SourceVideo) -> tuple
     return "", []
 
 
-def _find_generator_frames(schedule: Sequence[TimedText], video: SourceVideo) -> tuple[list[int], str]:
-    """Return the switch frames that a generator's own file implies, and a warning if the video's length does not fit.
+def _find_generator_frames(schedule: Sequence[TimedText], video: SourceVideo) -> list[int]:
+    """Return the switch frames that a generator's own file implies. Raise ConfigError if the length does not fit.
 
     There are no frames for an ordinary list, or for Infinity-RoPE's syntax with a video of another frame rate.
     """
     later = schedule[1:]
-    length = f"a video of {video.num_frames} frames"
+    advice = f"Pass the frames per prompt, as in --switch-every {max(1, video.num_frames // len(schedule))}"
     match schedule[0].generator:
         case Generator.INFINITY_ROPE if not video.fps or same_rate(video.fps, WAN_FPS):
-            return [segment.frame for segment in later], ""
+            return [segment.frame for segment in later]
         case Generator.DITCTRL:
             expected = int(later[0].at.partition("/")[2])
-            warning = (
-                f"{length} does not fit its DiTCtrl settings, which give {expected} frames. Check `overlap_size` and "
-                "`num_transition_blocks` in its YAML file, or set --switch-every"
-            )
-            return [segment.frame for segment in later], "" if expected == video.num_frames else warning
+            if expected == video.num_frames:
+                return [segment.frame for segment in later]
+            problem = f"its DiTCtrl settings give {expected}"
+            advice += ", or correct `overlap_size` and `num_transition_blocks` in its YAML file"
         case Generator.LONGLIVE_2:
             num_blocks = int(later[0].at.partition("/")[2])
-            frames = [convert_to_frame(segment.at, 0, video.name, video.num_frames + 3) - 3 for segment in later]
-            warning = f"{length} does not consist of {num_blocks} whole blocks, so its switch frames may be wrong"
-            return frames, warning if (video.num_frames + 3) % (4 * num_blocks) else ""
+            if not (video.num_frames + 3) % (4 * num_blocks):
+                return [convert_to_frame(segment.at, 0, video.name, video.num_frames + 3) - 3 for segment in later]
+            problem = f"these are not {num_blocks} whole blocks of LongLive 2"
+            advice = f"Move an unfinished video out of the folder, or state the times. {SCHEDULE_ADVICE}"
         case Generator.SVI:
-            frames = find_svi_frames(len(schedule), video.num_frames)
-            if frames:
-                return frames, ""
-            step = SVI_CLIP_FRAMES - SVI_MOTION_FRAMES[0]
-            warning = f"{length} does not consist of SVI's clips of {SVI_CLIP_FRAMES} frames. Set --switch-every"
-            return [step * index for index in range(1, len(schedule))], warning
-    return [], ""
+            if frames := find_svi_frames(len(schedule), video.num_frames):
+                return frames
+            problem = f"these are not whole clips of SVI, which have {SVI_CLIP_FRAMES} frames"
+        case _:
+            return []
+    raise ConfigError(f"{video.name} has {video.num_frames} frames, but {problem}. {advice}")
 
 
 def find_svi_frames(num_prompts: int, num_frames: int) -> list[int]:

@@ -1,6 +1,6 @@
 """Find a prompt that runs over two lines of a list by accident. It shifts the prompts of all later numbered videos.
 
-Published lists mix capitalization and punctuation, so the text cannot prove it. A line is reported only if the list
+Published lists mix capitalization and punctuation, so the text cannot prove it. A list is rejected only if it
 also has more lines than the videos use.
 
 Example:
@@ -11,16 +11,16 @@ Example:
 """
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
-from bench._system.console import log_message
-from bench.errors import ConfigError
 from bench.inputs.known_lists import identify_known_list
+from bench.inputs.pairing.ambiguity import DoubtfulPairingError
+from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
 from bench.inputs.prompt_lists import ListedPrompt
 from bench.inputs.tables.text_prompts import MID_PARAGRAPH
 
-MIN_FULL_LINE = 60
-"""The fewest characters at which an editor or a terminal is assumed to break a line."""
+WRAP_WIDTHS = range(60, 121)
+"""The numbers of characters at which an editor or a terminal is assumed to break a line."""
 
 _TEXT_FILE_LINE = re.compile(r".*\.(?:txt|md), line \d+", re.IGNORECASE | re.DOTALL)
 
@@ -41,7 +41,8 @@ def find_continuations(texts: Sequence[str]) -> tuple[list[int], list[int]]:
     for index, previous in enumerate(texts[:-1], start=1):
         lacks_period = most_are_closed and is_open[index - 1]
         lacks_capital = most_are_capitalized and is_lowercase[index]
-        is_full = is_open[index - 1] and len(previous) == longest >= MIN_FULL_LINE
+        is_tail = is_lowercase[index] and 2 * len(texts[index]) < len(previous)
+        is_full = is_open[index - 1] and is_tail and len(previous) == longest and longest in WRAP_WIDTHS
         if _DANGLING_END.search(previous) or (lacks_period and lacks_capital):
             probable.append(index)
         if index in probable or lacks_period or lacks_capital or is_full or MID_PARAGRAPH.match(texts[index]):
@@ -52,29 +53,31 @@ def find_continuations(texts: Sequence[str]) -> tuple[list[int], list[int]]:
 def describe_wrapped_prompt(prompts: Sequence[ListedPrompt]) -> str:
     """Return a sentence on the first line that probably continues the previous line, or an empty string."""
     probable, _ = _find_in_list(prompts)
-    return _describe(prompts[probable[0]], "seems to") if probable else ""
+    return f"{_describe(prompts[probable[0]])}. Write each prompt on one line" if probable else ""
 
 
-def check_wrapped_prompts(prompts: Sequence[ListedPrompt], used: Collection[int]) -> None:
-    """Warn if numbered videos may have got the wrong lines of a list.
+def check_wrapped_prompts(
+    prompts: Sequence[ListedPrompt], pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList
+) -> None:
+    """Raise DoubtfulPairingError if videos are paired by line numbers that a wrapped prompt seems to shift.
 
-    Args:
-        prompts: the list.
-        used: the indices of the prompts that have a video.
-
-    Raises:
-        ConfigError: the lines without a video are as many as the lines that probably continue another one.
+    Weak evidence counts only if one line has it, and one line has no video.
     """
-    num_surplus = len(prompts) - 1 - max(used)
-    if not num_surplus:
+    numbered = [(videos, pairing) for videos, pairing in pairings if pairing.by_line]
+    used = {text for _, pairing in pairings for text in pairing.texts}
+    num_used = max(number for number, text in enumerate(listing.texts, start=1) if text in used)
+    if not numbered or num_used == len(prompts):
         return
     probable, possible = _find_in_list(prompts)
-    counts = f"The videos use {max(used) + 1} of its {len(prompts)} prompts"
-    if len(probable) == num_surplus:
-        raise ConfigError(f"{_describe(prompts[probable[0]], 'seems to')}. {counts}. If that is intended, pass --names")
-    suspects = [index for index in probable if index <= max(used) + 1] or (possible if num_surplus == 1 else [])
+    explains_surplus = len(possible) == len(prompts) - num_used == 1 or len(probable) == len(prompts) - num_used
+    suspects = (probable or possible) if explains_surplus else [index for index in probable if index <= num_used]
     if suspects:
-        log_message(f"warning: {_describe(prompts[suspects[0]], 'may')}. {counts}")
+        videos, pairing = numbered[0]
+        counts = f"The videos use {num_used} of its {len(prompts)} lines"
+        error = DoubtfulPairingError(videos, listing, f"{_describe(prompts[suspects[0]])}. {counts}")
+        error.readings = [pairing]
+        error.fix = "write each prompt on one line"
+        raise error
 
 
 def _find_in_list(prompts: Sequence[ListedPrompt]) -> tuple[list[int], list[int]]:
@@ -85,8 +88,5 @@ def _find_in_list(prompts: Sequence[ListedPrompt]) -> tuple[list[int], list[int]
     return find_continuations([prompt.text for prompt in prompts])
 
 
-def _describe(prompt: ListedPrompt, verb: str) -> str:
-    return (
-        f"{prompt.where}: {prompt.text[:40]!r} {verb} continue the previous line, which shifts all later prompts. "
-        "Write each prompt on one line"
-    )
+def _describe(prompt: ListedPrompt) -> str:
+    return f"{prompt.where}: {prompt.text[:40]!r} seems to continue the previous line, which shifts all later prompts"

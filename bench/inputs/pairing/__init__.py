@@ -20,7 +20,7 @@ Example:
     ('an owl', 'a cat', 'a dog')
 """
 
-from bench.inputs.pairing.ambiguity import check_batches, make_ambiguity_error
+from bench.inputs.pairing.ambiguity import check_batches, check_doubts, make_ambiguity_error
 from bench.inputs.pairing.by_number import numbers_cover_list
 from bench.inputs.pairing.rules import pair_videos
 from bench.inputs.pairing.types import IN_ORDER, Pairing, PromptList, VideoNames
@@ -31,6 +31,7 @@ __all__ = [
     "PromptList",
     "VideoNames",
     "check_batches",
+    "check_doubts",
     "make_ambiguity_error",
     "numbers_cover_list",
     "pair_videos",

@@ -6,23 +6,23 @@ A remedy is a `--names` pattern, one glob per model, or leaving out a stray file
 import glob
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench._system.console import abbreviate, escape_text, log_message, muted_messages, pluralize
-from bench._system.portability import get_stem, join_arguments, quote_argument
+from bench._system.console import abbreviate, escape_text, muted_messages, pluralize
+from bench._system.portability import join_arguments, quote_argument
 from bench.errors import ConfigError
-from bench.inputs.file_names import find_prompts_in_names, tokenize_name
+from bench.inputs.file_names import tokenize_name
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.pairing.ambiguity import (
     AmbiguityError,
+    DoubtfulPairingError,
     MixedModelsError,
-    find_contradicting_name,
+    contradicts_names,
     join_model_words,
     quote_prompt,
 )
-from bench.inputs.pairing.by_list import pair_by_list
+from bench.inputs.pairing.by_order import ORDER_PATTERNS
 from bench.inputs.pairing.candidates import (
     Strays,
     find_restarting_job,
@@ -33,9 +33,9 @@ from bench.inputs.pairing.candidates import (
     list_number_patterns,
     list_strays,
 )
-from bench.inputs.pairing.numbers import MODEL_LABELS, NON_PROMPT_LABELS, SAMPLE_LABELS
+from bench.inputs.pairing.numbers import NON_PROMPT_LABELS, SAMPLE_LABELS
 from bench.inputs.pairing.rules import pair_videos
-from bench.inputs.pairing.types import IN_ORDER, Pairing, PromptList, VideoNames
+from bench.inputs.pairing.types import PromptList, VideoNames
 from metrics.decoding.sources import absolute_path
 
 Attempt = Callable[[Sequence[VideoEntry], str], list[VideoEntry]]
@@ -81,6 +81,8 @@ class Advisor:
 
     def _list_explanations(self, error: AmbiguityError) -> Iterator[str]:
         """Yield messages, starting with the likeliest cause. A message is empty if its trial fails."""
+        if isinstance(error, DoubtfulPairingError):
+            yield error.describe(error.problem, self._offer_readings(error, ()))
         candidates = list(list_strays(error.videos, error.listing))
         yield from (self._explain_strays(error, strays) for strays in candidates if strays.is_certain)
         if remedy := self._find_remedy(error, ()):
@@ -130,6 +132,8 @@ class Advisor:
         return Strays(tuple(indices), "one rule fits all file names", is_certain=True)
 
     def _find_remedy(self, error: AmbiguityError, strays: Collection[str]) -> Remedy | None:
+        if isinstance(error, DoubtfulPairingError):
+            return Remedy(text) if (text := self._offer_readings(error, strays)) else None
         if isinstance(error, MixedModelsError):
             return self._split_by_pattern(error, strays) or self._split_by_globs(error, strays)
         is_whole_list = len(error.listing.texts) == self._num_prompts  # A pattern cannot select a category.
@@ -138,6 +142,25 @@ class Advisor:
         return self._count_by_pattern(error, strays) or self._pair_in_order(error, strays)
 
     # -- prompts in numbers --------------------------------------------------------------------------------------------
+
+    def _offer_readings(self, error: DoubtfulPairingError, strays: Collection[str]) -> str:
+        """Return a clause with the pattern that states each reading, and a video by which to choose among them."""
+        names = error.videos.names
+        prompts_by_name = {name: [reading.texts[i] for reading in error.readings] for i, name in enumerate(names)}
+        example = next((name for name in names if len(set(prompts_by_name[name])) > 1), names[-1])
+        candidates = [
+            pattern for rank in range(len(find_varying_numbers(names))) for pattern in list_number_patterns(names, rank)
+        ]
+        working = [pattern for pattern in (*candidates, *ORDER_PATTERNS) if self._try(error.videos.paths, pattern)]
+        pattern_by_texts = {pair_videos(error.videos, error.listing, p).texts: p for p in reversed(working)}
+        choices = {
+            pattern_by_texts[reading.texts]: f"{escape_text(example)!r} has the prompt {quote_prompt(prompt)}"
+            for reading, prompt in zip(error.readings, prompts_by_name[example], strict=True)
+            if reading.texts in pattern_by_texts
+        }
+        options = ", or ".join(f"--names {quote_argument(pattern)} if {fact}" for pattern, fact in choices.items())
+        offer = f"{self._describe_scope(list(choices), error, strays)}pass {options}" if choices else ""
+        return "; or ".join(filter(None, (error.fix, offer)))
 
     def _count_by_pattern(self, error: AmbiguityError, strays: Collection[str]) -> Remedy | None:
         patterns = self._find_number_patterns(error)
@@ -175,7 +198,7 @@ class Advisor:
         if not paired or (_has_unexplained_repeats(paired) and not _is_padded(error)):
             return False
         texts = pair_videos(error.videos, error.listing, pattern).texts
-        if _contradicts_names(texts, error.videos, error.listing):
+        if contradicts_names(texts, error.videos, error.listing):
             return False
         labels = {number.label for number in find_varying_numbers(error.videos.names)}
         assumes_seeds = "{seed}" in pattern and not labels & SAMPLE_LABELS and not _is_padded(error)
@@ -279,17 +302,6 @@ def _has_unexplained_repeats(videos: Sequence[VideoEntry]) -> bool:
     return len(samples) < len(videos)
 
 
-def _contradicts_names(texts: Sequence[str], videos: VideoNames, listing: PromptList) -> bool:
-    """Return whether a video's name, or its line in the list, has another prompt than `texts` gives it."""
-    if find_contradicting_name(videos, listing, texts) is not None:
-        return True
-    named = find_prompts_in_names(videos.names, listing.texts)
-    if any(prompts and text not in prompts for text, prompts in zip(texts, named, strict=True)):
-        return True
-    listed = pair_by_list(videos, listing)["own"]
-    return any(other not in ("", text) for pairing in listed for text, other in zip(texts, pairing.texts, strict=True))
-
-
 def _group_by_words(error: MixedModelsError) -> dict[str, list[str]]:
     groups = defaultdict(list)
     for words, path in zip(error.words, error.videos.paths, strict=True):
@@ -297,58 +309,12 @@ def _group_by_words(error: MixedModelsError) -> dict[str, list[str]]:
     return dict(sorted(groups.items()))
 
 
-def warn_of_strays(videos: Sequence[VideoEntry], prompt: str) -> None:
-    """Warn if all videos get one prompt, and the names of all but a few contain it."""
-    names = VideoNames("", tuple(get_stem(video.path) for video in videos))
-    for strays in list_strays(names, PromptList("", [prompt])):
-        if strays.is_certain:
-            files = abbreviate([escape_text(videos[index].path) for index in strays.indices], 3)
-            log_message(
-                f"warning: the other file names contain the prompt, but not {files}. Every file is scored as a video "
-                "of this prompt, so move any scratch file out of the folder"
+def check_strays(videos: VideoNames, prompt: str) -> None:
+    """Raise ConfigError if a model's videos all get one prompt, and the names of all but a few contain it."""
+    for strays in list_strays(videos, PromptList("", [prompt])):
+        if strays.is_certain and len(videos.names) > 2:
+            files = abbreviate([escape_text(videos.paths[index]) for index in strays.indices], 3)
+            raise ConfigError(
+                f"{escape_text(videos.folder)}: {strays.rule}, except for {files}. Move any scratch file out of the "
+                f"folder, or pass --names {quote_argument('*')} if all files are videos of this prompt"
             )
-
-
-def warn_of_doubtful_numbers(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:
-    """Say how the numbers in the names were read, if they fit another pairing too, have gaps or may be epochs."""
-    folders_by_doubt = defaultdict(list)
-    for videos, pairing in pairings:
-        if doubt := _describe_doubt(videos, pairing, listing):
-            folders_by_doubt[doubt].append(videos.folder)
-    for doubt, folders in folders_by_doubt.items():
-        log_message(escape_text(f"warning: {abbreviate(folders)}: {doubt}"))
-
-
-def _describe_doubt(videos: VideoNames, pairing: Pairing, listing: PromptList) -> str:
-    number, rival = pairing.number, pairing.rival
-    remedy = "list the videos with their prompts in a --manifest"
-    labels = {varying.label for varying in find_varying_numbers(videos.names)}
-    is_ordered_by_epoch = pairing.rule == IN_ORDER and not labels.isdisjoint(MODEL_LABELS)
-    if is_ordered_by_epoch or (number is not None and number.names_model):
-        return f"the number in {videos.names[0]!r} decides its prompt. If it is an epoch or a step, {remedy}"
-    in_order = f"pass --names {quote_argument('*')} with a list that has one line per video, in the files' order"
-    if pairing.skipped_number is not None:
-        return (
-            f"the file numbers have a gap at {pairing.skipped_number}, and the prompts are assigned in file order. "
-            f"That is wrong if a video was generated again later. To state the order, {in_order}; or {remedy}"
-        )
-    if number is None or rival is None:
-        return ""
-    if rival.number is None:  # The same number counts the videos in another order.
-        if _contradicts_names(rival.texts, videos, listing):
-            return ""
-        return (
-            "the file numbers fit two orders of the prompts. They are read as each prompt's videos in a row (A A B B), "
-            f"not as repeats of the whole list (A B A B). To state the order, {in_order}; or {remedy}"
-        )
-    for rank in range(len(find_varying_numbers(videos.names))):
-        for pattern in list_number_patterns(videos.names, rank):
-            with suppress(ConfigError):  # The pattern counts from the wrong start, or with the wrong number.
-                if pair_videos(videos, listing, pattern).texts == rival.texts:
-                    remedy = f"pass --names {quote_argument(pattern)}"
-    example = max(range(len(videos.names)), key=lambda index: pairing.texts[index] != rival.texts[index])
-    order = "first" if number.position < rival.number.position else "second"
-    return (
-        f"two numbers in the file names fit the prompt list. The {order} is taken as the prompt's number, such as "
-        f"{number.values[example]} in {videos.names[example]!r}. To use the other one, {remedy}"
-    )

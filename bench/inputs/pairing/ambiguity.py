@@ -6,8 +6,9 @@ from pathlib import PurePath
 
 from bench._system.console import escape_text
 from bench.errors import ConfigError
-from bench.inputs.file_names import extract_keywords, split_around_prompt
+from bench.inputs.file_names import extract_keywords, find_prompts_in_names, split_around_prompt
 from bench.inputs.folders import check_video_path
+from bench.inputs.pairing.by_list import pair_by_list
 from bench.inputs.pairing.numbers import GENERIC_WORDS, SMALL_SET_SIZE
 from bench.inputs.pairing.types import BY_LIST, Pairing, PromptList, VideoNames
 
@@ -70,6 +71,18 @@ class MixedModelsError(AmbiguityError):
         return "put each model in its own folder"
 
 
+class DoubtfulPairingError(AmbiguityError):
+    """A rule pairs all videos, but their names or the list have a second reading.
+
+    Attributes:
+        readings: The possible pairings, for each of which `advice` finds a value of `--names`.
+        fix: An imperative clause that precedes the other remedies; empty if there is none.
+    """
+
+    readings: Sequence[Pairing] = ()
+    fix = ""
+
+
 def make_ambiguity_error(videos: VideoNames, listing: PromptList, problem: str) -> AmbiguityError:
     """Return the error for names that do not determine the prompts. Raise ConfigError if a path does not exist."""
     for path in videos.paths:  # A mistyped path is the more likely cause.
@@ -98,6 +111,26 @@ def check_pairing(videos: VideoNames, listing: PromptList, pairing: Pairing, alt
         _check_single_model(videos, listing, pairing)
 
 
+def check_doubts(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:
+    """Raise DoubtfulPairingError unless the names of each folder have one reading.
+
+    Words in the names may rule out the other reading. So may a finished folder, for the same names in a partial one.
+    """
+    certain = {
+        name: text
+        for videos, pairing in pairings
+        if pairing.first_number is not None and not pairing.doubt
+        for name, text in zip(videos.names, pairing.texts, strict=True)
+    }
+    for videos, pairing in pairings:
+        if not pairing.doubt or tuple(map(certain.get, videos.names)) == pairing.texts:
+            continue
+        if pairing.rival is None or not contradicts_names(pairing.rival.texts, videos, listing):
+            error = DoubtfulPairingError(videos, listing, pairing.doubt)
+            error.readings = [pairing, pairing.rival] if pairing.rival else [pairing]
+            raise error
+
+
 def check_batches(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:
     """Raise ConfigError if a file name gets one prompt in a folder numbered in batches, and another prompt elsewhere.
 
@@ -121,7 +154,7 @@ def check_batches(pairings: Sequence[tuple[VideoNames, Pairing]], listing: Promp
 
 def _check_keywords(videos: VideoNames, listing: PromptList, pairing: Pairing) -> None:
     """Raise ConfigError if a name has words of the list, but none of the prompt that it would get."""
-    index = find_contradicting_name(videos, listing, pairing.texts)
+    index = _find_contradicting_name(videos, listing, pairing.texts)
     if index is not None:
         problem = (
             f"{escape_text(videos.names[index])!r} would get the prompt {quote_prompt(pairing.texts[index])} by "
@@ -130,7 +163,18 @@ def _check_keywords(videos: VideoNames, listing: PromptList, pairing: Pairing) -
         raise make_ambiguity_error(videos, listing, problem)
 
 
-def find_contradicting_name(videos: VideoNames, listing: PromptList, texts: Sequence[str]) -> int | None:
+def contradicts_names(texts: Sequence[str], videos: VideoNames, listing: PromptList) -> bool:
+    """Return whether a video's name, or its line in the list, has another prompt than `texts` gives it."""
+    if _find_contradicting_name(videos, listing, texts) is not None:
+        return True
+    named = find_prompts_in_names(videos.names, listing.texts)
+    if any(prompts and text not in prompts for text, prompts in zip(texts, named, strict=True)):
+        return True
+    listed = pair_by_list(videos, listing)["own"]
+    return any(other not in ("", text) for pairing in listed for text, other in zip(texts, pairing.texts, strict=True))
+
+
+def _find_contradicting_name(videos: VideoNames, listing: PromptList, texts: Sequence[str]) -> int | None:
     """Return the index of the first name that has words of the list, but none of its prompt in `texts`."""
     keywords_by_prompt = {text: extract_keywords(text) for text in listing.texts}
     vocabulary = set[str]().union(*keywords_by_prompt.values())

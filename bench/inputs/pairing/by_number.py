@@ -16,10 +16,13 @@ from bench.inputs.pairing.numbers import (
     follows_shared_number,
     read_seeds,
 )
-from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
+from bench.inputs.pairing.types import MAY_BE_EPOCH, Pairing, PromptList, VideoNames
 
 Tokens = Sequence[str]
 """The words and numbers of one name."""
+
+SELF_FORCING_ENDINGS = ("ema", "regular", "lora")
+"""The last word in the names of Self-Forcing and its successors, such as `3-0_ema`. The prompt's number comes first."""
 
 
 def pair_by_number(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
@@ -33,7 +36,8 @@ def pair_by_number(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]
         return
     candidates = _select_prompt_fields(_drop_model_numbers(fields, len(listing.texts)))
     for pairing in _pair_by_prompt_number(candidates, fields, names, listing):
-        yield replace(pairing, rival=_find_rival(pairing, fields, listing))
+        rival = _find_rival(pairing, fields, names, listing)
+        yield replace(pairing, doubt="two numbers in the file names fit the list", rival=rival) if rival else pairing
     if len(candidates) == 1 and candidates == _select_prompt_fields(fields):  # Each epoch repeats the whole list.
         yield from _pair_by_running_number(candidates[0], fields, listing.deduplicate())
 
@@ -66,8 +70,13 @@ def _drop_model_numbers(fields: Sequence[NumberField], num_prompts: int) -> Sequ
     return fields
 
 
-def _find_rival(pairing: Pairing, fields: Sequence[NumberField], listing: PromptList) -> Pairing | None:
-    """Return a different pairing by another unlabeled number that covers at least as many prompts, or None."""
+def _find_rival(
+    pairing: Pairing, fields: Sequence[NumberField], names: Sequence[Tokens], listing: PromptList
+) -> Pairing | None:
+    """Return a different pairing by another unlabeled number that covers at least as many prompts, or None.
+
+    Against the leading zeros of `003_0` or the ending of `3-0_ema`, the other number must cover the whole list.
+    """
     chosen = pairing.number
     if chosen is None or chosen.is_prompt_number:
         return None
@@ -75,8 +84,11 @@ def _find_rival(pairing: Pairing, fields: Sequence[NumberField], listing: Prompt
         counts_samples = field.label == "sample" and field.position > chosen.position
         if field is chosen or counts_samples or field.names_model or not (field.varies and field.may_count_prompts):
             continue
+        is_unlikely = (chosen.padded and not field.padded) or names[0][-1] in SELF_FORCING_ENDINGS
         for other in _pair_by_field(field, fields, listing):
-            if other.texts != pairing.texts and field.num_distinct >= chosen.num_distinct:
+            covers_list = set(other.texts) == set(listing.texts)
+            is_plausible = field.num_distinct >= chosen.num_distinct and (covers_list or not is_unlikely)
+            if other.texts != pairing.texts and is_plausible:
                 return other
     return None
 
@@ -153,6 +165,7 @@ def _pair_by_field(field: NumberField, fields: Sequence[NumberField], listing: P
                 is_balanced,
                 first_number=min(prompt_by_number),
                 number=field,
+                doubt=MAY_BE_EPOCH if field.names_model else "",
             )
 
 
@@ -208,9 +221,12 @@ def _pair_by_running_number(
         texts = tuple(prompts[(value - first) // per_prompt] for value in values)
         seeds = tuple(str((value - first) % per_prompt) for value in values)
         rule = f"the number in their names, from {first}, {per_prompt} in a row for each prompt"
-        repeated_list = Pairing(tuple(prompts[(value - first) % len(prompts)] for value in values))
-        is_clear = len(prompts) == 1 or _seeds_restart_per_prompt(fields, texts, per_prompt)
-        yield Pairing(texts, seeds, rule, by_position=True, number=field, rival=None if is_clear else repeated_list)
+        pairing = Pairing(texts, seeds, rule, by_position=True, number=field)
+        if len(prompts) > 1 and not _seeds_restart_per_prompt(fields, texts, per_prompt):
+            doubt = f"the file numbers may count {per_prompt} videos of each prompt in a row, or repeat the whole list"
+            rival = Pairing(tuple(prompts[(value - first) % len(prompts)] for value in values))
+            pairing = replace(pairing, doubt=doubt, rival=rival)
+        yield pairing
 
 
 def _seeds_restart_per_prompt(fields: Sequence[NumberField], texts: Sequence[str], per_prompt: int) -> bool:

@@ -12,6 +12,7 @@ Example:
 """
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -21,8 +22,11 @@ from bench.inputs.file_names import DATE_PATTERN, tokenize_name
 from bench.inputs.pairing.ambiguity import make_ambiguity_error
 from bench.inputs.pairing.by_list import find_id_columns
 from bench.inputs.pairing.numbers import MAX_SAMPLE_NUMBER, NumberField, find_number_fields, follows_shared_number
-from bench.inputs.pairing.types import IN_ORDER, Pairing, PromptList, VideoNames
+from bench.inputs.pairing.types import IN_ORDER, MAY_BE_EPOCH, Pairing, PromptList, VideoNames
 from metrics.decoding.natural_order import natural_order
+
+ORDER_PATTERNS = ("*", "AABB", "ABAB")
+"""The values of `--names` that state an order: one video per prompt, each prompt's videos in a row, or whole rounds."""
 
 _TIMESTAMP = re.compile(
     rf"(?<!\d)(?:{DATE_PATTERN}[-_. T]*[0-2]\d[-_.:h]?[0-5]\d(?:[-_.:m]?[0-5]\d)?|1\d{{9}})(?:\.\d+)?(?!\d)"
@@ -46,19 +50,21 @@ def pair_by_order(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
         return
     are_numbered_copies = other_templates == [longest[:-1]]  # Only the first of `output`, `output (1)` has no number.
     if are_numbered_copies or (not other_templates and _define_order(varying)):
-        skipped_number = _find_skipped_number(varying, are_numbered_copies)
-        yield replace(pair_in_list_order(videos, listing), skipped_number=skipped_number)
+        yield replace(pair_in_list_order(videos, listing), doubt=_describe_doubt(varying, are_numbered_copies))
 
 
-def _find_skipped_number(varying: Sequence[NumberField], are_numbered_copies: bool) -> int | None:
-    """Return the first number that a counter skips, as it does when a video is deleted and generated again."""
+def _describe_doubt(varying: Sequence[NumberField], are_numbered_copies: bool) -> str:
+    """Return why a counter may not follow the list, or "". It has a gap if a video is deleted and generated again."""
+    if any(field.names_model for field in varying):
+        return MAY_BE_EPOCH
     if not varying or _is_timestamp(varying[0]):
-        return None
+        return ""
     numbers = set(varying[0].values)
     # A counter that starts beyond the list continues an earlier run. Windows numbers its copies from 2.
     may_start_late = min(numbers) > len(numbers) or are_numbered_copies
     first = min(numbers) if may_start_late else 1
-    return next((number for number in range(first, max(numbers)) if number not in numbers), None)
+    gap = next((number for number in range(first, max(numbers)) if number not in numbers), None)
+    return "" if gap is None else f"the file numbers have a gap at {gap}, so a video may have been generated again"
 
 
 def _may_not_count_prompts(counter: NumberField, fields: Sequence[NumberField], listing: PromptList) -> bool:
@@ -67,27 +73,35 @@ def _may_not_count_prompts(counter: NumberField, fields: Sequence[NumberField], 
     return may_count_samples or any(column.certain for column in find_id_columns(listing))
 
 
-def pair_in_list_order(videos: VideoNames, listing: PromptList, requested: bool = False) -> Pairing:
+def pair_in_list_order(videos: VideoNames, listing: PromptList, pattern: str = "") -> Pairing:
     """Return the prompts in the order of the list, for the videos in natural order.
 
     Args:
-        videos: one per prompt.
+        videos: equally many for each line of the list.
         listing: the prompts.
-        requested: whether the user asked for this order. If not, the videos must already be in natural order.
+        pattern: one of `ORDER_PATTERNS`. If the user states none, the videos must already be in natural order.
 
     Raises:
-        ConfigError: the numbers of videos and prompts differ, or the order of the videos is unclear.
+        ConfigError: the number of videos does not fit the list, or their order is unclear.
     """
-    if len(videos.names) != len(listing.texts):
+    per_line, remainder = divmod(len(videos.names), len(listing.texts))
+    if remainder or (per_line > 1 and pattern == "*"):
+        advice = "List one prompt per video" if remainder else "State their order with --names AABB or --names ABAB"
         raise ConfigError(
-            f"{escape_text(listing.label)} has {len(listing.texts)} prompts for {len(videos.names)} videos. "
-            "Pairing in order requires exactly one prompt per video"
+            f"{escape_text(listing.label)} has {len(listing.texts)} prompts for {len(videos.names)} videos. {advice}"
         )
     order = natural_order(videos.names)
-    if order.doubt or (order.names != videos.names and not requested):
+    if order.doubt or (order.names != videos.names and not pattern):
         raise make_ambiguity_error(videos, listing, order.doubt or "the videos are not given in numeric order")
-    prompt_by_name = dict(zip(order.names, listing.texts, strict=True))
-    return Pairing(tuple(prompt_by_name[name] for name in videos.names), (), IN_ORDER, by_position=True)
+    in_a_row = [text for text in listing.texts for _ in range(per_line)]
+    prompt_by_name = dict(zip(order.names, [*listing.texts] * per_line if pattern == "ABAB" else in_a_row, strict=True))
+    seed_by_name = {}
+    num_samples: Counter[str] = Counter()
+    for name, text in prompt_by_name.items():
+        seed_by_name[name] = str(num_samples[text])
+        num_samples[text] += 1
+    seeds = tuple(seed_by_name[name] for name in videos.names) if per_line > 1 else ()
+    return Pairing(tuple(prompt_by_name[name] for name in videos.names), seeds, IN_ORDER, by_position=True)
 
 
 def _join_digits(timestamp: re.Match[str]) -> str:

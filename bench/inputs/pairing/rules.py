@@ -8,14 +8,14 @@ from bench._system.console import escape_text
 from bench.inputs.pairing.ambiguity import check_pairing, make_ambiguity_error
 from bench.inputs.pairing.by_list import pair_by_list
 from bench.inputs.pairing.by_number import pair_by_number
-from bench.inputs.pairing.by_order import pair_by_order, pair_in_list_order
+from bench.inputs.pairing.by_order import ORDER_PATTERNS, pair_by_order, pair_in_list_order
 from bench.inputs.pairing.by_pattern import pair_by_pattern
 from bench.inputs.pairing.by_text import pair_by_keywords, pair_by_text
 from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
 
 
 def pair_videos(videos: VideoNames, listing: PromptList, pattern: str = "") -> Pairing:
-    """Return the prompt of each video of a model.
+    """Return the likeliest prompt of each video of a model. `check_doubts` rejects it if a second reading remains.
 
     Args:
         videos: the model's videos.
@@ -26,8 +26,8 @@ def pair_videos(videos: VideoNames, listing: PromptList, pattern: str = "") -> P
         AmbiguityError: the names do not determine the prompts.
         ConfigError: the pattern does not fit the names.
     """
-    if pattern == "*":
-        return pair_in_list_order(videos, listing, requested=True)
+    if pattern in ORDER_PATTERNS:
+        return pair_in_list_order(videos, listing, pattern)
     if pattern:
         return pair_by_pattern(videos, listing, pattern)
     listed = pair_by_list(videos, listing)
@@ -44,7 +44,8 @@ def pair_videos(videos: VideoNames, listing: PromptList, pattern: str = "") -> P
         if pairings := list(rule):
             best, *alternatives = [pairing for pairing in pairings if pairing.is_balanced] or pairings
             check_pairing(videos, listing, best, [*alternatives, *partial])
-            return best
+            is_confirmed = any(other.number is None for other in alternatives)  # By the list, or by words.
+            return replace(best, doubt="") if is_confirmed else best
     if partial:
         omitted = videos.names[partial[0].texts.index("")]
         raise make_ambiguity_error(videos, listing, f"the list names other videos, but not {escape_text(omitted)!r}")

@@ -10,6 +10,7 @@ from bench.inputs.pairing.numbers import NumberField
 
 BY_LIST = "the names in the list"
 IN_ORDER = "file order (the names identify no prompt)"
+MAY_BE_EPOCH = "the number in the file names may be an epoch or a step, and not that of the prompt"
 
 
 @dataclass(frozen=True)
@@ -68,8 +69,8 @@ class Pairing:
         by_line: whether the names contain line numbers, so that an extra line in the list would shift the prompts.
         first_number: the number that the names give the first prompt, or None if they do not number the prompts.
         number: the number in the names that was taken as the prompt's, if any.
-        rival: the pairing by another number, or in another order, that fits the list as well, if any.
-        skipped_number: the first number that the names skip, if the videos are paired in order nevertheless.
+        doubt: a clause that says why the names may mean something else; empty if they have one reading.
+        rival: that other reading, if it is known.
     """
 
     texts: tuple[str, ...]
@@ -81,5 +82,5 @@ class Pairing:
     by_line: bool = field(default=False, compare=False)
     first_number: int | None = field(default=None, compare=False)
     number: NumberField | None = field(default=None, compare=False)
+    doubt: str = field(default="", compare=False)
     rival: Pairing | None = field(default=None, compare=False)
-    skipped_number: int | None = field(default=None, compare=False)

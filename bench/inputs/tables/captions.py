@@ -9,8 +9,8 @@ A line such as `Negative prompt: blur` or `Steps: 20, Seed: 4` interrupts the pr
 Example:
     >>> parse_caption("Negative prompt: blur\nPrompt: a red\nfox").prompt
     'a red fox'
-    >>> parse_caption("Prompt: a fox\nSeed: 41").settings
-    ['Seed: 41']
+    >>> parse_caption("Prompt: a fox\nSeed: 41").doubts[0][0]
+    'Seed: 41'
 """
 
 import re
@@ -48,6 +48,10 @@ _SETTING_VALUE = re.compile(r"(?:-?\d[\d.:x×* -]*|true|false|none|null)(?:[,;](
 _PROSE = re.compile(r" [a-z]+ [a-z]")
 """Several lowercase words, as in `Model: a tall woman`."""
 
+LOOKS_LIKE_SETTING = "looks like a setting, but is read as part of the prompt. Delete it, or pass a list as --prompts"
+IS_NOT_USED = "is not used, because it follows a negative prompt or settings. If it is part of the prompt, move it up"
+RESUMES = "follows a negative prompt or settings, but is read as part of the prompt. Move it above them, or delete it"
+
 
 class Caption(NamedTuple):
     """The content of a caption file.
@@ -55,16 +59,12 @@ class Caption(NamedTuple):
     Attributes:
         prompt: the prompt, as a single line.
         removed: a phrase for each kind of text that was removed.
-        settings: the lines that are part of `prompt`, but look like settings.
-        unclear: the lines that were removed with a negative prompt or settings, but may belong to the prompt.
-        resumed: the lines that continue `prompt` after a negative prompt or settings, but may belong to these.
+        doubts: the lines that may be on the wrong side of the prompt, each with the rest of a sentence about it.
     """
 
     prompt: str
     removed: Sequence[str] = ()
-    settings: Sequence[str] = ()
-    unclear: Sequence[str] = ()
-    resumed: Sequence[str] = ()
+    doubts: Sequence[tuple[str, str]] = ()
 
 
 class LineKind(Enum):
@@ -105,8 +105,8 @@ def parse_caption(text: str) -> Caption:
     lines = number_lines(text).values()
     settings = []
     if any(_is_labeled(line) or NEGATIVE_PROMPT.fullmatch(line) for line in lines):
-        settings = [line for line in lines if _is_setting(line) and line in prompt]
-    return caption._replace(prompt=prompt, removed=[*sections, *caption.removed, *markup], settings=settings)
+        settings = [(line, LOOKS_LIKE_SETTING) for line in lines if _is_setting(line) and line in prompt]
+    return Caption(prompt, [*sections, *caption.removed, *markup], [*settings, *caption.doubts])
 
 
 def _select_prompt_lines(all_lines: Lines) -> tuple[list[str], Caption]:
@@ -119,10 +119,10 @@ def _select_prompt_lines(all_lines: Lines) -> tuple[list[str], Caption]:
     | OTHER_TITLE  | `[Negative Prompt]`                     | removed       | removed                         |
     | COMMENT      | `# take 2`                              | removed       | removed                         |
     | SEGMENT      | `5-10s: it jumps`, if a line has `0-5s` | kept          | resumes the prompt              |
-    | PARAGRAPH    | The first label, or a new paragraph     | kept          | resumes it, as `resumed`        |
+    | PARAGRAPH    | The first label, or a new paragraph     | kept          | resumes it, with a doubt        |
     | SETTING      | `Seed: 41`                              | kept          | removed                         |
     | CONTINUATION | `noise`, below `Negative: blur,`        | kept          | removed silently                |
-    | TEXT         | `noise`, below `Negative: blur`         | kept          | removed, as `unclear`           |
+    | TEXT         | `noise`, below `Negative: blur`         | kept          | removed, with a doubt           |
     """
     lines = {number: line for number, line in all_lines.items() if line}
     non_prompt_lines = find_non_prompt_lines(lines)
@@ -137,8 +137,7 @@ def _select_prompt_lines(all_lines: Lines) -> tuple[list[str], Caption]:
 
     kept: list[str] = []
     removed = []
-    unclear = []
-    resumed = []
+    doubts = []
     has_prompt_text = False
     is_interrupted = False
     for number, kind in kinds.items():
@@ -154,15 +153,15 @@ def _select_prompt_lines(all_lines: Lines) -> tuple[list[str], Caption]:
             removed.append("comments")
         elif not is_interrupted or kind in (LineKind.SEGMENT, LineKind.PARAGRAPH):
             if is_interrupted and kind is LineKind.PARAGRAPH and has_prompt_text:
-                resumed.append(line)
+                doubts.append((line, RESUMES))
             has_prompt_text = has_prompt_text or not _is_setting(line)
             is_interrupted = False
             kept.append(line)
         elif kind is LineKind.SETTING:
             removed.append("settings")
         elif kind is LineKind.TEXT:
-            unclear.append(line)
-    return kept, Caption("", removed, unclear=unclear, resumed=resumed)
+            doubts.append((line, IS_NOT_USED))
+    return kept, Caption("", removed, doubts)
 
 
 def classify_line(number: int, previous_number: int, lines: Lines, layout: _Layout) -> LineKind:

@@ -150,8 +150,6 @@ def test_manifest_cell_may_list_several_prompts(workdir: Path, capsys: pytest.Ca
         "a\n[16] b",
     )
     assert "prompts change every" not in capsys.readouterr().err
-    score("--manifest", "m.csv")
-    assert "prompts change every 10s; set another interval with --switch-every" in capsys.readouterr().err
 
 
 @pytest.mark.slow

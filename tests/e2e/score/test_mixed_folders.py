@@ -47,9 +47,9 @@ def test_following_the_advice_gives_one_model_per_checkpoint(name, capsys):
     }
 
 
-def test_a_pattern_that_pools_checkpoints_gets_a_warning(capsys):
-    collect([write_checkpoints("tuned", "step_{step}_{n}")], PROMPTS, "", names="step_{_}_{n0}")
-    assert "the videos of step_0, step_200 are averaged as one model" in capsys.readouterr().err
+def test_a_pattern_that_pools_checkpoints_is_rejected():
+    with pytest.raises(ConfigError, match=r"step_0, step_200 would be averaged .* 'step_\{model\}_\{n0\}'"):
+        collect([write_checkpoints("tuned", "step_{step}_{n}")], PROMPTS, "", names="step_{_}_{n0}")
 
 
 def test_videos_without_prompts_are_paired_by_the_rest_of_their_names():

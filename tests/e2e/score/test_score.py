@@ -357,7 +357,7 @@ def test_a_closed_standard_error_does_not_end_a_command(here: Path) -> None:
 
 def test_folder_expands_to_its_videos_in_numeric_order(here: Path) -> None:
     Path("made").mkdir()
-    for number, name in ((2, "a.mkv"), (10, "b.mkv")):
+    for number, name in ((9, "a.mkv"), (10, "b.mkv")):
         shutil.copy(name, f"made/{number}.mkv")
     Path("made/notes.txt").write_text("not a video")
     Path("p.txt").write_text("first\nsecond\n")

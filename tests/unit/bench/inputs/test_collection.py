@@ -63,7 +63,7 @@ def test_prompts_are_paired_by_position_on_request(tmp_path: Path, monkeypatch: 
     expanded = ["clip_1.mp4", "clip_10.mp4", "clip_2.mp4"]  # in shell order
     with pytest.raises(ConfigError, match=r"numeric order\. .*pair them in list order with --names '\*'"):
         collect(expanded, "three.txt", "")
-    for words, names in ((["clip_*.mp4"], ""), (["clip_*.mp4"], "*"), (expanded, "*")):
+    for words, names in ((["clip_*.mp4"], "*"), (expanded, "*")):
         entries = collect(words, "three.txt", "", "", names)
         assert [(v.path, v.prompt) for v in entries] == [
             ("clip_1.mp4", "one"),
@@ -106,7 +106,8 @@ def test_frames_that_are_named_after_a_video_are_not_thumbnails(tmp_path: Path) 
     folder.mkdir()
     for name in ("fox.mp4", "fox_1.png", "fox_2.png"):
         (folder / name).touch()
-    assert [video.path for video in collect([str(tmp_path)], "", "")] == [str(folder)]
+    with pytest.raises(ConfigError, match="would be scored as frames"):
+        collect([str(tmp_path)], "", "")
     with pytest.raises(ConfigError, match="both videos"):
         collect([str(folder)], "", "")
 

@@ -145,16 +145,42 @@ def manifest(columns, cells):
     return "m.csv"
 
 
-def test_an_unknown_column_that_tells_models_apart_is_named(capsys):
-    collect([], "", manifest("checkpoint,job", lambda index, model: f"wan_{model},j{index}{model}"))
-    warning = capsys.readouterr().err
-    assert "'checkpoint' (wan_a, wan_b)" in warning
-    assert "'job'" not in warning
+@pytest.mark.parametrize(
+    ("column", "values"),
+    [
+        ("checkpoint", ("wan_a", "wan_b")),
+        ("Global Step", ("1000", "9000")),
+        ("from", ("step1000", "step9000")),
+        ("loaded", ("early.safetensors", "late.safetensors")),
+    ],
+)
+def test_a_column_that_tells_models_apart_is_rejected(column, values):
+    def cells(index, model):
+        return f"{values[model == 'b']},j{index}{model},{int(model == 'b')}"
+
+    with pytest.raises(ConfigError, match=f"the column '{column}' .*rename the column to `method`"):
+        collect([], "", manifest(f"{column},job,seed", cells))
+    assert {video.method for video in collect([], "", manifest("method,job,seed", cells))} == set(values)
+
+
+def test_a_column_of_any_name_states_models_if_the_paths_repeat_it():
+    rows = [f"{model}/{index}.mp4,prompt {index},{model}" for model in ("wan", "pika") for index in range(2)]
+    Path("m.csv").write_text("\n".join(["path,prompt,Wersja", *rows]))
+    with pytest.raises(ConfigError, match=r"'Wersja' \(wan, pika\)"):
+        collect(["m.csv"], "", "")
+
+
+@pytest.mark.parametrize(
+    ("column", "values"), [("duration", ("5", "10")), ("gpu", ("A100", "H100")), ("step_time", ("0.4", "0.5"))]
+)
+def test_a_column_that_differs_but_names_no_model_is_accepted(column, values, capsys):
+    collect([], "", manifest(column, lambda index, model: values[model == "b"]))
+    assert "warning" not in capsys.readouterr().err
 
 
 def test_the_column_is_named_if_the_seeds_collide(capsys):
-    assert call("score", manifest("seed,system", lambda index, model: f"0,wan_{model}"), "--dry-run") == 2
-    assert "They differ in 'system'" in capsys.readouterr().err
+    assert call("score", manifest("seed,Wersja", lambda index, model: f"0,wan_{model}"), "--dry-run") == 2
+    assert "They differ in 'Wersja'" in capsys.readouterr().err
 
 
 def test_columns_that_describe_the_prompt_give_no_warning(capsys):

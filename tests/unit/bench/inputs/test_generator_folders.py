@@ -73,6 +73,9 @@ FILES: dict[str, File] = {
     "a folder of pictures each": lambda text, line, sample: f"{line * 2 + sample:04}/00001.png",
 }
 
+BARE_COUNTERS = ("sample and number", "counter of a workflow", "a folder of pictures each")
+"""The layouts whose names do not show the order of the prompts."""
+
 
 def write_videos(folder: Path, file: File, lines: range = range(len(PROMPTS))) -> dict[str, str]:
     """Write two empty videos per prompt and return the prompts by video name."""
@@ -100,7 +103,11 @@ def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) 
     if named == "two models":
         prompt_by_path |= write_videos(tmp_path / "theirs", file)
         words.append(str(tmp_path / "theirs"))
-    entries = collect(words, PROMPTS, "")
+    is_counter = file in [FILES[name] for name in BARE_COUNTERS]
+    if is_counter:
+        with pytest.raises(ConfigError, match="--names AABB"):
+            collect(words, PROMPTS, "")
+    entries = collect(words, PROMPTS, "", names="AABB" if is_counter else "")
     assert {video.path: video.prompt for video in entries} == prompt_by_path
     assert {*choose_model_titles(entries)} == ({"ours", "theirs"} if named == "two models" else {"ours"})
 

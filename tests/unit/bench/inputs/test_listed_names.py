@@ -597,10 +597,10 @@ def test_lone_refined_prompt_is_the_caption(workdir: Path) -> None:
     assert read_as_caption("[Refined Prompt]\na fox") == "a fox"
 
 
-def test_caption_folder_with_a_lone_negative_prompt_warns(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_caption_folder_with_a_lone_negative_prompt_is_rejected(workdir: Path) -> None:
     assert read_as_caption("Negative prompt: blur") == ""
-    assert [entry.text for entry in read_prompts(str(workdir))] == ["Negative prompt: blur"]
-    assert "has only negative prompts" in capsys.readouterr().err
+    with pytest.raises(ConfigError, match="no `prompt`"):
+        read_prompts(str(workdir))
 
 
 @pytest.mark.parametrize(

@@ -104,7 +104,7 @@ def test_change_times_follow_the_frame_rate(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=r"must increase, but they fall on the frames \[0, 125, 100\]"):
         load_prompts(file, fps=50)
     with pytest.raises(ConfigError, match="'often' is not a valid time"):
-        load_prompts(file, switch_every="often")
+        load_prompts(save(tmp_path, "p.jsonl", '{"prompts": ["rain", "sun"]}'), switch_every="often")
 
 
 def test_second_list_provides_scoring_prompts(tmp_path: Path) -> None:
@@ -188,7 +188,7 @@ def test_prompts_are_told_from_comments(tmp_path, text, schedules):
     assert [[segment.text for segment in entry.texts] for entry in entries] == schedules
 
 
-@pytest.mark.parametrize(("options", "may_be_time"), [("--w 832 --f 81 --d 42 --s 20", False), ("--d 5s", True)])
+@pytest.mark.parametrize(("options", "may_be_time"), [("--w 832 --f 81 --d 42 --s 20", False), ("--at 5s", True)])
 def test_steps_of_a_trainer_are_not_switch_times(tmp_path, capsys, options, may_be_time):
     read_prompts(save(tmp_path, "p.txt", f"a cat {options}\na dog {options}"))
     assert ("switch times" in capsys.readouterr().err) == may_be_time

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -10,6 +11,7 @@ import pytest
 from bench.config.profile import load_profile
 from bench.config.prompt import prompts_fingerprint
 from bench.config.protocol import VideoRequirements, get_requirements
+from bench.errors import ConfigError
 from bench.inputs.collection import collect
 from bench.inputs.known_lists import load_known_lists
 from bench.planning.prompt_selection import choose_prompts
@@ -64,10 +66,13 @@ def test_rolling_forcing_selects_200_of_the_extended_moviegen_prompts() -> None:
     assert len(set(requirements.selected_lines)) == len(known[accepted].short_hashes) == requirements.number == 200
 
 
-@pytest.mark.parametrize(("numbers", "num_warnings"), [(LINES, 0), (range(6), 0), (range(12), 1), ((21, 23, 24), 1)])
-def test_only_the_chosen_pairing_gets_warnings(numbers, num_warnings, prompt_file, tmp_path, capsys):
+@pytest.mark.parametrize(("numbers", "names"), [(LINES, ""), (range(6), ""), (range(12), "AABB"), ((21, 23, 24), "*")])
+def test_only_the_chosen_pairing_must_have_one_reading(numbers, names, prompt_file, tmp_path, capsys):
     (tmp_path / "model").mkdir()
     for number in numbers:
         (tmp_path / "model" / f"{number}.mp4").touch()
-    collect([str(tmp_path / "model")], prompt_file, "", requirements=REQUIREMENTS)
-    assert capsys.readouterr().err.count("warning") == num_warnings
+    if names:
+        with pytest.raises(ConfigError, match=f"--names '?{re.escape(names)}"):
+            collect([str(tmp_path / "model")], prompt_file, "", requirements=REQUIREMENTS)
+    assert collect([str(tmp_path / "model")], prompt_file, "", names=names, requirements=REQUIREMENTS)
+    assert "warning" not in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""A warning names the video files that are left out while images are scored."""
+"""Images are not scored in place of the video files beside them."""
 
 import shlex
 from pathlib import Path
@@ -21,9 +21,8 @@ def touch(*names):
         file.write_text(str(file))
 
 
-def read_advised_words(log):
-    (warning,) = [line for line in log.splitlines() if line.startswith("warning:")]
-    return shlex.split(warning.partition("run: python -m bench score ")[2])
+def read_advised_words(error):
+    return shlex.split(str(error).partition("run: python -m bench score ")[2])
 
 
 @pytest.mark.parametrize(
@@ -38,29 +37,24 @@ def read_advised_words(log):
 )
 def test_the_advised_command_scores_the_skipped_videos_as_the_same_model(capsys, videos, images):
     touch(*videos, *images)
-    scored = collect(["ours"], "", "")
-    log = capsys.readouterr().err
-    assert all(Path(video.path).is_dir() for video in scored)
-    assert "2 video files are skipped" in log
-    assert "not videos" not in log
-
-    advised = collect(read_advised_words(log), "", "")
+    with pytest.raises(ConfigError, match="without 2 video files") as error:
+        collect(["ours"], ["a fox", "a kite"], "")
+    advised = collect(read_advised_words(error.value), ["a fox", "a kite"], "")
     assert [(Path(video.path).as_posix(), video.model_folder.name) for video in advised] == [
         (video, "ours") for video in videos
     ]
     assert "warning" not in capsys.readouterr().err
 
 
-def test_the_warning_precedes_the_error_on_prompts(capsys):
-    touch(*VIDEOS, *THUMBNAILS)
-    with pytest.raises(ConfigError):
-        collect(["ours"], ["a fox", "a kite"], "")
-    assert len(collect(read_advised_words(capsys.readouterr().err), ["a fox", "a kite"], "")) == 2
+def test_a_manifest_selects_the_images():
+    touch(*VIDEOS, "ours/0.png", "ours/1.png")
+    Path("m.csv").write_text("path\nours\n")
+    assert [video.path for video in collect(["m.csv"], "", "")] == ["ours"]
 
 
 def test_the_command_keeps_the_other_models_and_options(run_command):
     touch(*VIDEOS, *THUMBNAILS, "theirs/0.mp4")
-    words = read_advised_words(run_command("score theirs --reference ours --metrics psnr --dry-run").err)
+    words = read_advised_words(run_command("score theirs --reference ours --metrics psnr --dry-run", code=2).err)
     glob = str(Path("ours/*/*.mp4"))
     assert words == ["theirs", glob, "--metrics", "psnr", "--reference", glob, "--dry-run"]
     assert "warning" not in run_command("score", *words).err
@@ -77,7 +71,7 @@ def test_the_command_keeps_the_other_models_and_options(run_command):
     ],
     ids=["only frames", "both scored", "frames named", "hidden", "results folder"],
 )
-def test_frames_without_skipped_videos_get_no_warning(capsys, others, arguments):
+def test_frames_without_skipped_videos_are_accepted(capsys, others, arguments):
     touch(*THUMBNAILS, *others)
     collect(arguments, "", "")
     assert "warning" not in capsys.readouterr().err

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import pickle
+import re
 from pathlib import Path
 from typing import Any
 
@@ -100,7 +101,7 @@ def test_infinity_rope_lines():
     lines = [
         "A fox sleeps.[10s#] | A city.[7.5 s] | A fox runs.[5s@] | A lake.[5s#]; Sleep | City | Run | Lake",
         "A dancer spins.[40s]",
-        "A kite rises.[0.1s] | A kite falls. | A kite rests.",
+        "A kite rises.[0.1s] | A kite falls.[10.5s] | A kite rests.",
         'A sign reads "OPEN | CLOSED" [close-up]',
     ]
     videos = [film(f"m/{line}-0_ema.mkv", 441) for line in range(4)]
@@ -112,10 +113,10 @@ def test_infinity_rope_lines():
     assert plain.texts == (lines[3],)
 
 
-@pytest.mark.parametrize(("line", "is_guessed"), [("a | b[10s] | c[10s]", True), ("a[10s] | b[10s] | c", False)])
-def test_a_missing_duration_gets_a_warning_if_a_switch_depends_on_it(capsys, line, is_guessed):
-    plan(film("a.mkv", 441), prompts=save("p.txt", line))
-    assert ("Echo-Forcing gives it 15.75 s" in capsys.readouterr().err) == is_guessed
+def test_a_missing_duration_is_rejected_if_a_switch_depends_on_it():
+    assert load_prompts(save("p.txt", "a[10s] | b[10s] | c")).prompts[0].texts == ("a", "b", "c")
+    with pytest.raises(ConfigError, match=r"15\.75 s in Echo-Forcing"):
+        load_prompts(save("p.txt", "a | b[10s] | c[10s]"))
 
 
 def test_generators_with_the_same_nominal_times_are_paired():
@@ -250,21 +251,34 @@ def test_ditctrl_switches_in_the_middle_of_each_blend(capsys, settings, num_fram
 
 
 @pytest.mark.parametrize(
-    ("name", "text", "num_frames", "warning"),
+    ("name", "text", "num_frames", "problem"),
     [
-        (
-            "p.jsonl",
-            json.dumps({"prompts": STORY[:3]}),
-            200,
-            "1 of 3 prompts are not scored, because they start at frame 320",
-        ),
-        ("prompt.txt", f"prompts = {STORY[:3]}", 157, "1 of 3 prompts are not scored, because SVI stopped after 157"),
-        ("prompt.txt", f"prompts = {STORY[:3]}", 200, "does not consist of SVI's clips"),
-        ("p.yaml", DITCTRL.format(settings=""), 105, "DiTCtrl settings, which give 145 frames"),
-        ("a_prompts.txt", "[0,1] a\n[2] b", 50, "does not consist of 3 whole blocks"),
+        ("p.jsonl", json.dumps({"prompts": STORY[:3]}), 200, "too few for 3 prompts of 10s"),
+        ("prompt.txt", f"prompts = {STORY[:3]}", 200, "not whole clips of SVI"),
+        ("p.yaml", DITCTRL.format(settings=""), 105, "DiTCtrl settings give 145"),
     ],
 )
-def test_a_length_that_does_not_fit_the_schedule_gets_a_warning(capsys, name, text, num_frames, warning):
+def test_assumed_times_that_do_not_fit_the_length_are_rejected(run_command, name, text, num_frames, problem):
+    command = f"score {film('a.mkv', num_frames)} --prompts {save(name, text)} --metrics scuts --dry-run"
+    error = " ".join(run_command(command, code=2).err.split())
+    assert problem in error
+    for option in re.findall(r"--switch-every \w+", error):
+        run_command(f"{command} {option}")
+
+
+def test_a_video_that_is_not_whole_blocks_of_longlive_2_is_rejected():
+    with pytest.raises(ConfigError, match="not 3 whole blocks"):
+        plan(film("a.mkv", 50), prompts=save("a_prompts.txt", "[0,1] a\n[2] b"))
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "num_frames", "warning"),
+    [
+        ("p.txt", "0s: a; 10s: b; 20s: c", 200, "1 of 3 prompts are not scored, because they start at frame 320"),
+        ("prompt.txt", f"prompts = {STORY[:3]}", 157, "1 of 3 prompts are not scored, because SVI stopped after 157"),
+    ],
+)
+def test_prompts_that_start_after_the_end_get_a_warning(capsys, name, text, num_frames, warning):
     plan(film("a.mkv", num_frames), prompts=save(name, text))
     (line,) = [line for line in capsys.readouterr().err.splitlines() if line.startswith("warning")]
     assert warning in line
@@ -284,7 +298,7 @@ def test_a_length_that_does_not_fit_the_schedule_gets_a_warning(capsys, name, te
     ],
 )
 def test_cut_marks(name, text):
-    (prompt,) = load_prompts(save(name, text), fps=10, switch_every="1s").prompts
+    (prompt,) = load_prompts(save(name, text), fps=10, switch_every="" if "1s" in text else "1s").prompts
     assert (prompt.switch_frames, prompt.cuts) == ((10, 20), (10,))
 
 

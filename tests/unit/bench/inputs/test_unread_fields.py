@@ -1,4 +1,4 @@
-"""No field, key or option that could hold a switch time or a further prompt is dropped without a message."""
+"""Switch times are read or rejected, and a field that may hold them or a further prompt is named."""
 
 from __future__ import annotations
 
@@ -88,44 +88,18 @@ def test_each_video_keeps_its_own_prompts(capsys, name, text):
 @pytest.mark.parametrize(
     ("name", "text", "named"),
     [
-        ("p.csv", "start,end,prompt\n0,5,rain\n5,15,sun\n", "'start' and 'end'"),
-        ("p.csv", "id,start,end,prompt\n0,0s,3s,rain\n0,5s,15s,sun\n", "'end'"),
-        ("p.csv", "at,prompt\n3s,rain\n5s,sun\n", "'at'"),
-        ("p.csv", "shot,duration,prompt\n1,5,rain\n2,5,sun\n", "'duration'"),
-        ("p.csv", "id,prompt_index,num_frames,prompt\nx,0,81,rain\nx,1,81,sun\n", "'num_frames'"),
         ("p.csv", "id,time,prompt\n1,0,rain\n2,5,sun\n", "'time'"),
         ("p.csv", "Beginn,prompt\n0,rain\n5,sun\n", "'Beginn'"),
-        ("p.csv", "prompt,prompt2,switch\nrain,sun,40\n", "'prompt2' and 'switch'"),
         ("p.csv", "id,prompt,then\n1,rain,the sun comes out\n", "'then'"),
         ("p.csv", "story,scene,prompt\nx,1,rain\nx,2,sun\n", "the prompts of 'x'"),
         ("p.csv", "0,heavy rain\n40,bright sun\n", "0, 40"),
         ("p.csv", 'prompt\n"[""rain"", ""sun""]"\n', '["rain", "sun"]'),
-        ("p.jsonl", '{"prompts": ["rain", "sun"], "durations": [5, 5]}', "'durations'"),
-        ("p.jsonl", '{"prompts": ["rain", "sun"], "switch_frame_indices": "40"}', "'switch_frame_indices'"),
-        ("p.jsonl", '{"prompts": ["rain", "sun"], "frames_per_prompt": 81, "num_frames": 162}', ": 'frames_per"),
-        ("p.jsonl", '{"prompts": ["rain", "sun"], "marks": [40]}', "'marks'"),
-        ("p.jsonl", '{"prompts": ["rain", "sun"], "ranges": [[0, 40], [40, 80]]}', "'ranges'"),
-        ("p.jsonl", '{"prompts": ["rain", "sun"], "prompt": "a tin roof"}', "'prompt'"),
-        ("p.jsonl", '{"prompts": ["rain", "sun"], "meta": {"switch_at": 5}}', "'meta'"),
-        ("p.jsonl", '{"prompts": ["rain", "sun"], "start_frames": [0, 40], "switch_frames": [50]}', "'start_frames'"),
         ("p.jsonl", '{"prompt": "rain", "shots": ["the sun comes out", "night falls again"]}', "'shots'"),
-        ("p.jsonl", '{"prompt": "rain", "prompt_map": {"0": "rain", "40": "sun"}}', "'prompt_map'"),
-        ("p.json", '{"prompts": ["rain", "sun"], "switch_every": "5s"}', "'switch_every'"),
         ("p.json", '{"0": "rain", "120": "snow", "40": "sun", "note": "checked"}', "0, 120, 40"),
         ("p.csv", "start,prompt\n0,rain\n1m30s,sun\n", "'start'"),
-        ("p.json", '{"prompts": {"frame_0": "rain", "frame_40": "sun"}}', "frame_0, frame_40"),
-        ("p.json", '{"0-5s": "rain", "5-10s": "sun"}', "0-5s, 5-10s"),
         ("p.txt", "[0] rain\n[40] sun\n", "0, 40"),
         ("p.txt", "0:02 rain\n0:05 sun\n", "0:02, 0:05"),
-        ("p.txt", "0s | rain\n5s | sun\n", "0s, 5s"),
-        ("p.txt", "rain | 5s\nsun | 5s\n", "'column 2'"),
-        ("p.txt", "[0-5s]\nrain\n[5-10s]\nsun\n", "'[0-5s]'"),
-        ("p.txt", 'rain --seed 3 --switch_at 40 --prompt2 "a sun"', "'--switch_at' and '--prompt2'"),
         ("p.txt", 'rain {"seed": 3, "start": 5}', '"start"'),
-        ("p.txt", '"0": "rain", "40": "sun"', '"40"'),
-        ("p.txt", "rain (5s), then sun (5s)", "(5s)"),
-        ("p.txt", "[0-3s] rain [5-10s] sun", "[0-3s]"),
-        ("p.txt", "a roof [0s: rain] [5s: sun]", "[0s:"),
         ("p.txt", "rain -> sun", "'->'"),
     ],
 )
@@ -134,6 +108,72 @@ def test_anything_else_is_named_with_the_form_that_always_works(capsys, name, te
     (warning,) = list_warnings(capsys)
     assert named in warning
     assert warning.endswith(SCHEDULE_ADVICE)
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("p.csv", "start,end,prompt\n0,5,rain\n5,15,sun\n"),
+        ("p.csv", "at,prompt\n3s,rain\n5s,sun\n"),
+        ("p.csv", "id,prompt_index,num_frames,prompt\nx,0,81,rain\nx,1,81,sun\n"),
+        ("p.csv", "prompt,prompt2,switch\nrain,sun,40\n"),
+        ("p.jsonl", '{"prompts": ["rain", "sun"], "durations": [5, 5]}'),
+        ("p.jsonl", '{"prompts": ["rain", "sun"], "switch_frame_indices": "40"}'),
+        ("p.jsonl", '{"prompts": ["rain", "sun"], "frames_per_prompt": 81, "num_frames": 162}'),
+        ("p.jsonl", '{"prompts": ["rain", "sun"], "marks": [40]}'),
+        ("p.jsonl", '{"prompts": ["rain", "sun"], "ranges": [[0, 40], [40, 80]]}'),
+        ("p.jsonl", '{"prompts": ["rain", "sun"], "meta": {"switch_at": 5}}'),
+        ("p.jsonl", '{"prompts": ["rain", "sun"], "start_frames": [0, 40], "switch_frames": [50]}'),
+        ("p.jsonl", '{"prompt": "rain", "prompt_map": {"0": "rain", "40": "sun"}}'),
+        ("p.json", '{"prompts": ["rain", "sun"], "switch_every": "5s"}'),
+        ("p.json", '{"prompts": {"frame_0": "rain", "frame_40": "sun"}}'),
+        ("p.json", '{"0-5s": "rain", "5-10s": "sun"}'),
+        ("p.txt", "0s | rain\n5s | sun\n"),
+        ("p.txt", 'rain --seed 3 --switch_at 40 --prompt2 "a sun"'),
+        ("p.txt", '"0": "rain", "40": "sun"'),
+        ("p.txt", "rain (5s), then sun (5s)"),
+        ("p.txt", "[0-3s] rain [5-10s] sun"),
+        ("p.txt", "[0-5s]\nrain\n[5-10s]\nsun\n"),
+        ("p.txt", "a roof [0s: rain] [5s: sun]"),
+    ],
+)
+def test_switch_times_that_cannot_be_read_are_rejected(name, text):
+    with pytest.raises(ConfigError, match=re.escape(SCHEDULE_ADVICE)):
+        load(name, text)
+
+
+@pytest.mark.parametrize("text", ["a car (80s), then a bike (90s)", "a [5s] timer", "Shot 1: rain. Shot 2: sun"])
+def test_a_prompt_without_switch_times_is_accepted(text):
+    assert load("p.txt", text) == [[(0, text)]]
+
+
+def test_a_score_prompt_states_that_a_text_with_times_is_one_prompt():
+    text = "rain (5s), then sun (5s)"
+    with pytest.raises(ConfigError, match=r"add --score-prompt p\.txt"):
+        load("p.txt", text)
+    assert load_prompts("p.txt", score_prompt="p.txt").prompts[0].texts == (text,)
+    with pytest.raises(ConfigError, match="the column `score_prompt`"):
+        collect_folder({"v.csv": f'path,prompt\nm/a.mp4,"{text}"\n'}, "v.csv")
+    Path("v.csv").write_text(f'path,prompt,score_prompt\nm/a.mp4,"{text}","{text}"\n')
+    assert collect(["v.csv"], "", "")[0].prompt == text
+    assert {video.prompt for video in collect(["m"], "p.txt", "", "p.txt")} == {text}
+
+
+@pytest.mark.parametrize(
+    ("name", "path"), [("v.jsonl", "v.jsonl"), ("m/metadata.jsonl", "m"), ("m/prompts.jsonl", "m")]
+)
+def test_switch_every_replaces_times_that_cannot_be_read(name, path):
+    video = "a.mp4" if path == "m" else "m/a.mp4"
+    rows = [{"path": video.replace("a.", f"{stem}."), "prompts": [stem, "sun"], "durations": [5, 5]} for stem in "ab"]
+    with pytest.raises(ConfigError, match=r"'durations' cannot be read.*pass --switch-every"):
+        collect_folder({name: "\n".join(map(json.dumps, rows))}, path)
+    assert [len(video.texts) for video in collect([path], "", "", switch_every="5s")] == [2, 2]
+
+
+def test_the_length_of_a_whole_video_is_not_a_switch_time():
+    assert load("p.jsonl", '{"prompts": ["rain", "sun"], "duration": 15, "size": [480, 832]}') == [
+        [(0, "rain"), (80, "sun")]
+    ]
 
 
 def test_the_advised_form_works():
@@ -151,6 +191,7 @@ def test_the_advised_form_works():
         ("p.csv", "category,id,prompt\nweather,1,rain\nweather,2,sun\nanimals,3,a fox\n"),
         ("p.jsonl", '{"prompt": "rain", "start_image": "a.png", "timestamp": "2025-01-01", "size": [480, 832]}'),
         ("p.json", '{"0": "rain", "1": "sun"}'),
+        ("p.csv", "prompt,extended_prompt,duration\nrain,heavy rain on a roof,5\nsun,the sun is rising,10\n"),
         ("p.csv", 'prompt,objects\nrain,"[""roof"", ""cloud"", ""drops of water""]"\n'),
         ("p.txt", "80s disco at 12:30, 16:9\n90s diner, a woman (late 30s) waits for 5 seconds\n"),
     ],
@@ -183,10 +224,9 @@ def test_switch_every_splits_prompts_at_bars(capsys, text):
 
 @pytest.mark.parametrize("every", ["", "5s"])
 @pytest.mark.parametrize("line", ["|0|rain|1|sun", "| 0 | rain | 12 | sun", "0|rain|2|sun", "rain|1|sun", "|0|rain"])
-def test_loop_numbers_do_not_become_prompts(capsys, line, every):
-    assert load("p.txt", f"{line}\nsnow\n", every) == [[(0, line)], [(0, "snow")]]
-    (warning,) = list_warnings(capsys)
-    assert "loop numbers" in warning
+def test_loop_numbers_are_rejected(line, every):
+    with pytest.raises(ConfigError, match="loop numbers"):
+        load("p.txt", f"{line}\nsnow\n", every)
 
 
 def test_a_countdown_is_split_at_its_bars(capsys):
@@ -209,10 +249,9 @@ def test_bars_without_switch_every_point_to_it(capsys):
 @pytest.mark.parametrize(
     ("text", "reason"), [("rain; sun", "no video has several prompts"), ("0s: rain; 2s: sun", "the prompts have their")]
 )
-def test_an_unused_switch_every_gets_a_warning(capsys, text, reason):
-    load("p.txt", text, "5s")
-    (warning,) = list_warnings(capsys)
-    assert f"--switch-every has no effect, because {reason}" in warning
+def test_an_unused_switch_every_is_rejected(text, reason):
+    with pytest.raises(ConfigError, match=f"--switch-every has no effect, because {reason}"):
+        load("p.txt", text, "5s")
 
 
 @pytest.mark.parametrize(("at", "every", "is_noted"), [(5, "", True), ("", "5", True), (40, "", False)])
@@ -240,7 +279,7 @@ def test_manifests_and_caption_files_follow_the_same_rules(capsys, files, path, 
 @pytest.mark.parametrize(
     ("files", "path", "named"),
     [
-        ({"v.csv": "path,prompt,prompt_2,time\nm/a.mp4,rain,sun,33.2\n"}, "v.csv", ": 'prompt_2' is not used"),
+        ({"v.csv": "path,prompt,prompt_2,time\nm/a.mp4,rain,sun,33.2\n"}, "v.csv", ": 'prompt_2' may hold"),
         ({"v.csv": "path,prompt_index,prompt\nm/a.mp4,0,rain\nm/a.mp4,1,sun\n"}, "v.csv", "prompts of 'm/a.mp4'"),
         ({f"m/{name}.json": '{"prompt": "rain", "switch_at": 5}' for name in "ab"}, "m", "1 more: 'switch_at'"),
         ({f"m/{name}.json": '{"0": "rain", "40": "sun"}' for name in "ab"}, "m", "2 prompts are not used"),

@@ -47,9 +47,9 @@ def test_a_wrapped_prompt_that_explains_the_missing_videos_is_rejected(lines, na
         (["Waves rock small", "fishing boats."], 3),  # a partial run
     ],
 )
-def test_weaker_evidence_of_a_wrapped_prompt_gives_a_warning(capsys, wrapped, num_videos):
-    pair([*BEFORE, *wrapped, *AFTER], list(range(num_videos)))
-    assert "warning: prompt list p.txt, line 3:" in capsys.readouterr().err
+def test_weaker_evidence_of_a_wrapped_prompt_is_rejected_with_the_pattern_that_overrules_it(wrapped, num_videos):
+    with pytest.raises(ConfigError, match=r"p\.txt, line 3: .*one line; or pass --names '\{n0\}'"):
+        pair([*BEFORE, *wrapped, *AFTER], list(range(num_videos)))
 
 
 @pytest.mark.parametrize(
@@ -58,6 +58,7 @@ def test_weaker_evidence_of_a_wrapped_prompt_gives_a_warning(capsys, wrapped, nu
         (["Waves rock small", "fishing boats."], [0, 1, 2, 3, 4], ""),  # The generator read the same five lines.
         (["Waves rock small", "fishing boats."], [0, 1, 2, 3], "{n0}"),
         (["Waves rock boats.", "Gulls circle."], [0, 1, 2, 3], ""),
+        (["The camera follows a car.", "The camera rises."], [0, 1, 2, 3], ""),
     ],
 )
 def test_lists_that_fit_their_videos_are_accepted_silently(capsys, middle, names, pattern):

@@ -2,6 +2,7 @@
 
 import re
 import shlex
+from contextlib import nullcontext
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -10,7 +11,7 @@ import pytest
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.rank_repeats import warn_of_repeats_across_ranks
+from bench.inputs.rank_repeats import drop_repeats_across_ranks
 
 PROMPTS = ["A camel crosses dunes", "Kites above a beach", "Snow covers a barn", "Otters play in kelp"]
 SLUGS = [prompt.replace(" ", "_") for prompt in PROMPTS]
@@ -41,6 +42,17 @@ def pair(argument, pattern=""):
     """Return the line of each video's prompt, by name."""
     videos = collect([argument], "p.txt", "", names=pattern)
     return {Path(video.path).stem: PROMPTS.index(video.prompt) for video in videos}
+
+
+def read_offered_pairings(folder, problem):
+    """Return the pairing of each pattern that an error offers, after checking the example that comes with it."""
+    message = read_error(folder)
+    assert problem in message
+    pairings = []
+    for pattern, name, prompt in re.findall(r"--names '?([^' ]+)'? if '(.*?)' has the prompt '(.*?)'", message):
+        pairings.append(pair(folder, pattern))
+        assert PROMPTS[pairings[-1][name]] == prompt
+    return pairings
 
 
 @pytest.mark.parametrize(
@@ -134,16 +146,42 @@ def test_one_message_suffices_for_the_output_folder_of_streaming_t2v(enhanced, c
         assert pair(command[4]) == {name: line for line, name in enumerate(names)}
 
 
-def test_a_stray_file_among_the_videos_of_one_prompt_gets_a_warning(capsys):
-    collect([write([BASE[0], ENHANCED[0], "temp"])], PROMPTS[0], "")
-    assert "but not out/temp.mp4" in capsys.readouterr().err
+def test_a_stray_file_among_the_videos_of_one_prompt_is_rejected():
+    with pytest.raises(ConfigError, match=r"except for \S*temp\.mp4.*--names '\*'"):
+        collect([write([BASE[0], ENHANCED[0], "temp"])], PROMPTS[0], "")
+    assert len(collect(["out"], PROMPTS[0], "", names="*")) == 3
 
 
-def test_a_pattern_for_checkpoints_is_not_suggested_if_one_file_defeats_it(capsys):
-    pair(write([f"{slug}_step{step}" for slug in SLUGS for step in (1, 2)] + [f"{SLUGS[0]}_final"]))
-    warning = capsys.readouterr().err
-    assert re.search("averaged as one model.*--manifest", warning)
-    assert "--names" not in warning
+def test_models_of_one_prompt_may_name_their_videos_differently():
+    assert len(collect([write([BASE[0], ENHANCED[0]]), write(["output"], "other")], PROMPTS[0], "")) == 3
+
+
+def test_a_pattern_for_checkpoints_is_not_suggested_if_one_file_defeats_it():
+    message = read_error(write([f"{slug}_step{step}" for slug in SLUGS for step in (1, 2)] + [f"{SLUGS[0]}_final"]))
+    assert re.search("averaged as one model.*--manifest", message)
+    assert "--names" not in message
+
+
+def test_one_pattern_separates_checkpoints_and_settings():
+    names = [f"{slug}_step{step}_480p_cfg{cfg}" for slug in SLUGS for step in (1, 2) for cfg in (5, 7.5)]
+    (pattern,) = re.findall("--names '(.*)'", read_error(write(names)))
+    assert len({video.model_in_name for video in collect(["out"], "p.txt", "", names=pattern)}) == 4
+
+
+def test_steps_are_samples_if_the_user_says_so():
+    lines = {f"step{step}_{line}": line for step in (1, 2) for line in range(4)}
+    assert pair(write(lines), "step{seed}_{n0}") == lines
+    for column, cell in (("method", "ours"), ("seed", "{name[4]}"), ("note", "none")):
+        rows = [f"out/{name}.mp4,{PROMPTS[line]},{cell.format(name=name)}" for name, line in lines.items()]
+        Path("m.csv").write_text("\n".join([f"path,prompt,{column}", *rows]))
+        with pytest.raises(ConfigError, match="step1, step2") if column == "note" else nullcontext():
+            assert len(collect([], "", "m.csv")) == 8
+
+
+def test_numbers_in_a_prompt_or_a_random_id_are_not_checkpoints():
+    prompts = ["fold at step 1 and step 2", "a dog"]
+    names = [f"{prompts[0]}_4f-e123-9c", f"{prompts[0]}_77-e456-01", "a dog_1c-a3f0-77", "a dog_90-77b1-3d"]
+    assert len(collect([write(names)], prompts, "")) == 4
 
 
 @pytest.mark.parametrize("num_epochs", [2, 4, 5])
@@ -160,28 +198,44 @@ def test_a_pattern_for_checkpoints_is_not_suggested_if_one_file_defeats_it(capsy
         "run_{epoch}steps_{line}",
     ],
 )
-def test_an_epoch_or_a_step_is_not_the_prompt(template, num_epochs, capsys):
+def test_an_epoch_or_a_step_is_not_the_prompt(template, num_epochs):
     lines = {template.format(epoch=epoch + 1, line=line): line for epoch in range(num_epochs) for line in range(4)}
-    assert pair(write(lines)) == lines
-    (pattern,) = re.findall("averaged as one model.*--names '(.*)'", capsys.readouterr().err)
+    (pattern,) = re.findall("averaged as one model.*--names '(.*)'", read_error(write(lines)))
     assert pair("out", pattern) == lines
     assert len({video.model_in_name for video in collect(["out"], "p.txt", "", names=pattern)}) == num_epochs
 
 
 @pytest.mark.parametrize("suffix", ["480p", "42", "1"])
-def test_a_lone_number_that_may_be_an_episode_counts_the_prompts_with_a_warning(capsys, suffix):
+def test_a_lone_number_that_may_be_an_epoch_is_rejected(suffix):
     lines = {f"ep{line + 1}_{suffix}": line for line in range(4)}
-    assert pair(write(lines)) == lines
-    assert "If it is an epoch" in capsys.readouterr().err
+    assert read_offered_pairings(write(lines), "may be an epoch") == [lines]
 
 
 @pytest.mark.parametrize("template", ["{taken}-{other}_ema", "run_{taken:06d}_{other:02d}", "sample_{other}_{taken}"])
-def test_the_choice_between_two_numbers_is_stated_with_the_pattern_of_the_other(template, capsys):
+def test_two_numbers_that_fit_the_list_are_rejected_with_a_pattern_for_each(template):
     names = {template.format(taken=a + 1, other=b): (a, b) for a in range(4) for b in range(4)}
-    assert pair(write(names)) == {name: taken for name, (taken, _) in names.items()}
-    ((order, pattern),) = re.findall(r"The (\w+) is taken.*--names '(.*)'", capsys.readouterr().err)
-    assert order == ("second" if template.startswith("sample") else "first")
-    assert pair("out", pattern) == {name: other for name, (_, other) in names.items()}
+    expected = [{name: lines[reading] for name, lines in names.items()} for reading in (0, 1)]
+    assert read_offered_pairings(write(names), "two numbers") == expected
+
+
+def test_seeds_before_the_index_are_not_taken_for_a_partial_run():
+    lines = {f"{seed}_{line}": line for seed in range(2) for line in range(4)}
+    assert read_offered_pairings(write(lines), "two numbers")[1] == lines
+
+
+@pytest.mark.parametrize("template", ["{}-{}_ema", "{:04d}_{}"])
+def test_a_partial_run_is_paired_if_its_layout_marks_the_prompt(template):
+    lines = {template.format(line, sample): line for line in range(2) for sample in range(2)}
+    assert pair(write(lines)) == lines
+
+
+def test_a_finished_model_settles_the_numbers_of_a_partial_one():
+    partial = write([f"{line}_{sample}" for line in range(2) for sample in range(2)])
+    finished = write([f"{line}_{sample}" for line in range(4) for sample in range(2)], "finished")
+    Path("p.txt").write_text("\n".join([*PROMPTS, "A tram climbs"]))
+    assert "two numbers" in read_error(partial)
+    videos = collect([partial, finished], "p.txt", "")
+    assert all(video.prompt == PROMPTS[int(Path(video.path).name[0])] for video in videos)
 
 
 @pytest.mark.parametrize(
@@ -195,24 +249,24 @@ def test_clear_numbers_get_no_warning(template, num_samples, capsys):
 
 
 @pytest.mark.parametrize("template", ["wan_{:05d}_", "{}_seed7"])
+@pytest.mark.parametrize("first", [0, 1])
+def test_a_counter_with_several_videos_per_prompt_is_rejected_with_both_orders(template, first):
+    names = [template.format(first + number) for number in range(8)]
+    in_a_row, in_rounds = read_offered_pairings(write(names), "repeat the whole list")
+    assert [in_a_row[name] for name in names] == [0, 0, 1, 1, 2, 2, 3, 3]
+    assert [in_rounds[name] for name in names] == [0, 1, 2, 3, 0, 1, 2, 3]
+    assert [video.seed for video in collect(["out"], "p.txt", "", names="ABAB")] == ["0", "1"] * 4
+    with pytest.raises(ConfigError, match="--names AABB or --names ABAB"):
+        pair("out", "*")
+
+
+@pytest.mark.parametrize("template", ["wan_{:05d}_", "{}_seed7"])
 @pytest.mark.parametrize(
-    ("numbers", "warning", "assumed", "actual"),
-    [
-        (range(1, 9), "two orders", [0, 0, 1, 1, 2, 2, 3, 3], [0, 1, 2, 3, 0, 1, 2, 3]),
-        (range(8), "two orders", [0, 0, 1, 1, 2, 2, 3, 3], [0, 0, 1, 1, 2, 2, 3, 3]),
-        ([1, 3, 4, 5], "gap at 2", [0, 1, 2, 3], [0, 2, 3, 1]),
-        ([0, 1, 3, 4], "gap at 2", [0, 1, 2, 3], [0, 1, 3, 2]),
-        ([2, 3, 4, 5], "gap at 1", [0, 1, 2, 3], [1, 2, 3, 0]),
-        ([17, 19, 20, 21], "gap at 18", [0, 1, 2, 3], [0, 2, 3, 1]),
-    ],
+    ("numbers", "gap"), [([1, 3, 4, 5], 2), ([0, 1, 3, 4], 2), ([2, 3, 4, 5], 1), ([17, 19, 20, 21], 18)]
 )
-def test_a_guessed_order_gets_a_warning_whose_advice_works(template, numbers, warning, assumed, actual, capsys):
-    names = list(map(template.format, numbers))
-    assert pair(write(names)) == dict(zip(names, assumed, strict=True))
-    (pattern,) = re.findall(f"warning: out: .*{warning}.*--names '(.*?)'.*one line per video", capsys.readouterr().err)
-    Path("p.txt").write_text("\n".join(PROMPTS[line] for line in actual))
-    assert pair("out", pattern) == dict(zip(names, actual, strict=True))
-    assert not capsys.readouterr().err
+def test_a_counter_with_a_gap_is_rejected(template, numbers, gap):
+    lines = {template.format(number): line for line, number in enumerate(numbers)}
+    assert read_offered_pairings(write(lines), f"gap at {gap},") == [lines]
 
 
 @pytest.mark.parametrize(
@@ -238,7 +292,9 @@ def test_a_sampler_s_padding_is_not_called_a_restart(ranks, samples):
     lines = {f"rank{at % ranks}-{at % 4}-{sample}_ema": at % 4 for at in positions for sample in range(samples)}
     message = read_error(write(lines))
     assert "restarts" not in message
-    assert pair("out", re.search(r"--names '(.+?)'", message)[1]) == lines
+    paired = pair("out", re.search(r"--names '(.+?)'", message)[1])
+    assert paired.items() <= lines.items()
+    assert sorted(paired.values()) == sorted([0, 1, 2, 3] * samples * (1 if ranks == 3 else 2))
 
 
 @pytest.mark.parametrize(
@@ -246,21 +302,27 @@ def test_a_sampler_s_padding_is_not_called_a_restart(ranks, samples):
     [
         ("rank{rank}-{slug}-0", ["03", "10", "21"], False, 2),
         ("gpu{rank}_{position}_{slug}", ["03", "10", "21"], True, 2),
-        ("rank{rank}-{slug}", ["0123", "13"], False, 2),  # Left by an earlier run.
+        ("rank{rank}-{slug}", ["0123", "13"], True, 2),
         ("rank{rank}-{slug}", ["0123", "0123"], True, 4),
         ("rank{rank}-{slug}", ["0123", "0123"], False, 0),  # Each rank is a seed.
         ("rank{rank}-{slug}", ["0123", "012"], False, 0),
         ("rank{rank}-{slug}", ["02", "13"], True, 0),
     ],
 )
-def test_videos_that_repeat_across_ranks_are_named(template, shares, is_identical, repeats, capsys):
+def test_videos_that_repeat_across_ranks_count_once(template, shares, is_identical, repeats, capsys):
     write([])
     for rank, lines in enumerate(shares):
         for position, line in enumerate(lines):
             name = template.format(rank=rank, position=position, slug=SLUGS[int(line)])
             Path("out", f"{name}.mp4").write_text(line if is_identical else name)
-    pair("out")
+    paired = pair("out")
+    assert (len(paired), set(paired.values())) == (len("".join(shares)) - repeats, {0, 1, 2, 3})
     assert capsys.readouterr().err.partition("of another rank")[2].count(".mp4") == repeats
+
+
+def test_different_videos_of_one_sample_are_rejected_unless_they_are_padding():
+    names = [f"rank0-{slug}" for slug in SLUGS] + [f"rank1-{SLUGS[1]}"]
+    assert re.search(f"rank1-{SLUGS[1]}.*earlier run", read_error(write(names)))
 
 
 def test_finding_repeats_across_ranks_opens_each_file_once(tmp_path, monkeypatch):
@@ -270,5 +332,5 @@ def test_finding_repeats_across_ranks_opens_each_file_once(tmp_path, monkeypatch
     counted_open = Mock(wraps=open)
     monkeypatch.setattr("builtins.open", counted_open)
     monkeypatch.setattr("io.open", counted_open)
-    warn_of_repeats_across_ranks([VideoEntry(str(path)) for path in paths])
+    drop_repeats_across_ranks([VideoEntry(str(path)) for path in paths])
     assert counted_open.call_count == len(paths)
