@@ -31,7 +31,14 @@ from generators.paths import exists, is_file, is_symlink
 from generators.weights.archives import ArchiveError, download_archive, unpack_members
 from generators.weights.completeness import list_missing_files
 from generators.weights.large_files import count_downloaded_bytes, download_in_ranges
-from generators.weights.local_copies import is_damaged, is_truncated_download, list_differing_files, warn_of_kept_files
+from generators.weights.local_copies import (
+    is_damaged,
+    is_truncated_download,
+    list_differing_files,
+    list_outdated_files,
+    warn_of_kept_files,
+    write_receipt,
+)
 from generators.weights.locations import (
     MissingWeightsError,
     check_repository_name,
@@ -73,7 +80,7 @@ TIMEOUT_SECONDS = 30.0
 def fetch_weights(entry: Weights, weights_dir: str = "") -> Path:
     """Download an entry's weights with a progress bar and return their path. Complete files are not downloaded again.
 
-    An intact file that differs from the published one is kept, with a warning.
+    All files come from one commit, except that a file that the user has changed is kept, with a warning.
 
     Args:
         weights_dir: download to `weights_dir`/owner/name; empty to use the Hub cache. Weights that a third-party
@@ -137,7 +144,7 @@ def _fetch_renamed(entry: Weights, weights_dir: str) -> Path:
 
 def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     """Download the entry's files from the Hub and return the repository's local folder."""
-    from huggingface_hub import HfApi, constants
+    from huggingface_hub import HfApi, constants, get_hf_file_metadata, hf_hub_url
 
     local = _find_local_copy(entry, weights_dir)
     if local is not None and not exists(incomplete_marker(local)):
@@ -167,9 +174,11 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             entry,
         )
     with _translate_errors(entry, destination, weights_dir), _hub_timeout(entry):
-        intact = [
-            name for name in selected if name not in linked and _is_intact(folder, name, sizes[name], entry, info)
-        ]
+        outdated = _list_outdated_files(folder, entry, info, weights_dir)
+        if outdated:  # They are the only usable copy if the Hub denies access to the new files.
+            get_hf_file_metadata(hf_hub_url(entry.repository, selected[0], revision=info.sha))
+        present = [name for name in selected if name not in linked and name not in outdated]
+        intact = [name for name in present if _is_intact(folder, name, sizes[name], entry, info)]
         same_size = [name for name in intact if _is_complete(folder / name, sizes[name])]
         differing = [name for name in intact if name not in same_size]
         differing += list_differing_files(folder, same_size, _list_published_hashes(info))
@@ -178,14 +187,14 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     def missing() -> list[str]:
         return [name for name in selected if name not in intact and not _is_complete(folder / name, sizes[name])]
 
-    needed_bytes = sum((sizes[name] or 0) - count_downloaded_bytes(folder / name) for name in missing())
-    _check_disk_space(needed_bytes, destination, entry)
+    to_download = sorted({*missing(), *(sizes.keys() & outdated)})
+    needed_bytes = sum((sizes[name] or 0) - count_downloaded_bytes(folder / name) for name in to_download)
+    _check_disk_space(needed_bytes - sum((folder / name).stat().st_size for name in outdated), destination, entry)
     with _translate_errors(entry, destination, weights_dir), _hub_timeout(entry):
-        to_download = missing()
         if to_download:
             marker.parent.mkdir(parents=True, exist_ok=True)
             marker.touch()
-        for name in to_download:  # the client would keep a truncated file
+        for name in (*to_download, *outdated):  # the client would keep a truncated file
             (folder / name).resolve().unlink(missing_ok=True)  # files in the Hub cache are symbolic links
             (folder / name).unlink(missing_ok=True)
         large_files = [name for name in selected if (sizes[name] or 0) > constants.MAX_HTTP_DOWNLOAD_SIZE]
@@ -193,12 +202,14 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
         kept = [*linked, *at_risk, *(name for name in large_files if name not in to_download)]
         local_dir = folder if weights_dir else None
         try:
-            _download_snapshot(entry, local_dir, selected, kept)
+            _download_snapshot(entry, info, local_dir, selected, kept)
         except ValueError:  # The client raises this for a large file that it cannot get from the Xet storage.
             downloaded = _download_large_files(entry, info, folder, missing())
             if not downloaded:
                 raise
-            _download_snapshot(entry, local_dir, selected, [*kept, *downloaded])
+            for name in downloaded if weights_dir else ():
+                write_receipt(folder, name, str(info.sha), _list_published_hashes(info).get(name, ""))
+            _download_snapshot(entry, info, local_dir, selected, [*kept, *downloaded])
         incomplete = missing()
         if incomplete:
             # The client silently returns the local files if it cannot list the repository. List it to raise the cause.
@@ -210,6 +221,13 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     other_pinned = {name: digest for name, digest in entry.sha256.items() if name not in to_download}
     verify_checksums(folder, replace(entry, sha256=other_pinned))
     return folder
+
+
+def _list_outdated_files(folder: Path, entry: Weights, info: ModelInfo, weights_dir: str) -> list[str]:
+    """Return the downloads of an entry that the Hub has since changed or removed. The cache keeps commits apart."""
+    names = entry.select_files(list_repository_files(folder)) if weights_dir else []
+    downloads = [name for name in names if not _is_linked_by_user(folder / name, weights_dir)]
+    return list_outdated_files(folder, downloads, str(info.sha), _list_published_hashes(info))
 
 
 def _is_intact(folder: Path, name: str, size: int | None, entry: Weights, info: ModelInfo) -> bool:
@@ -229,11 +247,14 @@ def _warn_of_local_changes(folder: Path, entry: Weights) -> None:
 
 
 def _list_published_hashes(info: ModelInfo) -> dict[str, str]:
-    """Return the SHA-256 of a repository's large files by name."""
-    return {file.rfilename: file.lfs.sha256 for file in info.siblings or () if file.lfs}
+    """Return the hashes of a repository's files by name: the SHA-256 of a large file, or else Git's object name."""
+    hashes = {file.rfilename: file.lfs.sha256 if file.lfs else file.blob_id for file in info.siblings or ()}
+    return {name: digest for name, digest in hashes.items() if digest}
 
 
-def _download_snapshot(entry: Weights, local_dir: Path | None, names: Collection[str], kept: Collection[str]) -> None:
+def _download_snapshot(
+    entry: Weights, info: ModelInfo, local_dir: Path | None, names: Collection[str], kept: Collection[str]
+) -> None:
     """Download the named files, except for those in `kept`, to a folder or else to the Hub cache."""
     from huggingface_hub import snapshot_download
 
@@ -241,10 +262,11 @@ def _download_snapshot(entry: Weights, local_dir: Path | None, names: Collection
         return
     snapshot_download(
         entry.repository,
-        revision=entry.revision,
+        revision=entry.revision if local_dir is None else info.sha,
         allow_patterns=[glob.escape(name) for name in names],
         ignore_patterns=[glob.escape(name) for name in kept],
         local_dir=local_dir,
+        force_download=local_dir is not None,  # Otherwise the client copies a file from its cache, unchecked.
     )
 
 

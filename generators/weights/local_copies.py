@@ -1,13 +1,15 @@
 """Decide which files in a copy of a Hub repository a download may replace.
 
-A damaged or truncated file is replaced. Any other file is kept, because it may be the user's own, such as a fine-tuned
-checkpoint. Only headers are read, and the files that seem to have changed since their download.
+A damaged or truncated file is replaced, and so is an untouched download of an earlier commit. Any other file is kept,
+because it may be the user's own, such as a fine-tuned checkpoint. Only headers are read, and the files that seem to
+have changed since their download, here or on the Hub.
 """
 
 from __future__ import annotations
 
 import hashlib
 import os
+import time
 import warnings
 import zipfile
 from collections.abc import Iterable, Mapping
@@ -31,6 +33,7 @@ class _Receipt(NamedTuple):
         age: The seconds from the download to the modification time of the note itself.
     """
 
+    commit: str
     digest: str
     timestamp: float
     age: float
@@ -72,13 +75,29 @@ def _has_only_zeros_left(stream: BinaryIO) -> bool:
     return True
 
 
+def list_outdated_files(folder: Path, names: Iterable[str], commit: str, published: Mapping[str, str]) -> list[str]:
+    """Return the named files that are untouched downloads of another commit, and that `commit` does not have.
+
+    Args:
+        published: The hash of each file in `commit`, as far as it is known.
+    """
+    outdated = []
+    for name in names:
+        receipt = _read_receipt(folder, name)
+        if receipt is None or receipt.commit == commit or receipt.digest == published.get(name):
+            continue
+        if _has_digest(folder / name, receipt.digest):
+            outdated.append(name)
+    return outdated
+
+
 def list_differing_files(folder: Path, names: Iterable[str], published: Mapping[str, str]) -> list[str]:
     """Return the named files that have changed here or on the Hub since the Hub's client downloaded them.
 
     If all files of the folder are newer than their download, the folder was copied, and their times prove nothing.
 
     Args:
-        published: The current SHA-256 of the files on the Hub, as far as it is known.
+        published: The current hashes of the files on the Hub, as far as it is known.
     """
     receipts = {name: receipt for name in list_repository_files(folder) if (receipt := _read_receipt(folder, name))}
     newer = {name for name, receipt in receipts.items() if (folder / name).stat().st_mtime > receipt.timestamp}
@@ -97,11 +116,23 @@ def list_differing_files(folder: Path, names: Iterable[str], published: Mapping[
 def warn_of_kept_files(folder: Path, names: Iterable[str], repository: str) -> None:
     """Warn of each named file that it differs from the published one, and say how to get the original."""
     for name in names:
+        file = (folder / name).resolve()  # In the Hub cache, the client would link the changed file again.
         warnings.warn(
-            f"{folder / name} differs from the file in {repository}, and is kept. To get the original, move this file "
-            "away and fetch again, or choose another folder with --weights-dir",
+            f"{file} differs from {name} in {repository}, and is kept. To get the original, move this file away and "
+            "fetch again, or choose another folder with --weights-dir",
             stacklevel=1,
         )
+
+
+def write_receipt(folder: Path, name: str, commit: str, digest: str) -> None:
+    """Note a download that bypassed the Hub's client, as the client would."""
+    metadata = _locate_receipt(folder, name)
+    metadata.parent.mkdir(parents=True, exist_ok=True)
+    metadata.write_text(f"{commit}\n{digest}\n{time.time()}\n", encoding="utf-8")
+
+
+def _locate_receipt(folder: Path, name: str) -> Path:
+    return folder / ".cache" / "huggingface" / "download" / f"{name}.metadata"
 
 
 def _read_receipt(folder: Path, name: str) -> _Receipt | None:
@@ -109,12 +140,12 @@ def _read_receipt(folder: Path, name: str) -> _Receipt | None:
 
     Source: huggingface_hub, `_local_folder.py`. The three lines are the commit, the file's hash and the time.
     """
-    metadata = folder / ".cache" / "huggingface" / "download" / f"{name}.metadata"
+    metadata = _locate_receipt(folder, name)
     if not is_file(metadata):
         return None
     try:
-        _, digest, timestamp = metadata.read_text(encoding="utf-8").split()
-        return _Receipt(digest, float(timestamp), metadata.stat().st_mtime - float(timestamp))
+        commit, digest, timestamp = metadata.read_text(encoding="utf-8").split()
+        return _Receipt(commit, digest, float(timestamp), metadata.stat().st_mtime - float(timestamp))
     except ValueError:  # The client was interrupted while it wrote the note.
         return None
 

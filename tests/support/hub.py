@@ -37,6 +37,8 @@ class Hub:
         refuses: HTTP status to return for file listings of known repositories; 0 to list the files.
         intercepts: part of a path whose requests get `page` instead of the hub's response, as from a proxy.
         page: body of intercepted responses; None to leave these requests unanswered.
+        commit: the commit of every branch.
+        has_real_hashes: whether files have the real Hub's hashes, so that equal files share a blob in the cache.
     """
 
     repositories: Mapping[str, Mapping[str, bytes]]
@@ -49,6 +51,8 @@ class Hub:
     refuses: int = 0
     intercepts: str = ""
     page: bytes | None = None
+    commit: str = COMMIT
+    has_real_hashes: bool = False
     resume: threading.Event = field(default_factory=threading.Event)
     stalled: threading.Event = field(default_factory=threading.Event)
     sent: list[str] = field(default_factory=list)
@@ -117,12 +121,19 @@ def serve(hub: Hub) -> Iterator[Hub]:
         thread.join()
 
 
+def hash_file(name: str, content: bytes) -> str:
+    """Return the Hub's hash of a file: the SHA-256 of a checkpoint, or else Git's object name."""
+    if name.endswith((".safetensors", ".ckpt")):
+        return hashlib.sha256(content).hexdigest()
+    return hashlib.sha1(b"blob %d\0%b" % (len(content), content), usedforsecurity=False).hexdigest()
+
+
 class HubRequestHandler(BaseHTTPRequestHandler):
     """Handler for the requests to a mock Hub."""
 
     hub: ClassVar[Hub]
     commit: str
-    """The commit that the request names. Every branch points to `COMMIT`."""
+    """The commit that the request names."""
 
     def log_message(self, format: str, *args: object) -> None:
         """Suppress the request log."""
@@ -158,7 +169,7 @@ class HubRequestHandler(BaseHTTPRequestHandler):
         repository = "/".join(segments[:2])
         rest = segments[2:]
         requested_commit = len(rest) > 1 and re.fullmatch("[0-9a-f]{40}", rest[1])
-        self.commit = rest[1] if requested_commit else COMMIT
+        self.commit = rest[1] if requested_commit else self.hub.commit
         files = self.hub.repositories.get(repository)
         if files is None:
             self._send(404, b"", {"X-Error-Code": "RepoNotFound"})
@@ -175,6 +186,10 @@ class HubRequestHandler(BaseHTTPRequestHandler):
         sizes = {name: self.hub.sizes.get(name, len(content)) for name, content in files.items()}
         entries = [{"type": "file", "oid": "0" * 40, "size": size, "path": name} for name, size in sizes.items()]
         siblings = [{"rfilename": name, "size": size} for name, size in sizes.items()]
+        for sibling in siblings if self.hub.has_real_hashes else ():
+            digest = hash_file(sibling["rfilename"], files[sibling["rfilename"]])
+            lfs = {"sha256": digest, "size": sibling["size"], "pointerSize": 130}
+            sibling |= {"blobId": digest} if len(digest) == 40 else {"blobId": "0" * 40, "lfs": lfs}
         model_info = {
             "_id": "0",
             "id": repository,
@@ -191,6 +206,8 @@ class HubRequestHandler(BaseHTTPRequestHandler):
             return
         content = files[name]
         digest = hashlib.sha256(name.encode() + content).hexdigest()
+        if self.hub.has_real_hashes:
+            digest = hash_file(name, content)
         file_headers = {"ETag": f'"{digest}"', "X-Repo-Commit": self.commit}
         if name in self.hub.sizes:
             file_headers["X-Linked-Size"] = str(self.hub.sizes[name])

@@ -248,7 +248,7 @@ SMALL_ENTRY = replace(find_entry(HELIOS), repository="owner/name", files=tuple(P
 
 @pytest.fixture
 def hub(tmp_path):
-    with use_hub(Hub({"owner/name": dict(PUBLISHED)}), tmp_path / "home") as hub:
+    with use_hub(Hub({"owner/name": dict(PUBLISHED)}, has_real_hashes=True), tmp_path / "home") as hub:
         yield hub
 
 
@@ -276,11 +276,11 @@ def test_an_intact_file_of_the_user_is_kept_while_the_others_are_repaired(hub, t
     folder = fetch_weights(SMALL_ENTRY, weights_dir)
     overwrite(folder / name, content)
     (folder / "config.json").unlink()
-    with pytest.warns(UserWarning, match=rf"{name} differs .* is kept\. To get the original, move this file away"):
+    with pytest.warns(UserWarning, match=f"differs from {name} .* is kept") as caught:
         assert fetch_weights(SMALL_ENTRY, weights_dir) == folder == find_weights(SMALL_ENTRY, weights_dir)
     assert {name: (folder / name).read_bytes() for name in PUBLISHED} == PUBLISHED | {name: content}
 
-    (folder / name).resolve().rename(tmp_path / "mine")
+    shutil.move(str(caught[0].message).partition(" differs")[0], tmp_path / "mine")
     fetch_weights(SMALL_ENTRY, weights_dir)
     assert (folder / name).read_bytes() == PUBLISHED[name]
 
@@ -307,12 +307,57 @@ def test_a_fine_tuned_file_of_the_same_size_is_kept_in_the_cache(hub):
     assert file.read_bytes() == save_safetensors(400, value=1)
 
 
-def test_a_file_that_has_changed_on_the_hub_is_kept(hub, tmp_path, monkeypatch):
+def read_files(folder):
+    return {file.name: file.read_bytes() for file in folder.iterdir() if file.is_file()}
+
+
+@pytest.mark.parametrize("content", [save_safetensors(400, value=1), save_safetensors(200), b"cut"], ids=len)
+def test_a_changed_file_in_the_cache_does_not_reach_another_folder(hub, tmp_path, content):
+    overwrite(fetch_weights(SMALL_ENTRY) / "model.safetensors", content)
+    assert read_files(fetch_weights(SMALL_ENTRY, str(tmp_path / "weights"))) == PUBLISHED
+
+
+UPDATE = {"config.json": b'{"steps": 50}', "model.safetensors": save_safetensors(400, 2), "model.ckpt": save_pickle(9)}
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True])
+def test_after_an_update_on_the_hub_all_files_come_from_the_new_commit(hub, tmp_path, is_interrupted):
     folder = fetch_weights(SMALL_ENTRY, str(tmp_path))
-    monkeypatch.setattr("generators.weights.download._list_published_hashes", lambda info: {"model.ckpt": "0" * 64})
-    with pytest.warns(UserWarning, match=r"model\.ckpt differs"):
+    if is_interrupted:
+        (folder / "model.ckpt").unlink()
+    hub.repositories["owner/name"] |= UPDATE
+    hub.commit = "1" * 40
+    hub.sent.clear()
+    for _ in range(2):
+        assert read_files(fetch_weights(SMALL_ENTRY, str(tmp_path))) == PUBLISHED | UPDATE
+        assert sorted(hub.sent) == sorted(UPDATE)
+
+
+@pytest.mark.parametrize("age", [0, 3600])
+def test_an_update_on_the_hub_keeps_a_file_of_the_user_whatever_its_time(hub, tmp_path, age):
+    file = fetch_weights(SMALL_ENTRY, str(tmp_path)) / "model.safetensors"
+    file.write_bytes(save_safetensors(400, value=1))
+    os.utime(file, (file.stat().st_mtime - age,) * 2)
+    hub.repositories["owner/name"] |= UPDATE
+    hub.commit = "1" * 40
+    with pytest.warns(UserWarning, match=r"model\.safetensors differs"):
         fetch_weights(SMALL_ENTRY, str(tmp_path))
-    assert (folder / "model.ckpt").read_bytes() == PUBLISHED["model.ckpt"]
+    assert read_files(file.parent) == PUBLISHED | UPDATE | {file.name: save_safetensors(400, value=1)}
+
+
+def test_a_download_that_the_new_commit_lacks_is_removed_unless_access_is_denied(hub, tmp_path):
+    entry = replace(SMALL_ENTRY, files=("*.safetensors",))
+    folder = fetch_weights(entry, str(tmp_path))
+    shutil.copy(folder / "model.safetensors", folder / "mine.safetensors")
+    before = read_files(folder)
+    hub.repositories["owner/name"] = {"shard.safetensors": save_safetensors(200)}
+    hub.commit = "1" * 40
+    hub.gated = {"owner/name"}
+    with pytest.raises(MissingWeightsError, match="denied access"):
+        fetch_weights(entry, str(tmp_path))
+    assert (read_files(folder), find_weights(entry, str(tmp_path))) == (before, folder)
+    hub.gated = set()
+    assert read_files(fetch_weights(entry, str(tmp_path))).keys() == {"mine.safetensors", "shard.safetensors"}
 
 
 def test_a_pinned_file_of_the_user_is_kept_and_its_folder_stays_usable(hub, tmp_path):
@@ -353,13 +398,8 @@ def test_a_complete_folder_or_its_copy_is_neither_hashed_nor_downloaded(hub, tmp
     assert hub.sent == []
 
 
-@pytest.mark.parametrize("algorithm", ["sha256", "git"])
-def test_a_file_with_only_a_new_time_gets_no_warning(hub, tmp_path, algorithm):
+@pytest.mark.parametrize("name", ["model.ckpt", "merges.txt"])
+def test_a_file_with_only_a_new_time_gets_no_warning(hub, tmp_path, name):
     folder = fetch_weights(SMALL_ENTRY, str(tmp_path))
-    content = PUBLISHED["merges.txt"]
-    digests = {"sha256": hashlib.sha256(content), "git": hashlib.sha1(b"blob 8\0" + content, usedforsecurity=False)}
-    receipt = folder / ".cache/huggingface/download/merges.txt.metadata"
-    commit, _, timestamp = receipt.read_text().split()
-    receipt.write_text(f"{commit}\n{digests[algorithm].hexdigest()}\n{timestamp}\n")  # The mock's hashes are not real.
-    overwrite(folder / "merges.txt", content)
+    overwrite(folder / name, PUBLISHED[name])
     assert fetch_weights(SMALL_ENTRY, str(tmp_path)) == folder
