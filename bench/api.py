@@ -494,7 +494,7 @@ def score_videos(
     from bench.inputs.reference_paths import add_reference_paths
     from bench.inputs.skipped_videos import format_plain_command
     from bench.inputs.timing import match_timings
-    from bench.planning.ignored_settings import describe_ignored_score_settings
+    from bench.planning.ignored_settings import refuse_ignored_score_settings
     from bench.planning.prepare import check_scoring_device, prepare_scoring
     from bench.planning.reuse.stored_grid import selects_stored_videos
     from bench.planning.scoring_settings import read_prompt_requirements
@@ -502,8 +502,7 @@ def score_videos(
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
     from bench.store.store import open_store
 
-    for warning in describe_ignored_score_settings(options):
-        log_message(f"warning: {warning}")
+    refuse_ignored_score_settings(options)
     videos = []
     if not selects_stored_videos(options):
         if progress is not None and not open_store(options.out).exists():  # Stored scores may need no device any more.
@@ -627,9 +626,7 @@ def _join_selection(names: Names) -> str:
 
 def _build_overrides(settings: Mapping[str, object] | None, executor: str) -> dict[str, object]:
     """Combine the arguments `set` and `executor` into overrides of the profile."""
-    from bench._system.console import log_message
-    from bench.config.profile import merge_overrides
+    from bench.config.profile import merge_overrides, refuse_conflict
 
-    if executor and merge_overrides(settings or {}).get("run.executor", executor) != executor:
-        log_message("warning: the setting run.executor is ignored, because `executor` is given too. Omit one")
+    refuse_conflict(merge_overrides(settings or {}), "run.executor", "`executor`", executor or None)
     return merge_overrides(settings or {}, {"run.executor": executor} if executor else {})

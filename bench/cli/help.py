@@ -12,7 +12,7 @@ from bench._system.portability import requote_example
 from bench._system.urls import check_local_arguments
 from bench._system.wrapping import wrap_for
 from bench.cli.advice import format_remedies
-from bench.cli.repeated_options import warn_of_repeated_options
+from bench.cli.repeated_options import refuse_repeated_options
 from bench.errors import ConfigError, ConflictError
 
 _UNBREAKABLE_HYPHEN = "\ue000"
@@ -58,12 +58,12 @@ class Command(click.Command):
         self.examples = examples
 
     def parse_args(self, context: click.Context, arguments: list[str]) -> list[str]:
-        """Parse the command line, reject misplaced URLs, and warn of the values that a repeated option overrides."""
+        """Parse the command line, and reject misplaced URLs and options with conflicting values."""
         remaining = super().parse_args(context, list(arguments))  # Click consumes the list.
         if not context.resilient_parsing:  # Shell completion must print nothing else.
-            warn_of_repeated_options(context, arguments)
             unconverted, _, _ = self.make_parser(context).parse_args(list(arguments))
             check_local_arguments(unconverted)
+            refuse_repeated_options(context, arguments)
         return remaining
 
     def invoke(self, context: click.Context) -> Any:

@@ -5,7 +5,7 @@ from typing import Any, TypeVar
 
 import click
 
-from bench._system.console import log_message, split_commas
+from bench._system.console import split_commas
 from bench.cli.help import GroupedOption
 from bench.errors import ConfigError
 
@@ -181,12 +181,11 @@ def shared_options(command: Callable[..., T]) -> Callable[..., T]:
 
 def fold_run_settings(options: Mapping[str, Any]) -> dict[str, Any]:
     """Return a command's option values, with those of `RUN_SETTINGS` moved into `overrides`."""
-    from bench.config.profile import merge_overrides
+    from bench.config.profile import merge_overrides, refuse_conflict
 
     settings = {f"run.{name}": options[name] for name in RUN_SETTINGS if options[name] is not None}
-    for key, value in merge_overrides(options["overrides"]).items():
-        if settings.get(key, value) != value:
-            log_message(f"warning: --set {key} is ignored, because the option of the same name is given too. Omit one")
+    for key, value in settings.items():
+        refuse_conflict(merge_overrides(options["overrides"]), key, "the option of the same name", value)
     others = {name: value for name, value in options.items() if name not in RUN_SETTINGS}
     return others | {"overrides": merge_overrides(options["overrides"], settings)}
 

@@ -262,6 +262,12 @@ def merge_overrides(*layers: Overrides) -> MergedOverrides:
     return merged
 
 
+def refuse_conflict(given: Mapping[str, object], key: str, option: str, value: object) -> None:
+    """Raise ConfigError if an override differs from the value of its option. None means that the option is absent."""
+    if value is not None and given.get(key, value) != value:
+        raise ConfigError(f"--set {key} cannot take effect, because {option} has another value. Omit one")
+
+
 def _read_override(key: str, override: Override) -> object:
     """Return an override's value, in the type of its setting if that does not depend on a plugin."""
     value = to_plain_value(read_override(override, _find_annotation(key)), key)

@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from bench._system.console import escape_text, join_words
+from bench._system.portability import quote_argument
 from bench.config.catalog import Plugin, find_section
 from bench.config.inheritance import (
     find_base_class,
@@ -19,19 +20,23 @@ from bench.config.inheritance import (
     select_inherited_section,
 )
 from bench.config.profile import Profile
-from bench.config.sections import Settings, inherit_section
+from bench.config.sections import Settings, as_section, inherit_section
 from bench.config.settings import construct, shared_settings
 from bench.config.typed_values import get_defaults, read_section
+from bench.errors import ConfigError
 from generators.api import list_parent_methods
 from generators.supervision.redaction import redact_settings
 
 
 def review_subclass(plugin: Plugin[Any], profile: Profile, settings: Settings) -> list[str]:
-    """Return the notes and warnings on a method or metric with these resolved settings."""
-    if plugin.root.is_built_in:
-        return []
-    messages = [*_note_missed_settings(plugin, profile, settings), *_warn_of_ignored_values(plugin, profile, settings)]
-    return [escape_text(message) for message in messages]
+    """Return the notes on a method or metric with these resolved settings."""
+    return [] if plugin.root.is_built_in else list(map(escape_text, _note_missed_settings(plugin, profile, settings)))
+
+
+def refuse_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Settings) -> None:
+    """Raise ConfigError if a method or metric would not run with a value that its class states."""
+    if problems := list(describe_ignored_values(plugin, profile, settings)):
+        raise ConfigError("\n".join(problems))
 
 
 def _note_missed_settings(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
@@ -67,13 +72,16 @@ def _has_value(actual: Any, expected: Any) -> bool:
     return np.array_equal(actual, expected)
 
 
-def _warn_of_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
-    """Yield a warning for each class attribute that the dataclass's constructor overwrites with another value."""
+def describe_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
+    """Yield a message for each class attribute that the dataclass's constructor overwrites with another value."""
+    if plugin.root.is_built_in:
+        return
+    own_settings = as_section(getattr(profile, plugin.kind).get(plugin.info.name, {})).own
     where = f"{plugin.kind}.{plugin.info.name}"
     has_base = find_base_class(plugin.cls) is not plugin.cls
     for owner, field, value in find_shadowed_attributes(plugin.cls):
         name = field.name
-        if name not in settings:
+        if name not in settings or name in own_settings:  # A setting also overrides a declared default.
             continue
         if not has_base and _has_value(get_defaults(plugin.cls)[name], value):  # An annotation would change nothing.
             continue
@@ -86,8 +94,9 @@ def _warn_of_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Set
         else:
             problem = f"is not in a dataclass. Put `@dataclass` directly above the class, and write `{line}`"
         if name in shared_settings(profile.run) and not (has_base and name == "dtype"):
-            problem += f". To take precedence over run.{name}, set {where}.{name}"
-        yield f"warning: {where}: {owner.__name__}.{name} is ignored, because it {problem}"
+            setting = quote_argument(f"{where}.{name}={value}")
+            problem = f"yields to run.{name}. Add --set {setting}"
+        yield escape_text(f"{where}: {owner.__name__}.{name} would be ignored, because it {problem}")
 
 
 def _format_declaration(field: dataclasses.Field[Any], value: object) -> str:

@@ -31,7 +31,7 @@ from bench.config.profile import Overrides, Profile, is_set_by_user, load_profil
 from bench.config.resolved_settings import metric_settings
 from bench.config.sections import Settings
 from bench.config.settings import review_settings
-from bench.config.subclass_review import review_subclass
+from bench.config.subclass_review import refuse_ignored_values, review_subclass
 from bench.config.typed_names import find_metric_names, resolve_overrides
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
@@ -53,7 +53,7 @@ from bench.planning.devices import (
 )
 from bench.planning.external import note_replaced_videos, plan_external
 from bench.planning.grid import Grid, first_chunk_class, parse_shard, plan, select_shard, with_plugin_metrics
-from bench.planning.ignored_settings import describe_ignored_run_settings
+from bench.planning.ignored_settings import refuse_ignored_run_settings
 from bench.planning.native_formats import describe_cropped_files, with_native_formats
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.planned_run import PlannedRun, default_folder
@@ -182,8 +182,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     # 4. Check the plan, and report what the user should know before it starts.
     check_device_names(grid, catalog)
     if repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
-        for warning in describe_ignored_run_settings(options, grid):
-            log_message(f"warning: {warning}")
+        refuse_ignored_run_settings(options, grid)
     notes += note_changed_packages(grid, catalog, store)
     notes += _note_missing_complete_model(selection, grid, store)
     table_advice = ""
@@ -367,6 +366,7 @@ def _review_settings(grid: Grid, catalog: Catalog) -> Iterator[str]:
     for plugin, settings in selected:
         where = f"{plugin.kind}.{plugin.info.name}"
         yield from review_settings(plugin.cls, find_section(plugin, profile), settings, where)
+        refuse_ignored_values(plugin, profile, settings)
         yield from review_subclass(plugin, profile, settings)
 
 

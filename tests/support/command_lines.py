@@ -10,10 +10,11 @@ from click.testing import CliRunner, Result
 
 from bench.cli import cli
 from tests.conftest import REPOSITORY
+from tests.support.commands import override
 
 
 def bench(*arguments: str) -> Result:
-    result = CliRunner().invoke(cli, arguments)
+    result = CliRunner().invoke(cli, override(*arguments))
     assert result.exit_code == 0, result.output + repr(result.exception)
     return result
 

@@ -4,7 +4,7 @@ import re
 import shlex
 from typing import NamedTuple
 
-from bench.cli import main
+from bench.cli import cli, main
 
 CLOSING_LINE = re.compile(
     r"^(?P<folder>.+?): (?P<counts>\d+ videos? ok[^.\n]*)\."
@@ -30,10 +30,27 @@ class ClosingLine(NamedTuple):
     whole_run: dict | None = None
 
 
+def override(*words):
+    """Return a command without the values that later ones override, so that a test can vary a base command."""
+    parameters = cli.commands[words[0]].params if words and words[0] in cli.commands else ()
+    options = {name: option for option in parameters if not getattr(option, "is_flag", True) for name in option.opts}
+    kept = {}
+    remaining = iter(enumerate(words))
+    for position, word in remaining:
+        if word not in options or position == len(words) - 1:
+            kept[position] = [word]
+            continue
+        _, value = next(remaining)
+        key = value.partition("=")[0] if word == "--set" else position if options[word].multiple else ""
+        kept.pop((options[word].name, key), None)
+        kept[options[word].name, key] = [word, value]
+    return [word for group in kept.values() for word in group]
+
+
 def call(*words):
-    """Run a command and return its exit code."""
+    """Run a command and return its exit code. Later options override earlier ones, which the product would refuse."""
     try:
-        main(list(words))
+        main(override(*words))
     except SystemExit as ended:
         return int(ended.code or 0)
     return 0

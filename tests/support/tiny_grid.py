@@ -15,6 +15,7 @@ from bench.store.files import file_digest
 from bench.store.store import Store
 from generators.api import InitialChunk
 from tests.conftest import REPOSITORY
+from tests.support.commands import override
 
 PROFILE = """
 name = "tiny"
@@ -113,7 +114,7 @@ def arguments(*options: str, methods: str = "walk", out: str = "out") -> list[st
     fixed = ["--profile", "tiny.toml", "--plugin", "plugin.py", "--prompts", "p.txt"]
     if "--metrics" not in options:  # otherwise all of the plugin's metrics are scored, including the faulty ones
         fixed += ["--metrics", "brightness"]
-    return ["run", "--methods", methods, "--out", out, *fixed, *options]
+    return override("run", "--methods", methods, "--out", out, *fixed, *options)
 
 
 def videos(folder: str | Path) -> dict[str, str]:

@@ -16,6 +16,7 @@ from bench.identity.comparison import list_differences
 from bench.identity.named_files import find_program_files
 from bench.store.store import Store
 from generators.weights import resolve_weights
+from tests.support.commands import override
 
 PLUGIN = """
 import importlib
@@ -67,7 +68,7 @@ def _project(tmp_path, monkeypatch):
 
 
 def run(command=f"{COMMAND} --out 'my run'"):
-    result = CliRunner().invoke(cli, shlex.split(command), catch_exceptions=False)
+    result = CliRunner().invoke(cli, override(*shlex.split(command)), catch_exceptions=False)
     assert result.exit_code == 0, result.output
     return result.output
 

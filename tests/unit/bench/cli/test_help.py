@@ -9,6 +9,7 @@ from click.testing import CliRunner
 
 from bench.cli import ALIASES, cli
 from bench.cli.options import fold_run_settings
+from bench.errors import ConfigError
 
 COMMANDS = [command for name, command in cli.commands.items() if name not in ALIASES]
 
@@ -64,44 +65,47 @@ def test_option_aliases_set_the_same_values(old, new):
 
 
 @pytest.mark.parametrize(
-    ("line", "warning"),
+    ("line", "advised"),
     [
-        ("score a --method Ours b --method Base", "--method is given 2 times.*one command per model"),
-        ("score a --prompts=a.txt --prompts b.txt", "--prompts is given 2 times"),
-        ("score a --size 8x8 --resize 4x4", "--size is given 2 times"),
-        ("run --seeds 0 --seeds 1 --seeds 2", "--seeds is given 3 times.*commas"),
-        ("report --methods a --methods b", "--methods is given 2 times.*commas"),
-        ("compare a b --metrics clip --metrics mawe", "--metrics is given 2 times.*commas"),
-        ("fetch clip --set a.token=secret1 --set a.b=1 --set a.token=secret2", "--set a.token is given 2 times"),
+        (
+            "score a --method A b --method B --out o",
+            "score a --method A --out o;score b --method B --out o",
+        ),
+        ("score a --prompts=a.txt --prompts b.txt", "score a --prompts b.txt"),
+        ("score a --size 8x8 --resize 4x4", "score a --size 4x4"),
+        ("run --seeds 0 --seeds 1 --seeds 2,0 --dry-run", "run --seeds 0,1,2 --dry-run"),
+        ("report --methods a --methods b", "report --methods a,b"),
+        ("compare a b --metrics clip --metrics mawe", "compare a b --metrics clip,mawe"),
     ],
 )
-def test_repeated_option_gets_one_warning(line, warning, capsys):
-    parse(line)
-    (message,) = capsys.readouterr().err.splitlines()
-    assert re.match(f"warning: {warning}", message)
-    assert "secret" not in message
+def test_an_option_with_two_values_is_refused_with_the_commands_that_work(line, advised):
+    with pytest.raises(ConfigError, match=r"^--\w+: given several times") as refusal:
+        parse(line)
+    commands = re.findall(r"python -m bench ([^`&]+)", str(refusal.value))
+    assert list(map(parse, commands)) == list(map(parse, advised.split(";")))
 
 
-def test_repeated_option_keeps_its_last_value():
-    values = parse("score a --method Ours b --method Base")
-    assert (values["paths"], values["method"]) == (("a", "b"), "Base")
+def test_a_setting_with_two_values_is_refused_without_showing_them():
+    with pytest.raises(ConfigError, match=r"--set a\.token: given several times") as refusal:
+        parse("fetch clip --set a.token=secret1 --set a.b=1 --set a.token=secret2")
+    assert "secret" not in str(refusal.value)
 
 
 @pytest.mark.parametrize(
     "line",
     [
         "score a --fps 16 b --fps 16 --dry-run --dry-run",
+        "run --set a.b=1 --set 'a.b = 1'",
         "run --plugin a.py --plugin b.py --set a.b=1 --set a.c=2",
         "score --title --method --method Ours -- --method b",
     ],
 )
-def test_repeats_that_drop_nothing_get_no_warning(line, capsys):
+def test_repeats_that_drop_nothing_are_accepted(line, capsys):
     parse(line)
     assert not capsys.readouterr().err
 
 
-@pytest.mark.parametrize("workers", [2, 4])
-def test_option_that_overrides_set_gets_a_warning(workers, capsys):
-    values = fold_run_settings(parse(f"run --workers 2 --set run.workers={workers}"))
-    assert values["overrides"] == {"run.workers": 2}
-    assert ("--set run.workers is ignored" in capsys.readouterr().err) == (workers != 2)
+def test_an_option_must_agree_with_its_setting():
+    assert fold_run_settings(parse("run --workers 2 --set run.workers=2"))["overrides"] == {"run.workers": 2}
+    with pytest.raises(ConfigError, match=r"--set run\.workers cannot take effect"):
+        fold_run_settings(parse("run --workers 2 --set run.workers=4"))

@@ -7,7 +7,7 @@ import pytest
 import bench
 from bench.config.catalog import PAPER_MODELS, find_plugins
 from bench.config.profile import load_profile
-from bench.config.subclass_review import review_subclass
+from bench.config.subclass_review import describe_ignored_values, review_subclass
 from bench.errors import PluginError
 from bench.planning.grid import plan
 from bench.store.store import Store
@@ -36,7 +36,8 @@ def resolve(name, profile="mini", *overrides):
     """Return a method's settings, and the messages on them."""
     catalog, settings = find_plugins(["mine.py"]), load_profile(profile, overrides)
     resolved = plan(catalog, settings.with_metrics([]), methods=name, prompts="1").methods[name]
-    return resolved, review_subclass(catalog.with_sections(settings.methods).methods[name], settings, resolved)
+    arguments = (catalog.with_sections(settings.methods).methods[name], settings, resolved)
+    return resolved, [*review_subclass(*arguments), *describe_ignored_values(*arguments)]
 
 
 @pytest.mark.parametrize("profile", ["mini", "paper"])
@@ -137,16 +138,24 @@ def test_an_ignored_value_gets_the_line_that_applies_it(body, decorator, line):
     "body",
     ["long_term = True", "scale: int = 2", "eta = 0", "eta = 0.5\n    def __post_init__(self): self.eta = Mine.eta"],
 )
-def test_an_attribute_that_takes_effect_gets_no_warning(body):
+def test_an_attribute_that_takes_effect_is_accepted(body):
     write_subclass("streaming_t2v", body, decorator="")
     assert resolve("mine")[1] == []
 
 
 @pytest.mark.usefixtures("shared_imports")
-@pytest.mark.parametrize("command", ["check mine.py", "run --plugin mine.py --methods mine --dry-run"])
-def test_the_commands_show_the_warning(run_command, command):
+@pytest.mark.parametrize(("command", "code"), [("check mine.py", 3), ("run --plugin mine.py --methods mine", 2)])
+def test_the_commands_refuse_an_ignored_value(run_command, command, code):
     write_subclass("pan", "speed = 7")
-    assert run_command(*command.split()).err.count("Mine.speed is ignored") == 1
+    output = run_command(command, code=code)
+    assert "Mine.speed would be ignored" in output.out + output.err
+    assert not Path("results").exists()
+
+
+def test_a_setting_decides_instead_of_an_attribute():
+    write_subclass("pan", "speed = 7")
+    settings, messages = resolve("mine", "mini", "methods.mine.speed=3")
+    assert (settings["speed"], messages) == (3, [])
 
 
 @pytest.mark.usefixtures("without_downloaded_weights")

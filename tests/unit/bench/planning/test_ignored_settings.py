@@ -1,12 +1,14 @@
-"""A `--set` without an effect gets a warning."""
+"""A `--set` without an effect is refused."""
 
 import shlex
+from contextlib import nullcontext
 from pathlib import Path
 
 import numpy as np
 import pytest
 
 from bench.api import _build_overrides
+from bench.errors import ConfigError
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 
@@ -16,17 +18,20 @@ def prompt_list(workdir):
     Path("my list.txt").write_text("\n".join(f"A ball rolls past {number} cubes" for number in range(7)))
 
 
-def plan_run(capsys, *overrides, **options):
-    grid = prepare_run(RunOptions(methods="still", overrides=overrides, **options)).grid
-    return grid, [line for line in capsys.readouterr().err.splitlines() if "--set" in line]
+def plan_run(*overrides, **options):
+    return prepare_run(RunOptions(methods="still", overrides=overrides, **options)).grid
 
 
-def test_the_advice_selects_the_first_prompts_of_a_file(capsys):
-    grid, (warning,) = plan_run(capsys, "run.num_prompts=5", prompts="my list.txt")
-    assert len(grid.prompts) == 7
-    assert warning.startswith("warning: --set run.num_prompts is ignored, because --prompts selects 7 prompts")
-    advised, warnings = plan_run(capsys, "run.num_prompts=5", shlex.split(warning)[-1])
-    assert (advised.prompts, warnings) == (grid.prompts[:5], [])
+def expect_refusal(setting, is_refused=True):
+    message = f"--set {setting.partition('=')[0]} cannot take effect"
+    return pytest.raises(ConfigError, match=message) if is_refused else nullcontext()
+
+
+def test_the_advice_selects_the_first_prompts_of_a_file():
+    with expect_refusal("run.num_prompts") as refusal:
+        plan_run("run.num_prompts=5", prompts="my list.txt")
+    advised = plan_run("run.num_prompts=5", shlex.split(str(refusal.value))[-1])
+    assert advised.prompts == plan_run(prompts="my list.txt").prompts[:5]
 
 
 @pytest.mark.parametrize(
@@ -52,9 +57,9 @@ def test_the_advice_selects_the_first_prompts_of_a_file(capsys):
         ('run.also=["still"]', {}, False),
     ],
 )
-def test_run_names_a_setting_that_an_option_overrides(capsys, setting, options, is_ignored):
-    _, warnings = plan_run(capsys, setting, **options)
-    assert [warning.split()[2] for warning in warnings] == [setting.partition("=")[0]] * is_ignored
+def test_run_refuses_a_setting_that_an_option_overrides(setting, options, is_ignored):
+    with expect_refusal(setting, is_ignored):
+        plan_run(setting, **options)
 
 
 @pytest.mark.parametrize(
@@ -68,13 +73,13 @@ def test_run_names_a_setting_that_an_option_overrides(capsys, setting, options, 
         ("run.threads=1", False),
     ],
 )
-def test_score_names_a_setting_that_it_ignores_or_that_conflicts(run_command, setting, is_named):
+def test_score_refuses_a_setting_that_it_ignores_or_that_conflicts(run_command, setting, is_named):
     np.save("fox.npy", np.zeros((8, 16, 16, 3), np.uint8))
-    log = run_command("score fox.npy --metrics scuts --dry-run --set", *setting.split()).err
-    assert (f"warning: --set {setting.partition('=')[0]} " in log) == is_named
+    log = run_command("score fox.npy --metrics scuts --dry-run --set", *setting.split(), code=2 * is_named).err
+    assert (f"error: --set {setting.partition('=')[0]} " in log) == is_named
 
 
 @pytest.mark.parametrize(("executor", "is_ignored"), [("serial", True), ("processes", False), ("", False)])
-def test_python_functions_name_an_overridden_executor(capsys, executor, is_ignored):
-    _build_overrides({"run.executor": "processes"}, executor)
-    assert ("run.executor is ignored" in capsys.readouterr().err) == is_ignored
+def test_python_functions_refuse_an_overridden_executor(executor, is_ignored):
+    with expect_refusal("run.executor", is_ignored):
+        _build_overrides({"run.executor": "processes"}, executor)

@@ -23,6 +23,7 @@ from bench.config.damaged_weights import describe_damaged_weights
 from bench.config.pretrained_weights import fetch_model, find_weight_files
 from generators.weights import MissingWeightsError, find_entry, find_weights, resolve_weights, weights_table
 from generators.weights.download import fetch_weights
+from generators.weights.locations import incomplete_marker
 from metrics.features.hub_models import PINNED_REVISIONS, find_model_folder
 from metrics.features.openai_clip import CHECKPOINT_FILE, OPENAI_CLIP_CHECKPOINTS
 from metrics.stability.variants import CHECKPOINT_SHA256, SIGLIP
@@ -355,7 +356,7 @@ def test_a_download_that_the_new_commit_lacks_is_removed_unless_access_is_denied
     hub.gated = {"owner/name"}
     with pytest.raises(MissingWeightsError, match="denied access"):
         fetch_weights(entry, str(tmp_path))
-    assert (read_files(folder), find_weights(entry, str(tmp_path))) == (before, folder)
+    assert (read_files(folder), incomplete_marker(folder).exists()) == (before, False)
     hub.gated = set()
     assert read_files(fetch_weights(entry, str(tmp_path))).keys() == {"mine.safetensors", "shard.safetensors"}
 
