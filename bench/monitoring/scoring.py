@@ -77,9 +77,11 @@ def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
     # Ranks score in parallel. The second pass reuses those scores and writes the final list of videos.
     _score(request, videos)
     with hold_lock(log.lock_path, wait=True):
+        means = _score(request, log.videos(), explain=True)
         if imbalance := log.describe_imbalance():
-            log_message(f"warning: step {request.step}: {imbalance}")
-        return _score(request, log.videos(), explain=True)
+            log_message(f"warning: step {request.step} returns no means, because {imbalance}")
+            return {}
+        return means
 
 
 def _receive(stream: IO[bytes], path: Path, prompt: str, fps: float) -> NewVideo:

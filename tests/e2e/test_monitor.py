@@ -9,6 +9,7 @@ import random
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 
 import numpy as np
@@ -19,6 +20,7 @@ from bench import Monitor, load, report
 from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT
 from bench.errors import ConfigError
 from bench.monitoring import client
+from bench.monitoring.writer import Writer
 from metrics import MetricError
 from tests.support.monitoring import score_in_process
 
@@ -240,6 +242,19 @@ def test_a_video_that_a_padded_sampler_repeats_counts_once(tmp_path: Path) -> No
     assert monitor.log(1, [drifting(120)], ["snow"]) == first
     assert monitor.log(1, [], []) == first
     assert len(load(tmp_path).query("metric == 'exposure'")) == 2
+
+
+@pytest.mark.usefixtures("in_process")
+def test_a_step_has_no_means_while_it_has_videos_of_an_abandoned_run(tmp_path, monkeypatch, capsys):
+    def log(name, started, levels, prompts):
+        monkeypatch.setattr("bench.monitoring.writer.register_writer", lambda _: Writer(name, 0, started, 1))
+        return Monitor(tmp_path, profile="mini", metrics="exposure").log(1, [drifting(levels)] * len(prompts), prompts)
+
+    assert log("abandoned", 0.0, 120, ["rain", "snow"])["exposure"] > 0
+    restart = time.time()
+    assert log("resumed", restart, 0, ["rain"]) == {}
+    assert "earlier run: 'snow'" in capsys.readouterr().err
+    assert log("resumed", restart, 0, ["snow"]) == {"exposure": 0}
 
 
 @pytest.mark.slow
