@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 from functools import partial
@@ -18,7 +18,6 @@ from bench.analysis.records.reference_scores import describe_uncompared
 from bench.config.catalog import Catalog
 from bench.execution.executors import open_pool
 from bench.execution.reference_scoring import PairScorer, save_scores
-from bench.formats.common_format import crop_warning
 from bench.inputs.reference_comparison import NO_PARTNER, reference_identity
 from bench.planning.grid import Grid
 from bench.planning.references import ReferencePairs, needs_reference
@@ -68,19 +67,6 @@ def compare_with_reference(
             _run_in_threads(tasks, scorer, store)
     for message in describe_uncompared(filter(None, map(store.find_without_series, grid.cells)), pairs.row):
         note(message)
-    for message in dict.fromkeys(_crop_warnings(grid, pairs, store)):
-        note(message)
-
-
-def _crop_warnings(grid: Grid, pairs: ReferencePairs, store: Store) -> Iterator[str]:
-    """Yield a warning for each finished pair whose videos `--size` cropped differently."""
-    for cell in grid.cells:
-        record = store.find_without_series(cell)
-        reference = store.find_without_series(pairs.partners[cell.key]) if cell.key in pairs.partners else None
-        if record is None or reference is None or not record.status == reference.status == "ok":
-            continue
-        if warning := crop_warning(record, reference):
-            yield f"{record.title}: {warning}."
 
 
 def _plan_tasks(

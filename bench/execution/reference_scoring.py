@@ -11,6 +11,7 @@ from collections.abc import Generator, Iterable, Mapping
 from concurrent.futures import CancelledError
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 
 from bench._system.console import log_message
 from bench.config.catalog import Catalog
@@ -19,7 +20,7 @@ from bench.errors import BenchError, MetricFailure, TransientStorageError, forma
 from bench.execution.scorer import MISSING_WEIGHTS_ERRORS
 from bench.failures.causes import find_cause
 from bench.identity.plugin import Identity
-from bench.inputs.reference_comparison import DecodedVideo, compare, reference_identity
+from bench.inputs.reference_comparison import DecodedVideo, compare, read_aligned, reference_identity
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
 from bench.store.cell import Cell
@@ -80,13 +81,14 @@ class PairScorer:
     ) -> dict[str, StoredScore]:
         scores = {}
         conversion = self._grid.profile.run.color_conversion if record.source or reference.source else "exact"
+        read = partial(self._store.frames, color_conversion=conversion)
         for name in names:
             empty = self.empty_score(name, reference_identity(reference), conversion)
             if name in self._skip_reasons:
                 scores[name] = replace(empty, status="skipped", reason=self._skip_reasons[name])
                 continue
-            video = DecodedVideo(record, _until_stopped(self._store.frames(record, conversion), stop))
-            reference_video = DecodedVideo(reference, self._store.frames(reference, conversion))
+            video = DecodedVideo(record, _until_stopped(read_aligned(record, reference, read), stop))
+            reference_video = DecodedVideo(reference, read(reference))
             try:
                 with self._identities[name].activate(), wrap_errors(MetricFailure, name, passing=(CancelledError,)):
                     score = compare(self._metrics[name], video, reference_video)

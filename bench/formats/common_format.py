@@ -24,9 +24,6 @@ from metrics.decoding.headers import read_header
 from metrics.decoding.rates import FrameSelector, common_rate, frame_stride, same_rate
 from metrics.errors import VideoError
 
-ASPECT_TOLERANCE = 0.5
-"""Pixels by which the crops of two videos may differ at the border and still count as aligned."""
-
 MIN_KEPT_AREA = 0.5
 """If the smallest resolution would keep less of some video's picture, an aspect ratio in between is suggested."""
 
@@ -196,19 +193,4 @@ def advise_on_formats(records: Iterable[Record], folder: str, *, is_cut: bool = 
     return (
         f"The models' videos differ in length.{condition} To compare their first {frames} frames without scoring "
         f"again: python -m bench report {quote_argument(folder)} --frames {frames}"
-    )
-
-
-def crop_warning(video: Record, reference: Record) -> str:
-    """Return a warning if `--size` cropped a video and its reference differently, otherwise ""."""
-    sizes = [record.source_size or (record.width, record.height) for record in (video, reference)]
-    scales = [max(video.width / width, video.height / height) for width, height in sizes]
-    overhangs = [abs(first * scales[0] - second * scales[1]) / 2 for first, second in zip(*sizes, strict=True)]
-    if (video.width, video.height) != (reference.width, reference.height) or max(overhangs) <= ASPECT_TOLERANCE:
-        return ""
-    video_size, reference_size = (f"{width}x{height}" for width, height in sizes)
-    return (
-        f"its videos ({video_size}) and the reference ({reference_size}) have different aspect ratios, and --size "
-        "crops rather than stretches. If one was stretched, as imageio does to reach a multiple of 16, the pixels are "
-        "misaligned and the fidelity scores are too low. Save both at the same resolution (imageio: macro_block_size=1)"
     )

@@ -1,13 +1,19 @@
 """Compare the frames of a video with those of its reference, and identify that reference in the score."""
 
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from contextlib import closing
+from dataclasses import replace
+from itertools import chain
 from typing import NamedTuple
+
+import numpy as np
 
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from generators.api import Frames
+from generators.frames import resize
 from metrics.api import AssumedFps, Score
+from metrics.decoding import FrameFormat
 from metrics.reference.fidelity import Fidelity, Reference
 
 NO_PARTNER = "none"
@@ -25,6 +31,36 @@ def reference_identity(reference: Record) -> str:
     """Return `StoredScore.reference` for a score against this video."""
     revision = f" {reference.reader_revision}" if reference.reader_revision else ""
     return f"{reference.key} {reference.video_sha256}{revision}"
+
+
+def read_aligned(
+    record: Record, reference: Record, read: Callable[[Record], Generator[Frames, None, None]]
+) -> Generator[Frames, None, None]:
+    """Yield a video's frames so that their pixels match those of its reference. `read` decodes either video.
+
+    `--size` crops two videos of different aspect ratios differently. That is right if one is a crop of the other,
+    but not if it was stretched, as imageio does to reach a multiple of 16. The first frames tell the cases apart.
+    """
+    (width, height), (own_width, own_height) = (
+        video.source_size or (video.width, video.height) for video in (reference, record)
+    )
+    is_comparable = (record.width, record.height) == (reference.width, reference.height)
+    if not is_comparable or width * own_height == height * own_width:
+        yield from read(record)
+        return
+    uncropped = replace(record, wanted=record.wanted and replace(record.wanted, width=0, height=0))
+    target = FrameFormat(record.width, record.height)
+
+    def crop(frames: Frames) -> Frames:
+        return np.stack([target.fitted(frame) for frame in frames])
+
+    def stretch(frames: Frames) -> Frames:
+        return crop(resize(frames, height, width))
+
+    with closing(read(uncropped)) as own, closing(read(reference)) as other:
+        first, expected = next(own), next(other)[:1].astype(float)
+        align = min(crop, stretch, key=lambda convert: np.abs(convert(first[:1]) - expected).mean())
+        yield from map(align, chain([first], own))
 
 
 def compare(metric: Fidelity, video: DecodedVideo, reference: DecodedVideo) -> Score:

@@ -17,7 +17,7 @@ from bench.analysis.results import Results
 from bench.analysis.stats.significance import PairedTest
 from bench.config.settings import construct, with_local_weights
 from bench.errors import ConfigError
-from bench.inputs.reference_comparison import DecodedVideo, compare
+from bench.inputs.reference_comparison import DecodedVideo, compare, read_aligned
 from bench.inputs.references import VideoIdentity, match_all_models
 from bench.store.records import Record
 from metrics.api import MetricInfo, Score
@@ -71,7 +71,7 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
     for metric, margin in zip(metrics, margins.values(), strict=True):
         scores = []
         for old_video, new_video in pairs:
-            video = DecodedVideo(new_video, versions.frames(new_video))
+            video = DecodedVideo(new_video, read_aligned(new_video, old_video, versions.frames))
             reference = DecodedVideo(old_video, versions.frames(old_video))
             scores.append((new_video, compare(metric, video, reference)))
         comparison = _compare_pooled_scores(metric, scores, margin)

@@ -205,11 +205,20 @@ def test_run_records_whether_a_program_compressed_its_output(tmp_path, blank_fig
     assert {record.method: record.lossy for record in records_of("out")} == {"lossy": True, "lossless": False}
 
 
-@pytest.mark.parametrize(("size", "warned"), [((32, 40), True), ((48, 48), False)])
-def test_size_warns_when_it_crops_a_video_and_its_reference_differently(tmp_path, size, warned):
-    write_mp4(tmp_path / "base/a.mp4", MOVING, 8)
-    write_mp4(tmp_path / "fast/a.mp4", np.stack([Image.fromarray(frame).resize(size) for frame in MOVING]), 8)
-    command = ["score", "fast", "--reference", "base", "--metrics", "psnr", "--size", "32x32", "--out", "out"]
-    result = CliRunner().invoke(cli, command)
+@pytest.mark.parametrize("reference", ["original", "changed"])
+@pytest.mark.parametrize("size", ["64x36", "32x32"])
+@pytest.mark.parametrize("change", ["stretched", "extended"])
+def test_size_aligns_a_video_with_a_reference_of_another_aspect_ratio(tmp_path, reference, size, change):
+    levels = np.random.default_rng(0).integers(30, 226, (6, 8), np.uint8)
+    scene = Image.fromarray(levels).resize((64, 48), Image.Resampling.BICUBIC).convert("RGB")
+    original = scene.crop((0, 6, 64, 42))
+    changed = original.resize((64, 48)) if change == "stretched" else scene
+    for name, picture in {"original": original, "changed": changed}.items():
+        write_mp4(tmp_path / name / "a.mp4", np.stack([picture] * 4), 8)
+    video = "changed" if reference == "original" else "original"
+    result = CliRunner().invoke(cli, f"score {video} --reference {reference} --metrics psnr --size {size} --out out")
     assert result.exit_code == 0, result.output
-    assert ("have different aspect ratios" in result.output) is warned
+    (record,) = (record for record in records_of("out") if record.method == video)
+    assert record.scores["psnr"].value > 35
+    gate = CliRunner().invoke(cli, f"compare out:{reference} out:{video} --reference --margin psnr=35 --fail-if-worse")
+    assert gate.exit_code == 0, gate.output
