@@ -17,7 +17,6 @@ Source: VBench 45e79ec, `vbench2_beta_long/utils.py:146-188`.
 from __future__ import annotations
 
 import io
-import warnings
 from collections import deque
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -75,24 +74,15 @@ class EncodingSettings:
 
 def read_encoding(metric: EncodingSettings) -> ClipEncoding:
     """Return a metric's validated `clip_encoding`."""
-    return read_added_choice(metric, "clip_encoding", ENCODINGS)
+    return read_choice(metric, "clip_encoding", ENCODINGS)
 
 
-def read_added_choice(metric: object, name: str, choices: Sequence[Choice]) -> Choice:
-    """Return the value of a setting that a release added. `choices` begins with its default.
-
-    An older subclass may use the same name for another purpose. A value outside `choices` is therefore an error only
-    for a built-in metric. A subclass gets a warning and the default.
-    """
+def read_choice(metric: object, name: str, choices: Sequence[Choice]) -> Choice:
+    """Return the value of a metric's setting, and raise SettingError unless it is one of `choices`."""
     value: Choice = getattr(metric, name)
-    if value in choices:
-        return value
-    problem = f"`{name}` must be {' or '.join(map(repr, choices))}, not {value!r}"
-    if type(metric).__module__.startswith(f"{__package__}."):
-        raise SettingError(problem)
-    advice = "If the attribute is your own, rename it"
-    warnings.warn(f"{type(metric).__name__}: {problem}. Its base class uses {choices[0]!r}. {advice}.", stacklevel=2)
-    return choices[0]
+    if value not in choices:
+        raise SettingError(f"`{name}` must be {' or '.join(map(repr, choices))}, not {value!r}")
+    return value
 
 
 @dataclass(frozen=True)

@@ -30,7 +30,7 @@ from metrics.features.wrapped import WrappedFeatureReader
 from metrics.flow.raft import HASH_PREFIX
 from metrics.vbench.clip_average import select_clips
 from metrics.vbench.clip_features import FirstFrames, OriginalFirstFrames, PerClip, split_clips
-from metrics.vbench.clips import ClipFormat, EncodingSettings, read_added_choice, read_encoding
+from metrics.vbench.clips import ClipFormat, EncodingSettings, read_choice, read_encoding
 from metrics.vbench.consistency import consistency, similarities
 from metrics.vbench.dynamic_degree import CLIP_DYNAMIC, is_dynamic
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
@@ -244,7 +244,7 @@ class BackgroundConsistencyLong(ClipSettings, _LongConsistency):
         return self.clip_feature("vbench")
 
     def _between(self) -> Feature:
-        model = read_added_choice(self, "between", ("clip", "dreamsim"))
+        model = read_choice(self, "between", ("clip", "dreamsim"))
         return self._dreamsim() if model == "dreamsim" else self._within()
 
     def _dreamsim(self) -> DreamSimFeatures:
