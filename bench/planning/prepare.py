@@ -59,7 +59,7 @@ from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.planned_run import PlannedRun, default_folder
 from bench.planning.programs import describe_incomplete_programs
 from bench.planning.prompt_selection import note_default_prompts
-from bench.planning.readiness import describe_load_problems
+from bench.planning.readiness import describe_load_problems, refuse_unusable_loras
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
 from bench.planning.reuse.earlier_keys.presets import (
@@ -181,6 +181,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 
     # 4. Check the plan, and report what the user should know before it starts.
     check_device_names(grid, catalog)
+    refuse_unusable_loras(grid, store)
     if repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
         refuse_ignored_run_settings(options, grid)
     notes += note_changed_packages(grid, catalog, store)

@@ -7,10 +7,11 @@ that start with `describe_` word the findings for `doctor`, `list` and `--dry-ru
 import importlib.util
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
-from baselines.adapters.diffusers_pipeline.load_problems import list_load_problems
-from bench._system.console import join_words
+from baselines.adapters.diffusers_pipeline.load_problems import check_local_loras, list_load_problems
+from bench._system.console import escape_text, join_words
 from bench._system.portability import quote_argument
 from bench.config.adapter_settings import is_pipeline
 from bench.config.catalog import FIRST_CHUNK, Catalog
@@ -24,9 +25,11 @@ from bench.config.pretrained_weights import list_hub_models, list_named_weights,
 from bench.config.provenance import installed_version
 from bench.config.sections import Settings
 from bench.config.settings import list_weight_locations
+from bench.errors import ConfigError
 from bench.planning.estimates.pipeline_memory import name_section
 from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.hardware import Machine, describe_missing_hardware
+from bench.store.store import Store
 from generators.weights import (
     MissingWeightsError,
     companion_weights,
@@ -67,6 +70,24 @@ def describe_load_problems(methods: Collection[str], grid: Grid) -> Iterator[str
         if is_pipeline(settings):
             yield from (f"{name_section(name)}.{problem}" for problem in list_load_problems(settings))
             yield from (f"{name_section(name)}: {problem}" for problem in _describe_other_versions(settings))
+
+
+def refuse_unusable_loras(grid: Grid, store: Store) -> None:
+    """Raise ConfigError if a video is still to be generated with a LoRA that would not act as it was trained.
+
+    If the files or the packages are elsewhere, the method checks its LoRAs when it loads.
+    """
+    for name, settings in grid.methods.items():
+        if not is_pipeline(settings) or not settings.get("lora") or settings.get("python"):
+            continue
+        records = (store.find_without_series(cell) for cell in grid.cells if cell.method == name)
+        if all(record is not None and record.status == "ok" for record in records):
+            continue
+        try:
+            with suppress(MissingWeightsError, ImportError):
+                check_local_loras(settings)
+        except ValueError as error:
+            raise ConfigError(escape_text(f"methods.{name}.{error}")) from error
 
 
 def describe_missing_paths(name: str, settings: Settings, weights_dir: str) -> Iterator[str]:

@@ -4,9 +4,11 @@ from collections.abc import Iterator, Mapping
 from importlib.util import find_spec
 from typing import Any
 
+from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
 from baselines.adapters.diffusers_pipeline.modular import is_modular
 from baselines.adapters.diffusers_pipeline.signature import find_pipeline_class
 from generators.pipelines import DTYPES, describe_single_file, describe_unknown_dtype, quiet_libraries
+from generators.weights import resolve_weights
 
 OTHER_DTYPES = ("half", "float", "double", "float64")
 """PyTorch's further names of precisions in which a model can run."""
@@ -35,6 +37,22 @@ def _list_lora_problems(pipeline: str) -> Iterator[str]:
         return
     if is_modular(pipeline_class) or not getattr(pipeline_class, "_lora_loadable_modules", ()):
         yield describe_missing_lora_loader(pipeline_class)
+
+
+def check_local_loras(settings: Mapping[str, Any]) -> None:
+    """Raise ValueError if the LoRAs of a `DiffusersVideo` cannot act as they were trained.
+
+    Raises:
+        MissingWeightsError: A LoRA or the pipeline is not on this machine.
+    """
+    from baselines.adapters.diffusers_pipeline.lora.loading import prepare_loras
+
+    weights_dir, parts = settings["weights_dir"], settings["parts"]
+    folder = resolve_weights(settings["weights"], weights_dir, settings["revision"], replaced=parts)
+    part_folders = {name: resolve_weights(location, weights_dir, replaced=()) for name, location in parts.items()}
+    loras = parse_loras(*map(settings.get, ("lora", "lora_scale", "lora_part", "lora_config_scale")))
+    with quiet_libraries():
+        prepare_loras(find_pipeline_class(settings["pipeline"]), loras, folder, part_folders, weights_dir)
 
 
 def describe_missing_lora_loader(pipeline_class: Any) -> str:

@@ -11,8 +11,9 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple
 
@@ -143,6 +144,17 @@ def try_read_lora_files(locations: object, weights_dir: str) -> list[LoraFile | 
         except (MissingWeightsError, OSError, ValueError):  # Loading the LoRA reports this error.
             files.append(None)
     return files
+
+
+def copy_without(source: str, target: str, patterns: Sequence[str]) -> None:
+    """Save a copy of a LoRA without the tensors whose keys match some wildcard patterns."""
+    from safetensors import safe_open
+    from safetensors.torch import load_file, save_file
+
+    tensors = load_file(source)
+    kept = {key: tensor for key, tensor in tensors.items() if not any(fnmatchcase(key, text) for text in patterns)}
+    with safe_open(source, "pt") as file:
+        save_file(kept, target, file.metadata())
 
 
 def _check_kind(file: LoraFile) -> None:

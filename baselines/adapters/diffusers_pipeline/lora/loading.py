@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import inspect
+import json
 import math
 import re
 import sys
 import warnings
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -16,7 +17,7 @@ from torch import Tensor, nn
 
 from baselines.adapters.diffusers_pipeline.load_problems import describe_missing_lora_loader
 from baselines.adapters.diffusers_pipeline.lora.conversion import WRONG_MODEL_ADVICE, convert_lora
-from baselines.adapters.diffusers_pipeline.lora.file import LoraFile, read_lora_file
+from baselines.adapters.diffusers_pipeline.lora.file import LoraFile, copy_without, read_lora_file
 from baselines.adapters.diffusers_pipeline.lora.scales import Scales, read_config_scales, read_own_scales
 from baselines.adapters.diffusers_pipeline.lora.settings import EXPERTS, Lora, find_lora_file
 from generators.pipelines import build_empty_network, quiet_libraries
@@ -56,25 +57,22 @@ class PreparedLora:
 def prepare_loras(
     pipeline_class: Any, loras: Sequence[Lora], weights: Path, parts: Mapping[str, Path], weights_dir: str
 ) -> list[PreparedLora]:
-    """Read, check and convert LoRAs, and print their effective scales. No weights of the base model are read.
+    """Read, check and convert LoRAs. No weights of the base model are read.
 
     Args:
         weights: The pipeline's folder.
         parts: The folders of the components that are stored elsewhere.
 
     Raises:
-        ValueError: A file cannot be read, or does not fit the pipeline.
+        ValueError: A file cannot be read, does not fit the pipeline, or would not act as it was trained.
     """
     files = [read_lora_file(find_lora_file(lora.location, weights_dir)) for lora in loras]
     networks = _build_networks(pipeline_class, weights, parts)
     if not any(hasattr(network, "load_lora_adapter") for network in networks.values()):
         raise ValueError(describe_missing_lora_loader(pipeline_class))
     prepared = [_prepare_lora(lora, file, networks) for lora, file in zip(loras, files, strict=True)]
-    messages = [message for lora in prepared for message in lora.messages]
     if EXPERTS["low"] in networks:
-        messages += _check_experts(prepared)
-    for message in messages:
-        print(message if message.isprintable() else ascii(message)[1:-1], file=sys.stderr)
+        _check_experts(loras, [file.path for file in files])
     return prepared
 
 
@@ -96,8 +94,10 @@ def _prepare_lora(lora: Lora, file: LoraFile, networks: Mapping[str, nn.Module])
     if part not in networks:
         raise ValueError(f"lora_part: these weights have no {part} that takes a LoRA. Remove lora_part")
     own = read_own_scales(file)
-    config, problems = _choose_config_scales(lora, file)
-    problems += own.warnings
+    stored = read_config_scales(file)
+    config, problems = _choose_config_scales(lora, file, stored)
+    for scales in (own, stored):
+        _check_scales(lora, scales)
     sources = [scales.source for scales in (own, config) if scales.by_layer]
     remark = TRAINERS_WITHOUT_ALPHA.get(type(networks[part]).__name__)
     if remark and not sources and lora.scale == 1:
@@ -109,7 +109,10 @@ def _prepare_lora(lora: Lora, file: LoraFile, networks: Mapping[str, nn.Module])
         weight = config.extreme  # diffusers applies the file's own alphas.
         target = "the pipeline"
         if len(set(config.by_layer.values())) > 1:
-            problems.append(f"all layers get the factor {weight:g}, although {config.source} has several")
+            raise ValueError(
+                f"lora: {config.source} gives the layers of {lora.location} different factors, but this format takes "
+                "only one. Merge the LoRA into the model, or give all layers one factor with lora_config_scale"
+            )
     else:
         # A configured factor that all layers share becomes the adapter's weight, as in PEFT. It adds no rounding error.
         is_shared = len(set(trained.values())) == 1 and not file.has_alphas
@@ -119,21 +122,32 @@ def _prepare_lora(lora: Lora, file: LoraFile, networks: Mapping[str, nn.Module])
         tensors = converted.tensors
         target = f"{converted.num_layers} {'layer' if converted.num_layers == 1 else 'layers'} of {part}"
         if converted.dropped:
-            problems.append(_describe_dropped(converted.dropped, len(file.shapes)))
+            raise ValueError(_describe_dropped(converted.dropped, file))
 
     summary = f"LoRA {lora.location} acts on {target} {_describe_scale(lora.scale, trained.values(), sources)}"
     messages = [summary, *(f"warning: LoRA {lora.location}: {problem}" for problem in problems)]
     return PreparedLora(file.path, part, tensors, lora.scale * weight, messages)
 
 
-def _choose_config_scales(lora: Lora, file: LoraFile) -> tuple[Scales, list[str]]:
+def _check_scales(lora: Lora, scales: Scales) -> None:
+    """Raise ValueError if a trainer's configuration rules a LoRA out, or leaves its scale open."""
+    if scales.initialization:
+        raise ValueError(
+            f"lora: {lora.location} was trained on base weights that {scales.initialization} had changed. Save it "
+            "again with PEFT's option path_initial_model_for_weight_conversion"
+        )
+    if scales.problem and lora.scale == 1 and lora.config_scale is None:
+        raise ValueError(
+            f"lora: the scale of {lora.location} is unknown, because {scales.problem}. State its alpha / rank, such "
+            "as lora_config_scale = 1"
+        )
+
+
+def _choose_config_scales(lora: Lora, file: LoraFile, stored: Scales) -> tuple[Scales, list[str]]:
     """Return the scales of the trainer's configuration, or of the setting that overrides them, and warnings."""
-    stored = read_config_scales(file)
-    problems = list(stored.warnings)
     if lora.config_scale is not None and lora.config_scale != stored.extreme:
-        if stored.by_layer:
-            problems.append(f"lora_config_scale overrides alpha / rank = {stored.extreme:g} in {stored.source}")
-        return Scales(dict.fromkeys(file.ranks, lora.config_scale), "lora_config_scale"), problems
+        return Scales(dict.fromkeys(file.ranks, lora.config_scale), "lora_config_scale"), []
+    problems = []
     if lora.scale != 1 and math.isclose(lora.scale, stored.extreme, rel_tol=0.01):
         problems.append(
             f"lora_scale equals alpha / rank in {stored.source}, and both are applied. If you set lora_scale only to "
@@ -157,40 +171,53 @@ def _format_range(values: Sequence[float]) -> str:
     return low if low == high else f"{low} to {high}"
 
 
-def _describe_dropped(keys: Sequence[str], total: int) -> str:
-    """Count the dropped tensors, and name a few that are not the same tensor of different blocks."""
-    examples = {re.sub(r"\d+", "", key): key for key in reversed(keys)}
-    named = ", ".join(repr(key) for key in sorted(examples.values())[:3])
+def _describe_dropped(keys: Sequence[str], file: LoraFile) -> str:
+    """Name the tensors that cannot be applied, and the command that saves a copy without them."""
+    patterns = sorted({re.sub(r"(?<=blocks[._])\d+|(?<=layers[._])\d+", "*", key) for key in keys})
+    copy = file.path.with_stem(f"{file.path.stem}-partial")
+    call = f"copy_without({str(file.path)!r}, {str(copy)!r}, {patterns!r})"
     return (
-        f"{len(keys)} of its {total} tensors cannot be applied and are dropped, such as {named}. The videos may differ "
-        "from those of its trainer. To use all tensors, merge the LoRA into the model"
+        f"lora: {len(keys)} of the {len(file.shapes)} tensors of {file.path} cannot be applied, such as "
+        f"{patterns[0]!r}. To use all of them, merge the LoRA into the model. To do without them, set lora to the "
+        f'copy {copy} that this command saves: `python -c "from {copy_without.__module__} import copy_without; {call}"`'
     )
 
 
-def _check_experts(loras: Sequence[PreparedLora]) -> Iterator[str]:
-    """Yield a warning for an expert without a LoRA, and for a LoRA whose file is named after the other expert."""
-    for level, part in EXPERTS.items():
-        if not any(lora.part == part for lora in loras):
-            yield (
-                f"warning: {part}, the {level}-noise expert, has no LoRA, so its denoising steps use the base model. "
-                'List one file per expert in lora, and set lora_part = ["transformer", "transformer_2"]'
+def _check_experts(loras: Sequence[Lora], paths: Sequence[Path]) -> None:
+    """Raise ValueError if a LoRA is named after the other expert, or if the settings leave an expert out by default."""
+    named = [_find_named_expert(path) for path in paths]
+    parts = [lora.part or EXPERTS["high"] for lora in loras]
+    advised = [name or part for name, part in zip(named, parts, strict=True)]
+    placed = set(zip(paths, parts, strict=True))
+    for path, name in zip(paths, named, strict=True):
+        if name and (path, name) not in placed:  # A file that is listed for both experts is meant for both.
+            raise ValueError(
+                f"lora: {path} is named after the expert {name}, but would act on the other one. Set lora_part = "
+                f"{json.dumps(advised)}, or rename the file if its name is misleading"
             )
-    for lora in loras:
-        levels = _NOISE_LEVEL.findall(lora.path.name) or _NOISE_LEVEL.findall(lora.path.parent.name)
-        named_parts = {EXPERTS[level.lower()] for level in levels}
-        if named_parts and lora.part not in named_parts:
-            yield (
-                f"warning: LoRA {lora.path} is named after the {levels[0].lower()}-noise expert, but acts on "
-                f'{lora.part}. Set its lora_part to "{min(named_parts)}"'
-            )
+    if not any(lora.part for lora in loras):
+        raise ValueError(
+            "lora: these weights have two experts, but transformer_2, the low-noise one, would get no LoRA. List one "
+            'file per expert in lora, and set lora_part = ["transformer", "transformer_2"]. To adapt only the '
+            'high-noise expert, set lora_part = "transformer"'
+        )
+
+
+def _find_named_expert(path: Path) -> str:
+    """Return the only expert that the name of a file or of its folder mentions, or ""."""
+    levels = _NOISE_LEVEL.findall(path.name) or _NOISE_LEVEL.findall(path.parent.name)
+    parts = {EXPERTS[level.lower()] for level in levels}
+    return parts.pop() if len(parts) == 1 else ""
 
 
 def load_loras(pipeline: Any, loras: Sequence[PreparedLora]) -> None:
-    """Add LoRAs to a pipeline, and activate all of them.
+    """Add LoRAs to a pipeline, activate all of them, and print their effective scales.
 
     Raises:
         ValueError: diffusers rejects a LoRA, or would ignore some of its layers.
     """
+    for message in (message for lora in loras for message in lora.messages):
+        print(message if message.isprintable() else ascii(message)[1:-1], file=sys.stderr)
     names = [f"adapter{index}" for index in range(len(loras))]
     with quiet_libraries(), warnings.catch_warnings():
         warnings.filterwarnings("ignore", "Already found a `peft_config`")  # Several adapters are intended.

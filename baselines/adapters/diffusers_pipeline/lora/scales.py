@@ -52,12 +52,14 @@ class Scales:
 
     Attributes:
         source: Where the alphas are stored, for messages; empty if there are none.
-        warnings: The reasons why the LoRA may not act as it was trained.
+        problem: Why the stored configuration cannot be used; empty if it can, or if there is none.
+        initialization: The trainer's initialization, if that changed the base model.
     """
 
     by_layer: Mapping[Layer, float] = field(default_factory=dict)
     source: str = ""
-    warnings: tuple[str, ...] = ()
+    problem: str = ""
+    initialization: str = ""
 
     @property
     def extreme(self) -> float:
@@ -86,7 +88,7 @@ def read_config_scales(file: LoraFile) -> Scales:
         except FileNotFoundError:
             continue
         except OSError as error:
-            return _ignore_config(PEFT_CONFIG, f"it cannot be read ({error.strerror})")
+            return Scales(problem=f"{PEFT_CONFIG} cannot be read ({error.strerror})")
     return Scales()
 
 
@@ -109,22 +111,13 @@ def _read_config(file: LoraFile, text: str | bytes, source: str) -> Scales:
         for layer, rank in file.ranks.items():
             config = msgspec.convert(_select_fields(fields, layer), TrainerConfig, strict=False)
             if config.r not in (None, rank) and rank not in (config.rank_pattern or {}).values():
-                return _ignore_config(source, f"it describes rank {config.r}, but the file has rank {rank}")
+                return Scales(problem=f"{source} describes rank {config.r}, but the file has rank {rank}")
             scales[layer] = config.compute_scale(layer, rank)
     except (ValueError, TypeError, msgspec.ValidationError, re.error) as error:
-        return _ignore_config(source, f"it is invalid ({error})")
+        return Scales(problem=f"{source} is invalid ({error})")
     initialization = str(fields.get("init_lora_weights")).lower()
-    if not initialization.startswith(BASE_CHANGING_INITIALIZATIONS):
-        return Scales(scales, source)
-    warning = (
-        f"it was trained on base weights that {initialization} had changed. Save it again with PEFT's option "
-        "path_initial_model_for_weight_conversion"
-    )
-    return Scales(scales, source, (warning,))
-
-
-def _ignore_config(source: str, reason: str) -> Scales:
-    return Scales(warnings=(f"{source} is ignored, because {reason}. Set lora_scale = alpha / rank",))
+    changes_base = initialization.startswith(BASE_CHANGING_INITIALIZATIONS)
+    return Scales(scales, source, initialization=initialization if changes_base else "")
 
 
 def _select_fields(fields: Mapping[str, Any], layer: Layer) -> Mapping[str, Any]:

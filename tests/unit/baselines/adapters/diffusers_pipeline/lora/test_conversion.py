@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 from pathlib import Path
 
 import diffusers
@@ -123,23 +124,40 @@ def test_the_header_of_finetrainers_is_applied_but_not_the_one_that_a_converter_
     assert re.search("at scale 1. No alpha.*\nwarning: .*CogVideo's trainer", capsys.readouterr().err)
 
 
-@pytest.mark.parametrize(
-    ("config", "settings", "factor", "warning"),
-    [
-        ('{"r": 8, "lora_alpha": 4}', {}, 1, "describes rank 8, but the file has rank 4"),
-        ('{"r": 4, "lora_alpha": 2', {}, 1, "is invalid"),
-        ('{"r": 4, "lora_alpha": NaN}', {}, 1, "is invalid"),
-        ('{"r": 4, "lora_alpha": 2}', {"config_scale": 1}, 1, "overrides alpha / rank = 0.5"),
-        ('{"r": 4, "lora_alpha": 2}', {"scale": 0.5}, 0.25, "both are applied"),
-        ('{"r": 4, "lora_alpha": 2, "init_lora_weights": "pissa"}', {}, 0.5, "base weights that pissa had changed"),
-    ],
-)
-def test_a_doubtful_configuration_gets_a_warning(config, settings, factor, warning, capsys):
+def save_with_config(config):
     trained, expected = train("cogvideox_i2v", lora_alpha=RANK)
     save_file(export(trained), FILE)
     Path("adapter_config.json").write_text(config)
+    return expected
+
+
+@pytest.mark.parametrize(
+    ("config", "problem"),
+    [
+        ('{"r": 8, "lora_alpha": 4}', "describes rank 8, but the file has rank 4"),
+        ('{"r": 4, "lora_alpha": 2', "is invalid"),
+        ('{"r": 4, "lora_alpha": NaN}', "is invalid"),
+    ],
+)
+def test_an_unusable_configuration_is_refused_until_the_scale_is_stated(config, problem):
+    expected = save_with_config(config)
+    with pytest.raises(ValueError, match=f"{problem}.*lora_config_scale = 1"):
+        load("cogvideox_i2v")
+    assert_updates(load("cogvideox_i2v", config_scale=1).transformer, expected)
+    assert_updates(load("cogvideox_i2v", scale=0.5).transformer, expected, 0.5)
+
+
+@pytest.mark.parametrize(("settings", "factor"), [({"config_scale": 1}, 1), ({"scale": 0.5}, 0.25)])
+def test_a_stated_scale_is_used_beside_a_configuration(settings, factor, capsys):
+    expected = save_with_config('{"r": 4, "lora_alpha": 2}')
     assert_updates(load("cogvideox_i2v", **settings).transformer, expected, factor)
-    assert re.search(f"warning: .*{warning}", capsys.readouterr().err)
+    assert ("both are applied" in capsys.readouterr().err) == ("scale" in settings)
+
+
+def test_a_lora_of_changed_base_weights_is_refused():
+    save_with_config('{"r": 4, "lora_alpha": 2, "init_lora_weights": "pissa"}')
+    with pytest.raises(ValueError, match="base weights that pissa had changed"):
+        load("cogvideox_i2v")
 
 
 WAN_FORMATS = {
@@ -185,7 +203,7 @@ def test_the_fused_layers_of_framepack():
     assert_updates(load("framepack").transformer, expected)
 
 
-def test_dropped_tensors_are_counted_and_named(capsys):
+def test_tensors_that_cannot_be_applied_are_refused_with_a_command_that_omits_them():
     trained, expected = train("wan22_ti2v_5b", lora_alpha=RANK)
     tensors = to_wan_names(export(trained, "diffusion_model."))
     bias = tensors["diffusion_model.blocks.0.self_attn.q.diff_b"] = torch.randn(24)
@@ -194,29 +212,40 @@ def test_dropped_tensors_are_counted_and_named(capsys):
         tensors[f"diffusion_model.{name}"] = torch.ones(2, 2)
     tensors["lora_te_mlp.lora_up.weight"] = torch.ones(2, 2)
     save_file(tensors, FILE)
-    network = load("wan22_ti2v_5b").transformer
+    with pytest.raises(ValueError, match=f"4 of the {len(tensors)} tensors") as refusal:
+        load("wan22_ti2v_5b")
+    _, _, program = shlex.split(str(refusal.value).split("`")[1])
+    exec(program)
+    network = load("wan22_ti2v_5b", "tuned-partial.safetensors").transformer
     assert_updates(network, expected)
     torch.testing.assert_close(network.blocks[0].attn1.to_q.lora_B["adapter0"].bias, bias)
-    assert re.search(f"warning: .* 4 of its {len(tensors)} tensors .*k_img.*diff_m.*patch_emb", capsys.readouterr().err)
 
 
-@pytest.mark.parametrize(
-    ("parts", "warnings"),
-    [
-        (["transformer", "transformer_2"], []),
-        (None, ["transformer_2, the low-noise expert, has no LoRA", "named after the low-noise expert"]),
-        (["transformer_2", "transformer"], ["named after the high-noise expert", "named after the low-noise expert"]),
-    ],
-)
-def test_each_expert_needs_its_own_lora(parts, warnings, capsys):
-    files = ["high_noise_model.safetensors", "low_poly_LOW.safetensors"]
+HIGH, LOW = "high_noise_model.safetensors", "low_poly_LOW.safetensors"
+BOTH = ["transformer", "transformer_2"]
+
+
+def load_experts(files, parts):
     trained, expected = train("wan22_a14b_i2v", lora_alpha=RANK)
     for file in files:
         save_file(export(trained), file)
-    pipeline = load("wan22_a14b_i2v", files, part=parts)
-    assert_updates(pipeline.transformer, expected, 1 if parts else 2)
-    printed = [line for line in capsys.readouterr().err.splitlines() if line.startswith("warning")]
-    assert all(warning in line for warning, line in zip(warnings, printed, strict=True))
+    return load("wan22_a14b_i2v", files, part=parts), expected
+
+
+@pytest.mark.parametrize(("files", "parts"), [([HIGH, LOW], BOTH), ([LOW, LOW], BOTH), ([FILE], "transformer")])
+def test_the_stated_experts_get_their_loras(files, parts, capsys):
+    pipeline, expected = load_experts(files, parts)
+    assert_updates(pipeline.transformer, expected)
+    assert "warning" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("files", "parts", "advised"),
+    [([HIGH, LOW], None, BOTH), ([LOW, HIGH], BOTH, BOTH[::-1]), ([LOW], None, BOTH[1:]), ([FILE], None, BOTH[0])],
+)
+def test_an_expert_without_its_own_lora_is_refused(files, parts, advised):
+    with pytest.raises(ValueError, match=re.escape(f"lora_part = {json.dumps(advised)}")):
+        load_experts(files, parts)
 
 
 @pytest.mark.slow

@@ -71,7 +71,7 @@ def test_frames_equal_those_of_the_pipeline_and_depend_on_every_lora_and_scale(w
 
     pipeline.load_lora_weights("high.safetensors", adapter_name="high")
     single = call_directly(pipeline)
-    np.testing.assert_array_equal(generate(weights, lora="high.safetensors"), single)
+    np.testing.assert_array_equal(generate(weights, lora="high.safetensors", lora_part="transformer"), single)
 
     pipeline.set_adapters("high", 0.25)
     weaker = call_directly(pipeline)
@@ -135,6 +135,15 @@ def test_the_plan_names_each_missing_lora(tmp_path, capsys):
     local, hub = capsys.readouterr().out.splitlines()[:2]
     assert local.startswith('mine.lora: no weights at "a.safetensors"')
     assert "`hf download me/lost" in hub
+
+
+def test_run_refuses_an_unusable_lora_before_any_work(weights, tmp_path, run_command):
+    save_file(make_lora(LAYER) | {"transformer.blocks.0.norm2.diff": torch.ones(24)}, "tuned.safetensors")
+    section = f'class = "diffusers_video"\npipeline = "{PIPELINE}"\nweights = "{weights}"\nlora = "tuned.safetensors"'
+    (tmp_path / "mine.toml").write_text(f'extends = "mini"\nname = "mine"\n[methods.mine]\n{section}')
+    output = run_command("run --profile mine.toml --methods mine --out out", code=2)
+    assert "methods.mine.lora: 1 of the 3 tensors" in output.err
+    assert not (tmp_path / "out").exists()
 
 
 def test_lora_settings_enter_the_key_only_if_they_are_set():
