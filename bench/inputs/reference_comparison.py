@@ -1,5 +1,6 @@
 """Compare the frames of a video with those of its reference, and identify that reference in the score."""
 
+import math
 from collections.abc import Callable, Generator
 from contextlib import closing
 from dataclasses import replace
@@ -12,6 +13,7 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from generators.api import Frames
 from generators.frames import resize
+from generators.native_format import needs_crop
 from metrics.api import AssumedFps, Score
 from metrics.decoding import FrameFormat
 from metrics.reference.fidelity import Fidelity, Reference
@@ -41,9 +43,7 @@ def read_aligned(
     `--size` crops two videos of different aspect ratios differently. That is right if one is a crop of the other,
     but not if it was stretched, as imageio does to reach a multiple of 16. The first frames tell the cases apart.
     """
-    (width, height), (own_width, own_height) = (
-        video.source_size or (video.width, video.height) for video in (reference, record)
-    )
+    (height, width), (own_height, own_width) = _get_source_shape(reference), _get_source_shape(record)
     is_comparable = (record.width, record.height) == (reference.width, reference.height)
     if not is_comparable or width * own_height == height * own_width:
         yield from read(record)
@@ -63,6 +63,21 @@ def read_aligned(
         yield from map(align, chain([first], own))
 
 
+def _get_source_shape(record: Record) -> tuple[int, int]:
+    width, height = record.source_size or (record.width, record.height)
+    return height, width
+
+
+def _describe_different_crops(record: Record, reference: Record) -> str:
+    """Return why a pair cannot be aligned, or "". A third aspect ratio may leave one video with more of the picture."""
+    shapes = [_get_source_shape(record), _get_source_shape(reference)]
+    target = (record.height, record.width)
+    if target in shapes or not needs_crop(*shapes) or not all(needs_crop(shape, target) for shape in shapes):
+        return ""
+    height, width = min(shapes, key=math.prod)
+    return f"--size crops the video and the reference differently: score both with --size {width}x{height}"
+
+
 def compare(metric: Fidelity, video: DecodedVideo, reference: DecodedVideo) -> Score:
     """Score a video against its reference. Reading stops early if the videos turn out not to be comparable."""
     record, chunks = video
@@ -70,6 +85,8 @@ def compare(metric: Fidelity, video: DecodedVideo, reference: DecodedVideo) -> S
     fps = stated_rate(record) or AssumedFps(record.fps)
     reference_fps = stated_rate(reference_record) or None
     with closing(chunks), closing(reference_chunks):
+        if reason := _describe_different_crops(record, reference_record):
+            return Score(None, {}, {metric.column: []}, reason)
         accumulator = metric.beside(Reference(reference_chunks, reference_fps), fps)  # `begin`, with a given reference
         for chunk in chunks:
             accumulator.update(chunk)

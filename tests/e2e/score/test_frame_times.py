@@ -206,7 +206,7 @@ def test_run_records_whether_a_program_compressed_its_output(tmp_path, blank_fig
 
 
 @pytest.mark.parametrize("reference", ["original", "changed"])
-@pytest.mark.parametrize("size", ["64x36", "32x32"])
+@pytest.mark.parametrize("size", ["64x36", "32x18", "32x32"])
 @pytest.mark.parametrize("change", ["stretched", "extended"])
 def test_size_aligns_a_video_with_a_reference_of_another_aspect_ratio(tmp_path, reference, size, change):
     levels = np.random.default_rng(0).integers(30, 226, (6, 8), np.uint8)
@@ -217,8 +217,11 @@ def test_size_aligns_a_video_with_a_reference_of_another_aspect_ratio(tmp_path, 
         write_mp4(tmp_path / name / "a.mp4", np.stack([picture] * 4), 8)
     video = "changed" if reference == "original" else "original"
     result = CliRunner().invoke(cli, f"score {video} --reference {reference} --metrics psnr --size {size} --out out")
-    assert result.exit_code == 0, result.output
+    assert result.exit_code == (size == "32x32"), result.output
     (record,) = (record for record in records_of("out") if record.method == video)
+    if size == "32x32":
+        assert (record.scores["psnr"].value, record.scores["psnr"].reason.split()[-1]) == (None, "64x36")
+        return
     assert record.scores["psnr"].value > 35
     gate = CliRunner().invoke(cli, f"compare out:{reference} out:{video} --reference --margin psnr=35 --fail-if-worse")
     assert gate.exit_code == 0, gate.output
