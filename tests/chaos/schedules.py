@@ -37,6 +37,7 @@ from tests.chaos.random_faults import (
     draw_schedule,
 )
 from tests.chaos.stand_ins import PROMPTS, write_project
+from tests.support.commands import override
 
 WITH_MESSAGE = ("error", "assert", "no_memory", "broken_gpu", "full_disk", "outage")
 
@@ -87,7 +88,7 @@ class Project:
             selection = ["score", f"drive/{EXTERNAL}", "--prompts", "prompts.txt", "--metrics", "level", "--no-cache"]
         else:
             selection = ["run", "--methods", ",".join(models), "--prompts", str(len(prompts)), "--quiet"]
-        return [*selection, *plugins, *options, *self.extra_options, "--out", "out"]
+        return override(*selection, *plugins, *options, *self.extra_options, "--out", "out")
 
     def run(self, words):
         """Run a command until it ends, kill what is left of it, and return its exit code and its output."""
@@ -177,7 +178,7 @@ class Project:
             calm_commands = calm_commands + 1 if is_calm else 0
             # Bad prompts may have the model set aside once, and a resumed command retries no error of a model.
             assert calm_commands < (1 if is_machine_alone else 3), "promises 2 and 4: the work does not end"
-            words = read_advice(words, output, is_machine_alone)
+            words = override(*read_advice(words, output, is_machine_alone))
         raise AssertionError("promise 2: the advice does not finish the work")
 
 
