@@ -12,7 +12,7 @@ from bench.config.presets import list_defined_methods
 from bench.config.profile import Overrides, Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
 from bench.config.resolved_settings import metric_settings
-from bench.config.subclass_review import describe_ignored_values, review_subclass
+from bench.config.subclass_review import describe_ignored_code, review_subclass
 from bench.errors import BenchError
 from bench.execution.executors.budget import estimate_worker_bytes
 from bench.execution.executors.local_workers import describe_worker_ram
@@ -126,7 +126,7 @@ def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str])
         yield _describe_gpu()
     for name in grid.methods:
         reasons = _list_obstacles(name, grid, catalog, machine)
-        reasons += describe_ignored_values(catalog.methods[name], profile, grid.methods[name])
+        reasons += describe_ignored_code(catalog.methods[name], profile, grid.methods[name])
         warnings = _list_memory_warnings(name, grid, machine)
         verdict = "may run out of memory here" if warnings else "can run here"
         yield f"{name}: " + ("cannot run here" if reasons else verdict)

@@ -5,12 +5,14 @@ from __future__ import annotations
 import dataclasses
 import inspect
 from collections.abc import Iterator
+from itertools import takewhile
 from typing import Any
 
 import numpy as np
 
 from bench._system.console import escape_text, join_words
 from bench._system.portability import quote_argument
+from bench.config.adapter_settings import is_pipeline
 from bench.config.catalog import Plugin, find_section
 from bench.config.inheritance import (
     find_base_class,
@@ -25,6 +27,7 @@ from bench.config.settings import construct, shared_settings
 from bench.config.typed_values import get_defaults, read_section
 from bench.errors import ConfigError
 from generators.api import list_parent_methods
+from generators.conditioning import ConditioningMixin
 from generators.supervision.redaction import redact_settings
 
 
@@ -33,10 +36,18 @@ def review_subclass(plugin: Plugin[Any], profile: Profile, settings: Settings) -
     return [] if plugin.root.is_built_in else list(map(escape_text, _note_missed_settings(plugin, profile, settings)))
 
 
-def refuse_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Settings) -> None:
-    """Raise ConfigError if a method or metric would not run with a value that its class states."""
-    if problems := list(describe_ignored_values(plugin, profile, settings)):
+def refuse_ignored_code(plugin: Plugin[Any], profile: Profile, settings: Settings) -> None:
+    """Raise ConfigError if a method or metric would not use a value or an override that its class defines."""
+    if problems := describe_ignored_code(plugin, profile, settings):
         raise ConfigError("\n".join(problems))
+
+
+def describe_ignored_code(plugin: Plugin[Any], profile: Profile, settings: Settings) -> list[str]:
+    """Return a message for each value or override in a user's class that would have no effect."""
+    if plugin.root.is_built_in:
+        return []
+    problems = [*_describe_ignored_values(plugin, profile, settings), *_describe_ignored_override(plugin, settings)]
+    return [escape_text(f"{plugin.kind}.{plugin.info.name}: {problem}") for problem in problems]
 
 
 def _note_missed_settings(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
@@ -72,10 +83,8 @@ def _has_value(actual: Any, expected: Any) -> bool:
     return np.array_equal(actual, expected)
 
 
-def describe_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
+def _describe_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
     """Yield a message for each class attribute that the dataclass's constructor overwrites with another value."""
-    if plugin.root.is_built_in:
-        return
     own_settings = as_section(getattr(profile, plugin.kind).get(plugin.info.name, {})).own
     where = f"{plugin.kind}.{plugin.info.name}"
     has_base = find_base_class(plugin.cls) is not plugin.cls
@@ -96,7 +105,32 @@ def describe_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Set
         if name in shared_settings(profile.run) and not (has_base and name == "dtype"):
             setting = quote_argument(f"{where}.{name}={value}")
             problem = f"yields to run.{name}. Add --set {setting}"
-        yield escape_text(f"{where}: {owner.__name__}.{name} would be ignored, because it {problem}")
+        yield f"{owner.__name__}.{name} would be ignored, because it {problem}"
+
+
+def _describe_ignored_override(plugin: Plugin[Any], settings: Settings) -> Iterator[str]:
+    """Yield a message if a subclass of a built-in model has a `prepare_conditioning` that the model cannot call."""
+    cls = plugin.cls
+    function = getattr(cls, "prepare_conditioning", None)
+    is_override = inspect.isfunction(function) and function is not ConditioningMixin.prepare_conditioning
+    if not is_override or not any(map(is_built_in_class, cls.__mro__)):
+        return
+    model = construct(cls, settings, f"{plugin.kind}.{plugin.info.name}")
+    name = f"{cls.__name__}.prepare_conditioning"
+    if issubclass(cls, ConditioningMixin) and (not is_pipeline(settings) or model.needs_start):
+        try:
+            inspect.signature(model.prepare_conditioning).bind("frames", "start")
+        except TypeError:
+            yield f"{name} must take (self, frames, start). If it is a helper that your own code calls, rename it"
+    elif not _calls_override(cls):
+        yield f"{name} would never be called, because this model has no conditioning frames to change. Remove it"
+
+
+def _calls_override(cls: type[Any]) -> bool:
+    """Return whether the user's own methods call `prepare_conditioning`."""
+    own_classes = takewhile(lambda owner: not is_built_in_class(owner), cls.__mro__)
+    functions = [value for owner in own_classes for value in vars(owner).values() if inspect.isfunction(value)]
+    return any({"prepare_conditioning", "build_editor"}.intersection(f.__code__.co_names) for f in functions)
 
 
 def _format_declaration(field: dataclasses.Field[Any], value: object) -> str:

@@ -20,7 +20,7 @@ from bench.config.presets import list_defined_methods
 from bench.config.profile import Profile, VideoSettings, is_profile_file
 from bench.config.sections import Settings
 from bench.config.settings import construct, resolve_settings, shared_settings, with_local_weights
-from bench.config.subclass_review import refuse_ignored_values, review_subclass
+from bench.config.subclass_review import refuse_ignored_code, review_subclass
 from bench.config.typed_values import read_section
 from bench.errors import (
     BenchError,
@@ -381,5 +381,5 @@ def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Require
 def _resolve_section(plugin: Plugin[Any], profile: Profile) -> Settings:
     section = strip_description(find_section(plugin, profile))
     settings = resolve_settings(plugin.cls, section, shared_settings(profile.run), plugin.info.name)
-    refuse_ignored_values(plugin, profile, settings)
+    refuse_ignored_code(plugin, profile, settings)
     return settings

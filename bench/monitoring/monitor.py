@@ -43,10 +43,13 @@ class Monitor:
     def __post_init__(self) -> None:
         from bench._system.console import log_message
         from bench._system.urls import find_url, require_local_input
-        from bench.errors import require_supported_platform
+        from bench.config.profile import merge_overrides
+        from bench.errors import ConfigError, require_supported_platform
 
         require_supported_platform()
         require_local_input(self.profile)
+        if keys := [key for key in merge_overrides(self.set) if key.startswith("video.")]:
+            raise ConfigError(f"the setting {keys[0]} applies only to `run`. Omit it, and pass a frame rate as `fps`")
         if find_url(self.out):
             from bench.monitoring.writer import find_video_folder
 

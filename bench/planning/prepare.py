@@ -31,7 +31,7 @@ from bench.config.profile import Overrides, Profile, is_set_by_user, load_profil
 from bench.config.resolved_settings import metric_settings
 from bench.config.sections import Settings
 from bench.config.settings import review_settings
-from bench.config.subclass_review import refuse_ignored_values, review_subclass
+from bench.config.subclass_review import refuse_ignored_code, review_subclass
 from bench.config.typed_names import find_metric_names, resolve_overrides
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
@@ -367,7 +367,7 @@ def _review_settings(grid: Grid, catalog: Catalog) -> Iterator[str]:
     for plugin, settings in selected:
         where = f"{plugin.kind}.{plugin.info.name}"
         yield from review_settings(plugin.cls, find_section(plugin, profile), settings, where)
-        refuse_ignored_values(plugin, profile, settings)
+        refuse_ignored_code(plugin, profile, settings)
         yield from review_subclass(plugin, profile, settings)
 
 

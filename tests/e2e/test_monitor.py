@@ -257,6 +257,11 @@ def test_a_step_has_no_means_while_it_has_videos_of_an_abandoned_run(tmp_path, m
     assert log("resumed", restart, 0, ["snow"]) == {"exposure": 0}
 
 
+def test_a_setting_of_generated_videos_is_refused_before_the_training_starts():
+    with pytest.raises(ConfigError, match=r"video\.fps applies only to `run`"):
+        Monitor(set={"video.fps": 24})
+
+
 @pytest.mark.slow
 def test_logging_leaves_the_random_state_of_the_training_process_alone(tmp_path: Path) -> None:
     state = random.getstate()

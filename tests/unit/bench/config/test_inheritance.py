@@ -7,7 +7,7 @@ import pytest
 import bench
 from bench.config.catalog import PAPER_MODELS, find_plugins
 from bench.config.profile import load_profile
-from bench.config.subclass_review import describe_ignored_values, review_subclass
+from bench.config.subclass_review import describe_ignored_code, review_subclass
 from bench.errors import PluginError
 from bench.planning.grid import plan
 from bench.store.store import Store
@@ -37,7 +37,7 @@ def resolve(name, profile="mini", *overrides):
     catalog, settings = find_plugins(["mine.py"]), load_profile(profile, overrides)
     resolved = plan(catalog, settings.with_metrics([]), methods=name, prompts="1").methods[name]
     arguments = (catalog.with_sections(settings.methods).methods[name], settings, resolved)
-    return resolved, [*review_subclass(*arguments), *describe_ignored_values(*arguments)]
+    return resolved, [*review_subclass(*arguments), *describe_ignored_code(*arguments)]
 
 
 @pytest.mark.parametrize("profile", ["mini", "paper"])
@@ -150,6 +150,20 @@ def test_the_commands_refuse_an_ignored_value(run_command, command, code):
     output = run_command(command, code=code)
     assert "Mine.speed would be ignored" in output.out + output.err
     assert not Path("results").exists()
+
+
+@pytest.mark.parametrize(
+    ("parent", "parameters", "more", "problem"),
+    [
+        ("svd", "frames, start", "", ""),
+        ("svd", "frames", "", "must take (self, frames, start)"),
+        ("pan", "frames, start", "", "would never be called"),
+        ("pan", "frames", "def generate(self, request, start): yield self.prepare_conditioning(start.frames)", ""),
+    ],
+)
+def test_an_override_that_the_model_cannot_call_is_refused(parent, parameters, more, problem):
+    write_subclass(parent, f"def prepare_conditioning(self, {parameters}): return frames\n    {more}")
+    assert [problem in message for message in resolve("mine")[1]] == [True] * bool(problem)
 
 
 def test_a_setting_decides_instead_of_an_attribute():
