@@ -188,7 +188,9 @@ def test_prompts_are_told_from_comments(tmp_path, text, schedules):
     assert [[segment.text for segment in entry.texts] for entry in entries] == schedules
 
 
-@pytest.mark.parametrize(("options", "may_be_time"), [("--w 832 --f 81 --d 42 --s 20", False), ("--at 5s", True)])
+@pytest.mark.parametrize(
+    ("options", "may_be_time"), [("--w 832 --f 81 --d 42 --s 20", False), ("--switch_at 40", True)]
+)
 def test_steps_of_a_trainer_are_not_switch_times(tmp_path, capsys, options, may_be_time):
     read_prompts(save(tmp_path, "p.txt", f"a cat {options}\na dog {options}"))
     assert ("switch times" in capsys.readouterr().err) == may_be_time
