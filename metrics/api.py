@@ -285,7 +285,7 @@ class MetricInfo:
     @property
     def is_built_in(self) -> bool:
         """False for a plugin, even if it has the name of a built-in metric."""
-        has_file_hash = "+" in self.version  # the only mark of a plugin in the results of earlier releases
+        has_file_hash = "+" in self.version  # the only mark of a plugin in some stored results
         return not self.is_plugin and not has_file_hash
 
     @property

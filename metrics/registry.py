@@ -67,7 +67,7 @@ GROUPS: Mapping[str, tuple[str, ...]] = MappingProxyType(
 """Named groups of metrics that can be selected together."""
 
 RESERVED_METRICS = frozenset({"clip", "mawe", "scuts", "seams", "stillness"})
-"""Names reserved since 0.1.0. Later built-in names are not reserved, because a plugin may already use them."""
+"""The reserved names. Other built-in names are not reserved, because a plugin may already use them."""
 
 
 def find_entry_points(group: str) -> EntryPoints:

@@ -43,7 +43,7 @@ class FreeNoiseSettings(PipelineSettings):
     Attributes:
         context_length: Window length in frames. The noise of the first window is reused for all later frames.
         context_stride: Offset between consecutive windows, in frames.
-        shared_start: One of `SHARED_STARTS`. Since 0.16.0, `FreeNoise` also accepts "continue".
+        shared_start: One of `SHARED_STARTS`. `FreeNoise` also accepts "continue".
         unpad: Crop native frames to the requested aspect ratio. If false, they are resized without cropping.
     """
 

@@ -37,7 +37,7 @@ HOW_BROKEN_VIDEOS_COUNT = (
 HOW_SUSPECT_VIDEOS_COUNT = "That may be intended, so the scores are as measured. Watch these videos."
 
 OUTDATED_VERDICTS = (
-    "An earlier release found these videos, and it could mistake flicker, fast motion, stars or rain for a broken "
+    "An older check found these videos, and it could mistake flicker, fast motion, stars or rain for a broken "
     "video. Repeat the `score` or `run` command to check them again."
 )
 

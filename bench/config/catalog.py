@@ -174,14 +174,14 @@ RESERVED_NAMES = frozenset(
         *("streaming_t2v_no_cam", "streaming_t2v_sparse", "svd"),
     }
 )
-"""Names reserved since 0.1.0. A plugin takes precedence over every method, metric or group that was added later."""
+"""The reserved names. This list never grows: a plugin takes precedence over every other method, metric or group."""
 
 FIRST_CHUNK = "first_chunk"
 """The reserved method name of the model that generates the shared first chunks."""
 
 
 RESERVED_GROUPS = (ABLATIONS_GROUP,)
-"""Names of method groups reserved since 0.1.0."""
+"""The reserved names of method groups."""
 
 
 @dataclass(frozen=True)

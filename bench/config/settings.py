@@ -55,7 +55,7 @@ NOT_INSTALLED = "not installed"
 """The placeholder for the version of a package that is not installed."""
 
 UNRECORDED_VERSIONS = ("opencv",)
-"""Libraries whose version affects scores, but was not recorded by earlier releases."""
+"""Libraries whose version affects scores, but which a stored score may not name."""
 
 COLOR_CONVERSION = "run.color_conversion"
 """The entry in a score's settings for a color conversion other than "exact". Generated videos never have it."""

@@ -103,7 +103,7 @@ def save_chunk_times(timing: Mapping[str, Timing], cells: Iterable[Cell], store:
 
 
 def _had_stated_rate(record: Record, file_fps: float) -> bool:
-    """Return whether a record has another rate than its file's. Up to 0.12.0, nothing else may show `--fps`."""
+    """Return whether a record has another rate than its file's. Without `stated_rates`, nothing else shows `--fps`."""
     if record.status != "ok" or is_resampled(record) or not stated_rate(record):
         return False
     return not same_rate(stated_rate(record), file_fps)

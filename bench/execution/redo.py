@@ -64,7 +64,7 @@ def end_redo(work: PreparedWork) -> None:
     coordination = work.store.coordination
     own_name = _name_file(work)
     own = coordination.find_redos().get(own_name)
-    if own is not None and not own.whole_grid:  # An earlier release has begun it, and kept no track of other shards.
+    if own is not None and not own.whole_grid:  # Its file then says nothing about other shards.
         coordination.remove_redo(own_name)
     elif own is not None and work.is_shard:
         coordination.save_redo(own_name, replace(own, is_finished=True))

@@ -95,7 +95,7 @@ def _is_current(name: str, record: Record, reference: Record, planner: TaskPlann
     if score is None or score.status != "ok":
         return False
     if score.value is None and record.fps != reference.fps:
-        # Earlier releases rejected rounded and assumed frame rates. Retrying is cheap, because it reads only one chunk.
+        # A stored refusal may be due to a rounded or assumed frame rate. Retrying reads only one chunk.
         return False
     if not planner.has_color_conversion(score, record, reference):
         return False

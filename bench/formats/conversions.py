@@ -126,7 +126,7 @@ def describe_converted_videos(records: Iterable[Record]) -> Iterator[str]:
 
 
 def describe_stretched_videos(records: Iterable[Record], *, advise: bool = True) -> Iterator[str]:
-    """Yield a warning if an earlier release distorted some of these videos."""
+    """Yield a warning if some of these videos are distorted."""
     stretched = [record for record in records if record.stretched]
     if not stretched:
         return

@@ -207,7 +207,7 @@ def make_method_name(title: str) -> str:
 
 
 def _make_unhashed_name(title: str) -> str:
-    """Return the method name that earlier releases gave a title."""
+    """Return a title's method name without the hash of its lost letters. Stored models may have this name."""
     return _slugify(title)[:MAX_NAME_LENGTH] or f"given_{_hash_title(title)}"
 
 

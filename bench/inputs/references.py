@@ -169,7 +169,7 @@ class _Matcher:
 def _has_counted_seeds(samples: Sequence[VideoIdentity], names_agree: bool) -> bool:
     """Return whether the seeds of one prompt's videos were assigned by file order.
 
-    Earlier releases did not store this. Their seeds are taken as assigned by order if they are 0, 1, ... and the videos
+    If the records do not say, seeds are taken as assigned by order if they are 0, 1, ... and the videos
     can be matched by name.
     """
     if any(video.by_position is None for video in samples):

@@ -40,7 +40,7 @@ class Writer:
 def find_video_folder(out: str) -> Path:
     """Return the local folder for the logged videos of a results folder. A bucket receives only the scores."""
     url = find_url(out)
-    if not url or Path(out, "logged").is_dir():  # Earlier releases took a URL for a relative path.
+    if not url or Path(out, "logged").is_dir():  # A local folder may be named like the URL.
         return Path(out)
     return Path("logged-videos", quote(url.partition("://")[2].rpartition("@")[2].strip("/"), safe=""))
 

@@ -217,7 +217,7 @@ def video_keys(
     shared = {"schema": SCHEMA, "threads": profile.run.threads, "seed": seed, "start": start}
     video_parts = {"prompt": prompt.identity, "method": method, "made_by": made_by, "video": video}
     if crops_first_chunk(start, profile.video.height, profile.video.width):
-        shape["cropped"] = True  # Up to 0.12.0, it was stretched. No new video may continue such a chunk.
+        shape["cropped"] = True  # A stored chunk without this entry is stretched, and must not be continued.
     return content_key(shared | video_parts), content_key(shared | {"prompt": prompt.text, "video": shape})
 
 

@@ -92,7 +92,7 @@ def name_models(
         )
     if title := to_one_line(options.title):
         return ModelNames(methods, dict.fromkeys(titles, title), {}, renames)
-    # A name that the user or an earlier release chose stays fixed.
+    # A name without a stored folder, such as one that the user chose, stays fixed.
     fixed = set() if run is None else set(run.methods) - run.folders.keys()
     named_after = {methods[index]: str(folders[index].resolve()) for index in unnamed if methods[index] not in fixed}
     return ModelNames(methods, titles, named_after, renames)
@@ -108,7 +108,7 @@ def _locate_stored_models(
         videos = sorted(paths.get(method, ()))
         if method in run.folders:
             folder = Path(run.folders[method])
-        elif videos and title in videos[0].parts[:-2]:  # Earlier releases did not store the folder.
+        elif videos and title in videos[0].parts[:-2]:  # run.json lacks the folder.
             folder = videos[0].parent
         else:
             continue
@@ -209,7 +209,7 @@ def _list_video_paths(
 
 
 def _stored_titles(run: RunInfo | None) -> dict[str, str]:
-    """Return the title of each model in the results folder. It is "" if an earlier release did not store it."""
+    """Return the title of each model in the results folder. It is "" if run.json lacks it."""
     if run is None:
         return {}
     return {name: to_one_line(run.method_infos[name].title) if name in run.method_infos else "" for name in run.methods}

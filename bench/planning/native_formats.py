@@ -135,7 +135,7 @@ def _with_color_conversions(grid: Grid, catalog: Catalog, videos: Mapping[str, R
         conversion = wanted = settings["result_color_conversion"] or requested
         if name in videos:
             native = videos[name].native_format or NativeFormat()
-            conversion = native.color_conversion or "exact"  # Earlier releases always used the exact one.
+            conversion = native.color_conversion or "exact"  # A record that names none has the exact one.
         if conversion != wanted:
             titles_by_kept_conversion.setdefault(conversion, []).append(grid.titles[name])
         if conversion != (settings["result_color_conversion"] or "exact"):

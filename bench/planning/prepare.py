@@ -139,7 +139,7 @@ class PreparedWork:
 
 @gc_disabled()
 def prepare_run(options: RunOptions) -> PreparedWork:
-    """Plan a `run` command. Videos that an earlier release generated for the same command are reused."""
+    """Plan a `run` command. Stored videos of the same command are reused, whatever their keys."""
     out, redo = options.out, options.redo
     shard = parse_shard(options.shard)
 

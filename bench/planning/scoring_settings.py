@@ -73,7 +73,7 @@ def scoring_profile(run: RunInfo | None, name: str | None, overrides: Overrides,
     with the existing ones. Without a stored run, the default is `DEFAULT_PROFILE`. A stored device that this machine
     lacks is replaced with the CPU.
     """
-    if name is not None or run is None or not run.settings:  # Release 0.1.0 stored none.
+    if name is not None or run is None or not run.settings:
         return load_profile(name or DEFAULT_PROFILE, merge_overrides({"run.device": device or "cpu"}, overrides))
     unused = _sections_of_unused_metrics(run)
     sections = {metric: section.own for metric, section in unused.items()} | run.settings.get("metrics", {})

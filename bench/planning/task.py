@@ -308,7 +308,7 @@ class TaskPlanner:
                 reasons[name] = f"the {score.parts[OMITTED]} of {name} can now be computed"
             elif self._lacks_series(name, score):
                 reasons[name] = f"{name} now stores more series"
-            elif name in self._per_frame and score.reason == SeriesMean.undefined:  # Stored up to 0.12.0.
+            elif name in self._per_frame and score.reason == SeriesMean.undefined:
                 reasons[name] = f"{name} now leaves out undefined frames"
         return reasons
 
@@ -343,7 +343,7 @@ def is_regenerated_as_broken(record: Record, redo: str) -> bool:
 
 
 def _scored_prompt(score: StoredScore, record: Record) -> str:
-    """Return the prompt that a score was computed with. Earlier releases did not store it and used the plain prompt."""
+    """Return the prompt that a score was computed with. A score that names none used the plain prompt."""
     return score.text or serialize_prompt(replace(record.prompt, score_prompt="", style="").scored_text)
 
 
@@ -524,7 +524,7 @@ def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: Task
         if record.status == "ok" and cell.external.by_position != (record.by_position or ()):
             updates["by_position"] = cell.external.by_position
         reached_limit = record.num_frames == cell.external.num_frames
-        if reached_limit and record.has_unscored_frames is None and cell.external.sha256:  # Not stored up to 0.18.0.
+        if reached_limit and record.has_unscored_frames is None and cell.external.sha256:
             updates["has_unscored_frames"] = exceeds_frame_limit(cell.external)
     unchanged = all(getattr(record, name) == value for name, value in updates.items())
     return record if unchanged else replace(record, **updates)
@@ -554,7 +554,7 @@ class _EarlierRecords:
             self._records_by_method[cell.method] = group_by(finished, lambda record: (record.content, record.seed))
         for old in reversed(self._records_by_method[cell.method].get((video.content, cell.seed), [])):
             if any(old.key == external_key(video, name, old.prompt.identity, old.seed) for name in names):
-                text = serialize_prompt(old.prompt.scored_text)  # Earlier releases used this prompt without storing it.
+                text = serialize_prompt(old.prompt.scored_text)  # A score that names no prompt used this one.
                 scores = {name: replace(score, text=score.text or text) for name, score in old.scores.items()}
                 return replace(old, key=cell.key, method=cell.method, prompt=cell.prompt, scores=scores)
         return None

@@ -27,10 +27,7 @@ def encode_options(options: ReportOptions) -> dict[str, object]:
 
 
 def read_saved_options(folder: Path) -> ReportOptions:
-    """Return the options of the report in a folder, or the defaults if it has none.
-
-    Releases up to 0.9.0 saved only `all_videos` and `review_prompts`.
-    """
+    """Return the options of the report in a folder, or the defaults if it has none."""
     fields = read_file_list(folder)
     if fields.get("has_imports"):
         log_message("warning: the report is written without its imported scores. Repeat `report --import` to add them.")

@@ -45,7 +45,7 @@ def convert_once(
         checkpoint: the original file. The folder name is derived from its path, size and modification time.
         weights_dir: folder of pretrained weights; empty to use the Hub cache.
         write: function (checkpoint, new output folder) that performs the conversion.
-        parts: the components that `write` saves. An earlier release's copy is reused only if it has all of them.
+        parts: the components that `write` saves. A copy without a list of files is reused only if it has all of them.
 
     Raises:
         MissingWeightsError: neither folder can take the copy.
@@ -135,7 +135,7 @@ def _is_usable(copy: Path, parts: Sequence[str]) -> bool:
     if os.access(copy / FILE_LIST, os.R_OK):
         names = (copy / FILE_LIST).read_text(encoding="utf-8").splitlines()
         return all(os.access(copy / name, os.R_OK) for name in names)
-    # Releases up to 0.15.0 wrote no list, and could publish half of a conversion.
+    # A copy without a list may be half of a conversion.
     for folder in (copy / part for part in parts):
         has_files = (folder / "config.json").is_file() and any(folder.glob("*.safetensors"))
         if not has_files or any(find_damaged_files(folder)):

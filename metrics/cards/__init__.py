@@ -173,7 +173,7 @@ def load_cards() -> dict[str, MetricCard]:
 def apply_card(metric: MetricInfo) -> MetricInfo:
     """Return a metric's description with the `resolution`, `large_loss`, `onset` and `position` that apply to it.
 
-    A built-in metric gets them from its card, also in the results of earlier releases. A plugin or a derived column
+    A built-in metric gets them from its card, also in stored results. A plugin or a derived column
     declares them itself, and is returned unchanged.
 
     Example:

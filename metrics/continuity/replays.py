@@ -80,7 +80,7 @@ class Replay(NamedTuple):
 
 
 def has_replay_series(series: Series) -> bool:
-    """Return whether a score has the series of `REPLAY_SERIES`. Releases up to 0.6.0 did not store them."""
+    """Return whether a score has the series of `REPLAY_SERIES`. An old score may lack them."""
     return all(name in series for name in REPLAY_SERIES)
 
 

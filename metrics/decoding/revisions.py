@@ -1,4 +1,4 @@
-"""Detection of videos whose frames differ from the frames that earlier releases read.
+"""Detection of videos whose frames differ from the frames that earlier revisions of the reader gave.
 
 `READER_VERSION` is part of every video's key, so raising it discards all stored scores. `READER_REVISION` covers
 changes that affect only some videos. A record stores the revision that read its video, and only affected videos are

@@ -32,7 +32,7 @@ Kind = Literal[
     "moving_still",
 ]
 
-# Caution: "loop" means a reset, and "repeat" means a loop. Earlier releases published both, so they cannot change.
+# Caution: "loop" means a reset, and "repeat" means a loop. Output files contain both, so they cannot change.
 RESET: Final = "loop"
 """The kind for a sudden return to the video's opening."""
 

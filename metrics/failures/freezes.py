@@ -8,7 +8,7 @@ in one of two cases:
 - A moving video loses nearly all of its motion at once (a standstill). A small area, such as an on-screen timer, may
   then keep moving.
 
-Results of releases up to 0.7.0 lack `local_change`, and are judged by their frozen pairs alone.
+Scores that lack `local_change` are judged by their frozen pairs alone.
 """
 
 from __future__ import annotations

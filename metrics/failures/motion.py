@@ -45,9 +45,9 @@ def find_repeats(series: SeriesByMetric, fps: float, jumps: Collection[int]) -> 
 
 
 def find_flagged_loop(stillness: ScoreLike | None) -> Iterator[Finding]:
-    """Yield the loop, if any, that release 0.6.0 or earlier recorded in a score of `stillness`.
+    """Yield the loop, if any, that a score of `stillness` without replay series has.
 
-    These releases stored no replay series. They recorded an exact loop of the whole video in `parts` instead.
+    Such a score records an exact loop of the whole video in `parts` instead.
     """
     if stillness is None or stillness.parts.get("flag") != "loop" or has_replay_series(stillness.series):
         return

@@ -50,7 +50,7 @@ SCALES = (
     DistanceScale("opening_distance", min_departure=0.2, min_drop=0.42),
     DistanceScale("distance", min_departure=10.0, min_drop=0.35),
 )
-"""In order of preference. Releases up to 0.6.0 stored only `distance`, which also responds to brightness."""
+"""In order of preference. An old score has only `distance`, which also responds to brightness."""
 
 RETURN_SECONDS = 0.5
 """The time within which the distance drops."""

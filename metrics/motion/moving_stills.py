@@ -30,7 +30,7 @@ STILL_MERGE_SECONDS = 5.0
 
 
 def has_rigid_series(series: Series) -> bool:
-    """Return whether a score has the series of `RIGID_SERIES`. Releases up to 0.6.0 did not store them."""
+    """Return whether a score has the series of `RIGID_SERIES`. An old score may lack them."""
     return all(name in series for name in RIGID_SERIES)
 
 

@@ -128,7 +128,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
         return replace(score, parts=parts, series={**score.series, **series})
 
     def score_prefix(self, prefix: Prefix) -> Score:
-        """Flag the video again. A loop that an earlier release stored without series must fit twice."""
+        """Flag the video again. A loop that was stored without series must fit twice."""
         stored = prefix.full_score.parts
         parts: dict[str, Part] = {"flag": ""}
         if has_replay_series(prefix.series):

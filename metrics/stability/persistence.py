@@ -58,7 +58,7 @@ def classify_persistence(series: Series, num_frames: int) -> Persistence | None:
 def find_degraded_spans(score: ScoreLike, num_frames: int) -> list[tuple[int, int]]:
     """Return the frame ranges (start, stop) in which a video is degraded. A range ends where the video recovers.
 
-    Scores of earlier releases do not record recoveries, so their only range lasts from the onset to the end.
+    If a score does not record recoveries, its only range lasts from the onset to the end.
 
     Example:
         >>> from metrics.api import Score
@@ -69,7 +69,7 @@ def find_degraded_spans(score: ScoreLike, num_frames: int) -> list[tuple[int, in
     onset = score.parts.get("onset_frame")
     if onset is None:
         return []
-    marks_degraded_samples = any(score.series.get("degraded", ()))  # False for a score of an earlier release
+    marks_degraded_samples = any(score.series.get("degraded", ()))  # False if the score lacks this series
     if not marks_degraded_samples:
         return [(int(onset), num_frames)]
     frames = [int(frame or 0) for frame in score.series["frame"]]

@@ -27,7 +27,7 @@ class ReencodedFeature(WrappedFeature):
         import av
 
         encoder = av.__version__
-        if self.clip_format.encoding != DEFAULT_ENCODING:  # Earlier releases cached the default without its name.
+        if self.clip_format.encoding != DEFAULT_ENCODING:  # The default is cached without its name.
             encoder += f" {self.clip_format.encoding}"
         return f"{self.clip_format.seconds} {self.clip_format.fps} {encoder} {self.feature.identity(prompt)}"
 

@@ -196,7 +196,7 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
 
     @classmethod
     def add_stored_settings(cls, settings: Mapping[str, Any]) -> dict[str, Any]:
-        """Add the properties of the LoRAs' files that 0.9.0 handled wrongly, so that its videos are not reused.
+        """Add the properties of the LoRAs' files that change the frames, so that videos without them are not reused.
 
         That release ignored `lora_config_scale`, and converted HunyuanVideo's final modulation layer incorrectly. The
         cache keys of all other LoRAs stay the same.

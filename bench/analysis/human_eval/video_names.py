@@ -7,7 +7,7 @@ An answer can name a video in five ways, which are tried in this order:
 | Alias | 32 hexadecimal digits | A blind archive |
 | Version key | `0a1b-9f8e7d6c` | A report on two versions of a model, which store their videos under the same keys |
 | Stored key | `0a1b` | Any other report |
-| Numbered key | `0a1b-2` | A report up to 0.9.0, for the version in the second folder |
+| Numbered key | `0a1b-2` | An old report, for the version in the second folder |
 | Former key | `0a1b-2` | The same report, if no video is stored under `0a1b`. See `Sources.former_keys`. |
 
 A key can later belong to other content, so `judge` adds the content hashes of both videos to an answer before storing
@@ -95,7 +95,7 @@ class VideoNames:
         return self._by_version_key.get(name) or self._find_numbered_key(name, folders)
 
     def _find_numbered_key(self, name: str, folders: Sequence[Path]) -> str | None:
-        """Look up a stored key, which may have a number. Pages up to 0.9.0 numbered versions in the folders' order."""
+        """Look up a stored key, which may have a number. Such numbers count the versions in the folders' order."""
         stored_key, number = (name, 1) if name in self._by_stored_key else split_numbered_key(name)
         keys = self._by_stored_key.get(stored_key, [])
         versions = sorted(keys, key=lambda key: folders.index(self._folder_by_key[key]))

@@ -23,7 +23,7 @@ COLOR_SERIES = ("saturation", "mean_warmth", "mean_tint")
 MOTION_FLOORS = {"thumbnail_difference": 0.3, "difference": 1.0}
 """The series that measure motion, with the gray levels of noise that are added to them before a ratio.
 
-Thumbnails hide most of the noise of compression. Earlier releases stored only the difference of whole frames.
+Thumbnails hide most of the noise of compression. Some records have only the difference of whole frames.
 """
 
 LOG_FLOOR = 0.01

@@ -63,7 +63,7 @@ def _is_at_location(path: PurePath, location: str) -> bool:
 
 
 def _has_whole_hash(fingerprint: str) -> bool:
-    """Return False for a folder, and for a file of which an early release hashed only samples."""
+    """Return False for a folder, and for a file of which only samples were hashed."""
     return len(get_best_hash(fingerprint)) == HASH_DIGITS and not Fingerprint.parse(fingerprint).has_only_samples
 
 

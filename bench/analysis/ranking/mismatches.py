@@ -78,7 +78,7 @@ def _get_duration(record: Record) -> _Length | None:
 
 
 def _is_lossy(record: Record) -> bool | None:
-    """Return whether a video is compressed lossily. That is unknown for external videos of early releases."""
+    """Return whether a video is compressed lossily. The record of an external video may not say."""
     return record.lossy if record.source else bool(record.lossy)
 
 
@@ -198,7 +198,7 @@ def find_other_settings(records: Sequence[Record], metric: str) -> frozenset[str
     """
     scored = _list_scores(records, metric)
     ignored = {COLOR_CONVERSION}
-    for name in UNRECORDED_VERSIONS:  # Earlier releases did not record these settings.
+    for name in UNRECORDED_VERSIONS:  # A score may lack these settings.
         if any(name not in score.settings for _, score in scored):
             ignored.add(name)
     labels_by_method: dict[str, set[str]] = {}

@@ -44,7 +44,7 @@ def add_time_to_failure(
         metrics: The columns of the table.
         records: All videos of the table.
         paired: Whether the table compares two versions video by video. Degradation then counts only if every video has
-            the same version of that score, so that the other checks still work with a baseline of an earlier release.
+            the same version of that score, so that the other checks still work with a baseline that has an older one.
         load_series: Returns a record with its series, if `records` lack them. Only one such record is held at a time.
     """
     name = TIME_TO_FAILURE.name

@@ -13,9 +13,7 @@ BROKEN_VIDEOS = MetricInfo(
     "broken_videos", "Broken videos", "videos", "lower", "1", "The number of videos that are broken from their start."
 )
 
-UNCHECKED_BASELINE = (
-    "An earlier release did not check the old videos. If they are broken too, score them in a new folder"
-)
+UNCHECKED_BASELINE = "The old videos were not checked. If they are broken too, score them in a new folder"
 
 HOW_BROKEN_PAIRS_COUNT = "If both videos of a pair are broken, both get the worse of their two scores."
 

@@ -31,7 +31,7 @@ def flag_outdated(records: Sequence[Record]) -> tuple[Record, ...]:
 
     def is_outdated(record: Record) -> bool:
         animated = is_animated_image(record)
-        # If an earlier release resampled both sides, they agree with each other. Merged frames are wrong regardless.
+        # If the same older reader resampled both sides, they agree with each other. Merged frames are wrong regardless.
         if not may_be_outdated(record) or not (animated or current):
             return False
         path = Path(record.source)

@@ -30,8 +30,8 @@ class SavedResults:
     Attributes:
         name: The path of the copy within the folder.
         model: The model that it was imported for, or "".
-        hashes: The SHA-256 that each described video had at the time, by path. Releases up to 0.21.0 stored only those
-            of matched external videos, or none.
+        hashes: The SHA-256 that each described video had at the time, by path. It may have only those of
+            matched external videos, or none.
         time: The time of the import, in ISO 8601.
     """
 

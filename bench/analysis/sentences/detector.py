@@ -147,7 +147,7 @@ def _uses_fallback(record: Record) -> bool:
         return False
     if _is_built_in(score.profile):
         return _leaves_detector_open(score.profile)
-    # A user's profile, or an earlier release. Only external videos count, because toy models need no better detector.
+    # A user's profile, or none. Only external videos count, because toy models need no better detector.
     return bool(record.source)
 
 

@@ -83,7 +83,7 @@ def _read_models(rows: Sequence[tuple[Sources, str, str]]) -> Iterator[_Model]:
 
 def _select_frame_settings(settings: Settings, unkeyed_names: Sequence[str] | None, record: Record) -> Settings:
     """Return the settings of a method that can change a frame."""
-    if unkeyed_names is None:  # Up to 0.19.0, only the records name such settings, and they omit limits and logs.
+    if unkeyed_names is None:  # Then only the records name such settings, and they omit limits and logs.
         unkeyed_names = [*record.unkeyed_settings, *filter(INCIDENTAL_SETTINGS.fullmatch, settings)]
     omitted = {*NOT_INHERITED, *unkeyed_names}
     selected = {

@@ -47,10 +47,10 @@ NOISE = MetricInfo(
 BLUR = MetricInfo("blur", "Blur", "pixels", "lower", "1", "The width of edges.", resolution=0.1)
 
 WHOLE_FRAME_BLUR_SERIES = "edge_width"
-"""The only measure of blur in results of release 0.20.0 and earlier. A border, bars or a caption can dominate it."""
+"""The only measure of blur that every stored score has. A border, bars or a caption can dominate it."""
 
 BLUR_SERIES = ("salient_edge_width", "median_edge_width", WHOLE_FRAME_BLUR_SERIES)
-"""The series of `EXPOSURE` whose mean can be `BLUR`, newest first. Grain can dominate the second, that of 0.21.0."""
+"""The series of `EXPOSURE` whose mean can be `BLUR`, newest first. Grain can dominate the second."""
 
 
 BREAKS = MetricInfo(

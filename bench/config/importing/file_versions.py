@@ -2,7 +2,7 @@
 
 A file of up to 16 MiB has the fingerprint "HASH". A larger one has "SAMPLES/TIME/HASH": the hash of evenly spaced
 blocks, the modification time, and the hash of the whole file. The last hash is kept in the user's cache, so a
-checkpoint is read only once. Releases up to 0.8.0 stored "SAMPLES/TIME".
+checkpoint is read only once. A stored fingerprint may also be "SAMPLES/TIME".
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ PRETRAINED_PROFILE = "paper"
 """The built-in profile that has the presets, as do all profiles that extend it."""
 
 MODERN_PROFILE = "modern"
-"""The only built-in profile that had presets before 0.12.0."""
+"""The built-in profile whose sections can inherit from the presets of their names."""
 
 PRESET_FILES = ("pipelines.toml", "programs.toml")
 
@@ -66,7 +66,7 @@ def select_presets(own_sections: Settings, *, extends_modern: bool, inherited: C
     selected = {}
     for name, preset in load_presets().items():
         section = find_table(own_sections, [name])
-        # Up to 0.11.0, every section in such a profile inherited from these presets, and some still need to.
+        # A section in such a profile inherits from these presets if it is incomplete without them.
         needs_preset = extends_modern and not preset.added and _relies_on_preset(section)
         if name in inherited or needs_preset or not defines_method(section):
             selected[name] = preset.section

@@ -57,7 +57,7 @@ def _log_kept_rates(videos: Sequence[VideoEntry]) -> None:
 
 
 def _get_stated_rate(record: Record) -> float:
-    """Return the frame rate that the user stated for a record's scores, or 0. Up to 0.12.0, run.json lacked it."""
+    """Return the frame rate that the user stated for a record's scores, or 0. run.json may lack it."""
     if record.wanted is not None and record.wanted.rate:
         return record.wanted.stated_fps
     return record.fps if any(score.stated_fps == record.fps for score in record.scores.values()) else 0.0

@@ -2,7 +2,7 @@
 
 Some settings enter a key although they cannot change a frame:
 
-- Up to 0.11.0, an external program's `timeout` and `logs` did. Keys now hold their defaults; see `pin_settings`.
+- An external program's `timeout` and `logs` do in some stored keys. New keys hold their defaults; see `pin_settings`.
 - The settings of the first chunk do even for a method that never sees it, and `run.threads` does for a program.
 
 Removing them would change every stored key. Instead, the keys are computed again with each value that these settings
@@ -81,7 +81,7 @@ def _list_variants(grid: Grid, method: str, given: Settings, catalog: Catalog, i
     for settings in (*stored, given_limits):
         variant = own_grid if reads_start else _with_start_settings(own_grid, settings, is_program)
         variants.setdefault(_identify_variant(variant), variant)
-        if is_program:  # An earlier release has put the real limits into the keys.
+        if is_program:  # A stored key may contain the real limits.
             variant = replace(variant, methods={method: _with_limits(grid.methods[method], settings)})
             variants.setdefault(_identify_variant(variant), variant)
     for variant in list(variants.values())[1:]:

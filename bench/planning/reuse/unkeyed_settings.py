@@ -57,7 +57,7 @@ def _list_changes(record: Record, grid: Grid, run: RunInfo) -> Iterator[str]:
 
 
 def _recover_settings(record: Record, current: Settings, run: RunInfo) -> Settings:
-    """Return the known settings of a video from a release up to 0.12.0: from its calls, or else from run.json."""
+    """Return the known settings of a video whose record has none: from its calls, or else from run.json."""
     if record.calls and is_program(current):
         called = record.calls[0].argv[0]
         (program, *_), _ = select_interpreter(current["argv"], {}, current["python"], current["cwd"])
