@@ -102,7 +102,7 @@ class Conversion(NamedTuple):
 
     def advise(self, titles: Sequence[str]) -> str:
         """Return the sentence of `describe`, followed by the options that avoid the conversion."""
-        return f"{self.describe(titles)} To keep the original format, pass {self.format_options()}"
+        return f"{self.describe(titles)} To keep the original format, use a new --out and pass {self.format_options()}"
 
 
 def group_by_conversion(models: Iterable[tuple[str, Conversion]]) -> dict[Conversion, list[str]]:

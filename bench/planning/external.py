@@ -1,10 +1,9 @@
 """Plan the scoring of external videos, which were generated outside the benchmark."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from pathlib import Path
 
 from bench._system.console import WARNING_PREFIX, abbreviate, count_noun, escape_text, log_message
 from bench._system.containers import group_by
@@ -24,12 +23,11 @@ from bench.planning.exact_flow import without_unrequested_flow
 from bench.planning.grid import Grid, external_key
 from bench.planning.model_names import ModelNames, find_moved_models, name_models
 from bench.planning.options import ScoreOptions
-from bench.planning.reuse.earlier_options import keep_stated_rates
-from bench.planning.reuse.replacements import note_replacements
+from bench.planning.reuse.earlier_options import EarlierVideos, keep_stated_rates
+from bench.planning.reuse.rescoring import Rescoring
 from bench.planning.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.cell_names import get_method
-from bench.store.external_videos import describe_inaccessible
+from bench.store.external_videos import HashedFiles, describe_inaccessible
 from bench.store.moves import translate
 from bench.store.run_info import OWN_PROMPTS, generated_methods
 from bench.store.store import Store
@@ -45,48 +43,6 @@ MAX_SWITCH_MESSAGES = 6
 """Number of distinct notes and warnings on prompt switches that are shown. Each video may have its own schedule."""
 
 
-def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
-    """Return notes on stored videos that this command scores again or drops from the report.
-
-    A video is scored again if its file changed, or if an earlier release scored it without recording its settings.
-    """
-    keys = {cell.key for cell in grid.cells}
-    hashes = {cell.external.path: cell.external.sha256 for cell in grid.cells if cell.external}
-    named_paths = {other: path for path in hashes for other in store.relocation.list_counterparts(path)}
-    named_paths |= {path: path for path in hashes}
-    hashes = {other: hashes[path] for other, path in named_paths.items()}
-    superseded = [
-        record for record in store.records_without_series() if record.source in hashes and record.key not in keys
-    ]
-    replaced = Counter(record.method for record in superseded)  # The content, prompt or a setting changed.
-    without_hash = Counter(record.release for record in superseded if record.status == "ok" and not record.video_sha256)
-    notes = [
-        f"{count} videos were scored by release {release}, which did not record its settings; scoring them again"
-        for release, count in without_hash.items()
-    ]
-    changed = [
-        escape_text(named_paths[record.source])
-        for record in superseded
-        if record.method in grid.methods
-        and record.video_sha256
-        and hashes[record.source] not in ("", record.video_sha256)
-    ]
-    if changed:
-        videos = count_noun(len(changed), "video has changed and is", "videos have changed and are")
-        notes.append(f"{videos} scored again: {abbreviate(changed, 3)}")
-    # Two models whose folders have the same name get the same method name, so the later one replaces the earlier.
-    run, kept = store.info_or_none(), {cell.cell_name for cell in grid.cells}
-    dropped = Counter(get_method(cell) for cell in (run.cells if run is not None else ()) if cell not in kept)
-    for method in grid.methods:
-        if dropped[method] > replaced[method]:
-            notes.append(
-                f"{dropped[method] - replaced[method]} stored videos of {escape_text(grid.titles[method])} are not in "
-                "this command and are no longer shown, except by `report --all-runs`. To add a separate model instead, "
-                "pass --method NAME"
-            )
-    return notes
-
-
 def plan_external(
     catalog: Catalog, profile: Profile, videos: Sequence[VideoEntry], options: ScoreOptions, store: Store
 ) -> tuple[Grid, list[str]]:
@@ -98,19 +54,23 @@ def plan_external(
         ConfigError: A model, prompt or seed cannot be determined, two videos have the same model, prompt and seed, or
             no video matches the stored run.
     """
-    if options.rate and options.seams:
-        raise ConfigError("--seams and --chunk cannot be combined with --rate, which drops frames. Remove one of them.")
-    if not options.fps:
-        videos = keep_stated_rates(videos, store, lambda path: store.hash_if_readable(path, options.num_frames).sha256)
-    videos = _resolve_prompt_times(videos, options)
     originals = find_originals(store, {absolute_path(video.path) for video in videos})
     names = name_models(videos, options, store, originals)
-    assignments, notes = _assign_videos(videos, names, store)
-    cells, duplicate_notes = _build_cells(assignments, options, store)
+    earlier = EarlierVideos(videos, names, store)
+    by_model = {method: earlier.inherit_options(options, method) for method in names.titles}
+    if any(own.rate and own.seams for own in by_model.values()):
+        raise ConfigError("--seams and --chunk cannot be combined with --rate, which drops frames. Remove one of them.")
+    by_path = {video.path: by_model[method] for video, method in zip(videos, names.methods, strict=True)}
+    if not options.fps:
+        videos = keep_stated_rates(videos, store, lambda path: _hash(path, by_path[path], store).sha256)
+    videos = _resolve_prompt_times(earlier.inherit_prompts(videos, options), by_path)
+    assignments, notes = _assign_videos(videos, names, earlier, store)
+    cells, duplicate_notes = _build_cells(assignments, by_path, earlier, store)
     if unfinished := find_unfinished_models(store, cells, names.folders, is_shard=bool(options.shard)):
         names = name_models(videos, options, store, originals | unfinished)
-        assignments, notes = _assign_videos(videos, names, store)
-        cells, duplicate_notes = _build_cells(assignments, options, store)
+        earlier = EarlierVideos(videos, names, store)
+        assignments, notes = _assign_videos(videos, names, earlier, store)
+        cells, duplicate_notes = _build_cells(assignments, by_path, earlier, store)
     _refuse_to_replace_inaccessible(cells, store)
     prompts = {assignment.prompt.text_hash: assignment.prompt for assignment in assignments if assignment.prompt.text}
     moved, copy_notes = find_moved_models(store, cells, names)
@@ -121,7 +81,7 @@ def plan_external(
         prompts=tuple(prompts.values()),
         seeds=tuple(sorted({assignment.seed for assignment in assignments})),
         methods={name: {} for name in names.titles},
-        titles=names.titles,
+        titles=earlier.inherit_titles(videos, options),
         metrics=metrics,
         first_chunk={},
         plugins=tuple(options.plugins),
@@ -139,12 +99,15 @@ def plan_external(
         ]
     all_notes += [_note_pairing_by_name(cells), _note_format_differences(cells, store, options.reference)]
     all_notes.append(_note_transparency(cells, store))
-    all_notes += note_replacements(grid, store, options.redo)
+    if options.paths or options.manifest or options.reference:  # A `Monitor` always lists all videos of its step.
+        rescoring = Rescoring(grid, options, earlier, store)
+        grid = rescoring.check(catalog)
+        all_notes += rescoring.describe()
     return grid, [note for note in all_notes if note]
 
 
 def _assign_videos(
-    videos: Sequence[VideoEntry], names: ModelNames, store: Store
+    videos: Sequence[VideoEntry], names: ModelNames, earlier: EarlierVideos, store: Store
 ) -> tuple[Sequence[Assignment], Sequence[str]]:
     """Return the model, prompt and seed of each video, and notes for the user."""
     run = store.info_or_none()
@@ -155,7 +118,7 @@ def _assign_videos(
         else (assign_standalone(named_videos, run), ())
     )
     reject_duplicates(assignments)
-    return assignments, notes
+    return earlier.continue_seeds(assignments), notes
 
 
 def _refuse_to_replace_inaccessible(cells: Sequence[Cell], store: Store) -> None:
@@ -185,11 +148,14 @@ def _note_unproven_moves(names: ModelNames, store: Store) -> Iterator[str]:
             )
 
 
-def _resolve_prompt_times(videos: Sequence[VideoEntry], options: ScoreOptions) -> list[VideoEntry]:
+def _resolve_prompt_times(
+    videos: Sequence[VideoEntry], options_by_path: Mapping[str, ScoreOptions]
+) -> list[VideoEntry]:
     """Return the entries with their switches in frames. Each distinct note or warning is logged once."""
     resolved = []
     names_by_message: dict[str, list[str]] = defaultdict(list)
     for video in videos:
+        options = options_by_path[video.path]
         source = _read_source(video, options) if video.texts else None
         if source is None:
             resolved.append(video)
@@ -231,7 +197,7 @@ def _read_source(video: VideoEntry, options: ScoreOptions) -> SourceVideo | None
 
 
 def _build_cells(
-    assignments: Sequence[Assignment], options: ScoreOptions, store: Store
+    assignments: Sequence[Assignment], options_by_path: Mapping[str, ScoreOptions], earlier: EarlierVideos, store: Store
 ) -> tuple[tuple[Cell, ...], tuple[str, ...]]:
     """Return the cells, ordered by model, and a note for each duplicate video."""
     cells: dict[str, Cell] = {}
@@ -242,7 +208,8 @@ def _build_cells(
     }
     for assignment in sorted(assignments, key=lambda assignment: order[assignment.row]):
         path = str(absolute_path(assignment.video.path))
-        hashed = store.hash_if_readable(Path(path), options.num_frames)
+        options = options_by_path[assignment.video.path]
+        hashed = _hash(path, options, store)
         external = ExternalVideo(
             path,
             hashed.content,
@@ -262,8 +229,13 @@ def _build_cells(
             assert first is not None
             notes.append(f"{escape_text(path)} is the same video as {escape_text(first.path)} and is counted once")
             continue
-        cells[key] = Cell(key, assignment.row, assignment.prompt, assignment.seed, start_key="", external=external)
+        cell = Cell(key, assignment.row, assignment.prompt, assignment.seed, start_key="", external=external)
+        cells[key] = replace(cell, key=earlier.find_key(cell) or key)
     return tuple(cells.values()), tuple(notes)
+
+
+def _hash(path: str, options: ScoreOptions, store: Store) -> HashedFiles:
+    return store.hash_if_readable(absolute_path(path), options.num_frames)
 
 
 def _target_format(video: VideoEntry, options: ScoreOptions) -> FrameFormat | None:
@@ -325,6 +297,7 @@ def _note_format_differences(cells: Sequence[Cell], store: Store, reference: str
     note = f"the models' videos differ in {describe_differences(specs)}. To make {scope} match, pass {options}"
     if options.startswith("--frames"):
         note += " (here, or later to `report`)"
+    note += "\n  (to replace scores in another format, add --redo all)"
     if reference and "--frames" in options:
         note += "\n  (this cuts only the end; a video and its reference must start on the same frame)"
     if not all(exact for _, exact in formats):

@@ -115,6 +115,7 @@ class Grid:
         owner: Identifies the command, and its repetitions, in the marks of `bench.execution.interruptions`.
         is_stored: Whether the cells are the finished videos of the results folder, which only get more scores.
         num_unfinished: The number of that folder's videos that are left out, because they failed or have no record.
+        kept_keys: The stored external videos of the command's models that it does not name, and that stay listed.
         secrets: Those in the settings, and in the variables that plugins set when they are imported.
     """
 
@@ -153,6 +154,7 @@ class Grid:
     resumed_ids: frozenset[str] = frozenset()
     wrong_starts: Mapping[str, str] = field(default_factory=dict)
     owner: str = ""
+    kept_keys: frozenset[str] = frozenset()
 
     @property
     def generates_videos(self) -> bool:

@@ -20,6 +20,7 @@ from bench.formats.conversions import (
 from bench.planning.estimates.video_shapes import sample_shapes
 from bench.planning.external import SAMPLED_HEADERS
 from bench.planning.grid import Grid, first_chunk_class
+from bench.planning.reuse.finished_table import list_kept_records
 from bench.store.records import Record
 from bench.store.store import Store
 from generators.native_format import NativeFormat, find_crop, find_native_format, needs_crop
@@ -29,7 +30,7 @@ def with_native_formats(grid: Grid, catalog: Catalog, store: Store) -> tuple[Gri
     """Return the grid with its `native_formats` and its programs' color conversions, and notes on all conversions."""
     stored = [record for record in store.records_without_series() if record.status == "ok"]
     if grid.redo == "all":
-        stored = [record for record in stored if record.method not in grid.methods]
+        stored = [record for record in list_kept_records(grid, store) if record.status == "ok"]
     grid, color_notes = _with_color_conversions(grid, catalog, {record.method: record for record in stored})
     keys = {cell.key for cell in grid.cells}
     kept_videos = {record.method: record for record in stored if record.key in keys}

@@ -51,7 +51,7 @@ from bench.planning.devices import (
     require_devices,
     without_unusable_device,
 )
-from bench.planning.external import note_replaced_videos, plan_external
+from bench.planning.external import plan_external
 from bench.planning.grid import Grid, first_chunk_class, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.ignored_settings import refuse_ignored_run_settings
 from bench.planning.native_formats import describe_cropped_files, with_native_formats
@@ -67,6 +67,7 @@ from bench.planning.reuse.earlier_keys.presets import (
     list_earlier_groups,
     plan_with_inheritance,
 )
+from bench.planning.reuse.finished_table import check_run
 from bench.planning.reuse.neighbors import advise_joining_table, advise_matching_folder, note_reusable_run
 from bench.planning.reuse.repair import Repair
 from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored, refuse_report_files
@@ -184,6 +185,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     refuse_unusable_loras(grid, store)
     if repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
         refuse_ignored_run_settings(options, grid)
+        check_run(grid, catalog, store)
     notes += note_changed_packages(grid, catalog, store)
     notes += _note_missing_complete_model(selection, grid, store)
     table_advice = ""
@@ -275,7 +277,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     if videos:
         refuse_report_files(videos, options)
         grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
-        notes += [*note_replaced_videos(store, grid), *describe_cropped_files(grid)]
+        notes += describe_cropped_files(grid)
     else:
         grid, notes = plan_stored(catalog, settings, replace(options, plugins=files), store)
     check_device_names(grid, catalog)

@@ -23,12 +23,12 @@ from bench.errors import CorruptFileError
 from bench.failures.policy import decide, is_loss, is_retried, merge_failures, needs_new_process
 from bench.formats.common_format import exceeds_frame_limit
 from bench.identity.plugin import Identity
-from bench.planning.grid import Grid, empty_record, external_key, failed_record
+from bench.planning.grid import Grid, empty_record, failed_record
 from bench.planning.metric_weights import can_compute_optional_part
 from bench.planning.programs import program_skip_reasons
 from bench.planning.readiness import skip_reasons
 from bench.store.cell import Cell
-from bench.store.external_videos import is_resampled, outdated_reason
+from bench.store.external_videos import has_same_frames, is_resampled, outdated_reason
 from bench.store.records import Failure, Record, Stage, Status, StoredScore
 from bench.store.renaming import rename_in_run_info
 from bench.store.store import Store
@@ -402,6 +402,8 @@ def find_pending_work(grid: Grid, catalog: Catalog, store: Store) -> PendingWork
                 if record is None or record.reason != reason:
                     pending.skipped.append((cell, reason))
                 continue
+            if stored is None and record is not None:  # The copy has the scores that the task does not compute.
+                pending.renamed.append(cell)
         elif record is not None and _with_current_metadata(record, cell, grid, planner) != stored:
             pending.renamed.append(cell)
         if task is not None:
@@ -531,9 +533,9 @@ def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: Task
 
 
 class _EarlierRecords:
-    """Finds the record of an external video that was scored before with a different prompt or model name.
+    """Finds the record of an external video that was scored before with a different prompt, seed or model name.
 
-    Both are part of a cell's key. After a prompt list is corrected or a folder is renamed, this lookup preserves the
+    These are part of a cell's key. After a prompt list is corrected or a folder is renamed, this lookup preserves the
     scores that do not depend on the change.
     """
 
@@ -541,20 +543,22 @@ class _EarlierRecords:
         self._store = store
         info = store.info_or_none()
         self._former_names = {} if info is None else rename_in_run_info(info, grid.renames).former_names
-        self._records_by_method: dict[str, dict[tuple[str, int], list[Record]]] = {}
+        self._records_by_method: dict[str, dict[str, list[Record]]] = {}
 
     def find(self, cell: Cell) -> Record | None:
-        """Return the video's earlier record with the cell's key and prompt, or None if there is none."""
+        """Return the video's earlier record with the cell's key, prompt and seed, or None if there is none."""
         video = cell.external
         if video is None or not video.content:
             return None
-        names = {cell.method, *self._former_names.get(cell.method, ())}
         if cell.method not in self._records_by_method:
-            finished = (record for record in self._store.records_of_methods(names) if record.status == "ok")
-            self._records_by_method[cell.method] = group_by(finished, lambda record: (record.content, record.seed))
-        for old in reversed(self._records_by_method[cell.method].get((video.content, cell.seed), [])):
-            if any(old.key == external_key(video, name, old.prompt.identity, old.seed) for name in names):
-                text = serialize_prompt(old.prompt.scored_text)  # A score that names no prompt used this one.
-                scores = {name: replace(score, text=score.text or text) for name, score in old.scores.items()}
-                return replace(old, key=cell.key, method=cell.method, prompt=cell.prompt, scores=scores)
-        return None
+            records = self._store.records_of_methods({cell.method, *self._former_names.get(cell.method, ())})
+            self._records_by_method[cell.method] = group_by(records, lambda record: record.video_sha256)
+        same = [
+            old for old in self._records_by_method[cell.method].get(video.sha256, []) if has_same_frames(old, video)
+        ]
+        if not same:
+            return None
+        old = max(reversed(same), key=lambda record: record.prompt.identity == cell.prompt.identity)
+        text = serialize_prompt(old.prompt.scored_text)  # A score that names no prompt used this one.
+        scores = {name: replace(score, text=score.text or text) for name, score in old.scores.items()}
+        return replace(old, key=cell.key, method=cell.method, prompt=cell.prompt, seed=cell.seed, scores=scores)

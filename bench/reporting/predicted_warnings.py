@@ -1,7 +1,7 @@
 """Predict a report's warnings before any video exists, from the planned formats and the settings of the metrics."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo, count_pipeline_frames
@@ -22,6 +22,7 @@ from bench.config.protocol import Protocol
 from bench.config.settings import construct, resolve_key_settings
 from bench.planning.grid import Grid, empty_record, run_info
 from bench.planning.prepare import PreparedWork
+from bench.planning.reuse.finished_table import list_kept_records
 from bench.store.findings.hidden_videos import find_foreign_records
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, merge_run_info
@@ -33,8 +34,9 @@ METHOD_FLAGS = (FlagKind.FIRST_PROMPT_ONLY, FlagKind.REMARK)
 def predict_warnings(work: PreparedWork) -> Iterator[str]:
     """Yield the report's warnings if all videos succeed, except the conversions, which planning has named."""
     planned = run_info(work.grid, work.catalog, name="")
-    info = merge_run_info(work.store.info_or_none(), planned)
-    records = tuple(_list_unscored_videos(work, info))
+    kept = list_kept_records(work.grid, work.store)
+    info = merge_run_info(work.store.info_or_none(), planned, kept)
+    records = tuple(_list_unscored_videos(work, info, kept))
     results = Results(Sources(info, records, {record.key: (work.store, record) for record in records}))
     rows = table_rows(results, [])
     scoring = _plan_scoring(work, [row.method for row in rows])
@@ -87,8 +89,8 @@ def _plan_scoring(work: PreparedWork, methods: list[str]) -> Scoring:
     )
 
 
-def _list_unscored_videos(work: PreparedWork, info: RunInfo) -> Iterator[Record]:
-    """Yield a record with the format of each planned video, and of the other models' videos that the report shows."""
+def _list_unscored_videos(work: PreparedWork, info: RunInfo, kept: Sequence[Record]) -> Iterator[Record]:
+    """Yield a record with the format of each planned video, and of the kept videos that the report shows."""
     grid, video = work.grid, work.grid.profile.video
     stored = [record for record in work.store.records_without_series() if record.status == "ok"]
     keys = {cell.key for cell in grid.cells}
@@ -98,9 +100,9 @@ def _list_unscored_videos(work: PreparedWork, info: RunInfo) -> Iterator[Record]
         is_lossy = any(lossy.values()) if lossy[cell.method] is None else lossy[cell.method]  # Avoids a false alarm.
         record = replace(empty_record(grid, cell, "ok", ""), lossy=is_lossy)
         yield replace(record, num_frames=video.num_frames, height=video.height, width=video.width, fps=video.fps)
-    hidden_keys = find_foreign_records(info, stored)
-    for old in stored:
-        if old.method not in grid.methods and old.key not in hidden_keys:
+    hidden_keys = find_foreign_records(info, kept)
+    for old in kept:
+        if old.status == "ok" and old.key not in hidden_keys:
             record = Record(old.key, old.method, old.title, old.prompt, old.seed, "ok", lossy=old.lossy)
             record = replace(record, num_frames=old.num_frames, height=old.height, width=old.width, fps=old.fps)
             yield replace(record, source=old.source, flags=old.flags)

@@ -77,6 +77,16 @@ class Cell:
         return dict(self.prompt_extra if self.external is None else self.external.extra)
 
     @property
+    def prompt_key(self) -> str:
+        """The value of `Record.prompt_key`."""
+        return make_prompt_key(self.prompt, self.key)
+
+    @property
     def cell_name(self) -> str:
         """The video's entry in `RunInfo.cells`."""
         return format_cell_name(self.method, self.key)
+
+
+def make_prompt_key(prompt: Prompt, cell_key: str) -> str:
+    """Return the key that pairs videos with the same prompt, or with the same file name if the prompt is unknown."""
+    return prompt.text_hash if prompt.text else f"name:{prompt.id or cell_key}"

@@ -13,6 +13,7 @@ from bench._system.console import escape_text
 from bench._system.file_state import FileState, is_settled
 from bench._system.portability import describe_unencodable_path
 from bench.errors import CorruptFileError, StoreError, raise_if_transient
+from bench.store.cell import ExternalVideo
 from bench.store.files import file_digest, find_file
 from bench.store.records import Record
 from bench.store.retries import retry_transient
@@ -105,6 +106,25 @@ def video_may_exist(path: str) -> bool:
 
 def _list_files(path: Path) -> list[Path]:
     return frame_files(path) if is_dir(path) else [stored_file(path)]
+
+
+def is_truncated(record: Record) -> bool:
+    """Return whether `--frames` may have left some frames of a video unscored."""
+    return truncation_flag(record.num_frames) in record.flags and record.has_unscored_frames is not False
+
+
+def has_same_frames(record: Record, video: ExternalVideo) -> bool:
+    """Return whether a video would be read with the frames and seams that a record has scores for."""
+    if (
+        record.status != "ok"
+        or not video.sha256
+        or (record.video_sha256, record.wanted) != (video.sha256, video.wanted)
+    ):
+        return False
+    limit, length = video.num_frames, record.num_frames
+    has_same_length = limit == length or (not is_truncated(record) and (limit is None or limit > length))
+    has_same_seams = record.seams == tuple(seam for seam in video.seams[:length] if seam < length)
+    return has_same_length and has_same_seams and (video.max_damaged is None or record.damaged <= video.max_damaged)
 
 
 def truncation_flag(count: int) -> str:

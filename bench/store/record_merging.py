@@ -53,8 +53,11 @@ def with_finished_scores(record: Record, earlier: Record) -> Record:
         record = replace(record, chunks=earlier.chunks, timed_on=earlier.timed_on)
     if record.reader_revision != earlier.reader_revision:  # The earlier scores were computed on different frames.
         return record
-    scores = dict(record.scores)
-    failed_rescoring = dict(record.failed_rescoring)
+    others = [name for name in earlier.scores if name not in record.scores]
+    scores = {**record.scores, **{name: earlier.scores[name] for name in others}}
+    failed_rescoring = {name: score for name, score in earlier.failed_rescoring.items() if name in others}
+    failed_rescoring |= record.failed_rescoring
+    seconds = {key: earlier.cost[key] for key in (f"{name}_seconds" for name in others) if key in earlier.cost}
     for name, score in record.scores.items():
         kept = earlier.scores.get(name)
         if score.status == "ok" or kept is None or kept.status != "ok":
@@ -62,4 +65,4 @@ def with_finished_scores(record: Record, earlier: Record) -> Record:
         scores[name] = kept
         if score.status == "failed" or (score.version, score.settings) != (kept.version, kept.settings):
             failed_rescoring[name] = score
-    return replace(record, scores=scores, failed_rescoring=failed_rescoring)
+    return replace(record, scores=scores, failed_rescoring=failed_rescoring, cost={**record.cost, **seconds})

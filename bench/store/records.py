@@ -27,7 +27,7 @@ from msgspec import Meta
 from bench._system.console import escape_surrogates
 from bench._system.portability import localize_stored_path
 from bench.config.prompt import Prompt
-from bench.store.cell import Positional
+from bench.store.cell import Positional, make_prompt_key
 from bench.store.cell_names import format_cell_name
 from bench.store.files import read_bytes, write_text
 from bench.store.json_files import check_format, nan_to_none, parse_as, parse_json, schema_error
@@ -377,7 +377,7 @@ class Record:
     @property
     def prompt_key(self) -> str:
         """The key that pairs videos with the same prompt, or with the same file name if the prompt is unknown."""
-        return self.prompt.text_hash if self.prompt.text else f"name:{self.prompt.id or self.key}"
+        return make_prompt_key(self.prompt, self.key)
 
 
 def describe_status(status: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
+from itertools import chain, count
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -19,7 +20,7 @@ from bench.config.settings import AFFECTS_FRAMES_KEY
 from bench.errors import ConfigError
 from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.json_files import check_format, nan_to_none, parse_as, read_json, schema_error, write_json
-from bench.store.records import Name, Seed
+from bench.store.records import Name, Record, Seed
 from generators.api import MethodInfo
 from generators.supervision.redaction import Secrets, find_env_values, find_secrets, redact_settings
 from metrics.api import MetricInfo
@@ -29,6 +30,9 @@ EXTERNAL = "given"
 
 OWN_PROMPTS = "the videos' own prompts"
 """The `RunInfo.prompt_set` of external videos, unless their prompts are a known list."""
+
+SEVERAL_LISTS = "several prompt lists"
+"""The `RunInfo.prompt_set` of a folder to which a `run` has added the prompts of another list."""
 
 SCHEMA = 1
 """The version of the results folder's layout. It is part of every cache key and is stored in run.json."""
@@ -272,17 +276,24 @@ def _list_changes(earlier: Sequence[Settings], latest: Settings) -> tuple[Settin
     return tuple(distinct)
 
 
-def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
+def merge_run_info(old: RunInfo | None, new: RunInfo, kept: Sequence[Record] = ()) -> RunInfo:
     """Merge a command's run information into that of the results folder.
 
-    A model that is in both is taken from the new command and keeps its position. Metrics accumulate. Prompts, seeds
-    and settings come from the latest `run`. External videos that are added to generated ones contribute only their
-    metrics. If they are added to other external videos, they also contribute prompts and seeds.
+    A model that is in both is taken from the new command and keeps its position. The `kept` records stay listed, with
+    their prompts and seeds. Metrics accumulate, and settings come from the latest `run`. External videos that are added
+    to generated ones contribute only their metrics. If they are added to other external videos, they also contribute
+    prompts and seeds.
     """
     if old is None:
         return new
     _reject_mixed_methods(old, new)
-    base = _keep_earlier_metrics(old, new) if generated_methods(new) else _add_external_videos(old, new)
+    if generated_methods(new):
+        base = _keep_samples(old, _keep_earlier_metrics(old, new), kept)
+    else:
+        base = _add_external_videos(old, new)
+    if own := {record.cell_name for record in kept if record.method in new.methods}:
+        own.update(new.cells)
+        new = replace(new, cells=tuple(dict.fromkeys([*(cell for cell in old.cells if cell in own), *new.cells])))
     named_metrics = {*old.named_metrics, *new.named_metrics}
     return replace(
         _merge_models(base, old, new),
@@ -297,6 +308,29 @@ def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
         stated_rates={**old.stated_rates, **new.stated_rates},
         unused_sections=_choose_unused_sections(old, new, base.profile),
     )
+
+
+def _keep_samples(old: RunInfo, new: RunInfo, kept: Sequence[Record]) -> RunInfo:
+    """Add the prompts and seeds of the kept records to those of a `run`. Stored prompts keep their order and IDs."""
+    if added_seeds := {record.seed for record in kept} - set(new.seeds):
+        new = replace(new, seeds=tuple(sorted({*new.seeds, *added_seeds})))
+    own = {prompt.text_hash: prompt for prompt in new.prompts}
+    used = {record.prompt.text_hash for record in kept if record.prompt.text}
+    if used <= own.keys():
+        return new
+    prompts = {
+        prompt.text_hash: replace(own.get(prompt.text_hash, prompt), id=prompt.id)
+        for prompt in old.prompts
+        if prompt.text_hash in used or prompt.text_hash in own
+    }
+    taken = {prompt.id for prompt in prompts.values()}
+    numbered = (f"p{number:03d}" for number in count(len(prompts) + 1))
+    for prompt in (prompt for prompt in new.prompts if prompt.text_hash not in prompts):
+        free_id = next(name for name in chain([prompt.id], numbered) if name not in taken)
+        taken.add(free_id)
+        prompts[prompt.text_hash] = replace(prompt, id=free_id)
+    is_same_list = prompts.keys() == {prompt.text_hash for prompt in old.prompts}
+    return replace(new, prompts=tuple(prompts.values()), prompt_set=old.prompt_set if is_same_list else SEVERAL_LISTS)
 
 
 def _merge_models(base: RunInfo, old: RunInfo, new: RunInfo) -> RunInfo:

@@ -11,8 +11,9 @@ from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog
 from bench.errors import StoreError
 from bench.planning.grid import Grid, resolve_start_settings, video_keys
-from bench.planning.reuse.workloads import Workload, advise_options, list_other_workloads
+from bench.planning.reuse.workloads import Workload, advise_options
 from bench.store.cell_names import format_cell_name
+from bench.store.run_info import generated_methods
 from bench.store.store import Store
 
 
@@ -66,20 +67,16 @@ def advise_joining_table(grid: Grid, catalog: Catalog, store: Store) -> str:
 
 
 def advise_matching_folder(grid: Grid, store: Store) -> str:
-    """Say how to match the other models of the run's own folder. Return "" if the run matches most of them."""
-    own = Workload.from_grid(grid)
-    counts = Counter(list_other_workloads(grid, store))
-    if counts[own] == max(counts.values(), default=0):
+    """Say how a new model can get the prompts and seeds of the other models in its folder, unless it has them."""
+    finished = {record.method for record in store.records_without_series() if record.status == "ok"}
+    others = finished.intersection(generated_methods(store.info())) - grid.methods.keys() if finished else ()
+    if not others or grid.methods.keys() <= finished:
         return ""
-    workload, num_models = counts.most_common(1)[0]
-    differences = {
-        "other prompts": workload.prompts != own.prompts,
-        "other seeds": workload.seeds != own.seeds,
-        "another length": workload.num_frames not in (None, own.num_frames),
-    }
+    own, workload = Workload.from_grid(grid), Workload.from_run_info(store.info())
+    differences = {"other prompts": workload.prompts != own.prompts, "other seeds": workload.seeds != own.seeds}
     if not (reasons := [reason for reason, differs in differences.items() if differs]):
         return ""
     return escape_text(
-        f"{store} has {count_noun(num_models, 'other model')} with {join_words(reasons)}. "
-        f"To match {pluralize(num_models, 'it', 'them')}, {advise_options(workload, grid)}"
+        f"{store} has {count_noun(len(others), 'other model')} with {join_words(reasons)}. "
+        f"To match {pluralize(len(others), 'it', 'them')}, {advise_options(workload, grid)}"
     )

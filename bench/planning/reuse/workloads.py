@@ -1,15 +1,13 @@
 """Find the options of `run` that give the prompts, seeds and length of the models in a results folder.
 
-A table shows only the prompts, seeds and length of its folder's latest command, so a model that joins must share them.
+A model that joins a table needs its length, and is compared with the other models only on their prompts and seeds.
 """
 
-from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Self
 
 from bench._system.console import count_noun, muted_messages
-from bench._system.containers import group_by
 from bench._system.portability import join_arguments
 from bench.config.profile import Profile
 from bench.config.prompt import Prompt
@@ -17,11 +15,7 @@ from bench.errors import ConfigError
 from bench.inputs.prompt_lists import list_packaged_sets
 from bench.planning.grid import Grid
 from bench.planning.prompt_selection import choose_prompts
-from bench.store.cell_names import get_method
-from bench.store.findings.hidden_videos import find_foreign_records
-from bench.store.records import Record
-from bench.store.run_info import RunInfo, generated_methods
-from bench.store.store import Store
+from bench.store.run_info import RunInfo
 
 
 @dataclass(frozen=True)
@@ -48,37 +42,9 @@ class Workload:
         num_frames = info.settings.get("video", {}).get("num_frames")
         return cls(_hash_prompts(info.prompts), frozenset(info.seeds), num_frames, info.prompt_set)
 
-    @classmethod
-    def from_records(cls, records: Sequence[Record]) -> Self:
-        num_frames = next((record.num_frames for record in records if record.status == "ok"), None)
-        prompts = _hash_prompts(record.prompt for record in records)
-        return cls(prompts, frozenset(record.seed for record in records), num_frames)
-
 
 def _hash_prompts(prompts: Iterable[Prompt]) -> frozenset[str]:
     return frozenset(prompt.text_hash for prompt in prompts)
-
-
-def list_other_workloads(grid: Grid, store: Store) -> list[Workload]:
-    """Return the workload of each generated model that has finished videos in a folder, and is not in the grid."""
-    info = store.info_or_none()
-    others = [] if info is None else [name for name in generated_methods(info) if name not in grid.methods]
-    if info is None or not others:
-        return []
-    stored = group_by(store.records_without_series(), lambda record: record.method)
-    num_planned = Counter(map(get_method, info.cells))
-    workloads = []
-    for method in others:
-        records = stored.get(method, [])
-        if not any(record.status == "ok" for record in records):
-            continue
-        # run.json describes only the latest command, and the records of a model may still be incomplete.
-        has_latest_size = num_planned[method] == len(info.prompts) * len(info.seeds)
-        if has_latest_size and not find_foreign_records(info, records):
-            workloads.append(Workload.from_run_info(info))
-        elif len(records) == num_planned[method]:
-            workloads.append(Workload.from_records(records))
-    return workloads
 
 
 def advise_options(workload: Workload, grid: Grid, options: Sequence[str] = ()) -> str:

@@ -1,8 +1,9 @@
 """Find the finished videos of a results folder that its report leaves out, because a later command took their place.
 
-A report covers the prompts, seeds and length of the latest `run`, and each model as its latest command defined it. The
-other videos stay on disk. A video is not hidden, but replaced, if the report has a newer version of it: the same file
-scored again, or the same prompt, seed and settings generated with newer code or weights.
+A report shows each model with its latest settings, so a sweep with `--set` hides the earlier values. A folder of an
+earlier release may also have videos outside the prompts, seeds and length in its run.json. A video is not hidden, but
+replaced, if the report has a newer version of it: the same file scored again, or the same prompt, seed and settings
+generated with newer code or weights.
 """
 
 from __future__ import annotations
@@ -83,7 +84,7 @@ class _Row(NamedTuple):
 
 
 def find_foreign_records(info: RunInfo, records: Sequence[Record]) -> dict[str, str]:
-    """Return the records whose prompt, seed or length does not belong to the latest `run`, as a reason by key."""
+    """Return the records whose prompt, seed or length is not one of those in run.json, as a reason by key."""
     if not generated_methods(info) or info.has_all_runs:
         return {}
     length = info.settings.get("video", {}).get("num_frames")  # None in a bundle of several folders: already filtered
@@ -97,6 +98,14 @@ def find_foreign_records(info: RunInfo, records: Sequence[Record]) -> dict[str, 
         elif record.status == "ok" and not record.source and length is not None and record.num_frames != length:
             reasons[record.key] = f"another length ({record.num_frames} frames)"
     return reasons
+
+
+def list_shown_records(store: Store) -> list[Record]:
+    """Return the listed records that a report shows, without series."""
+    info = store.info_or_none()
+    records = list(store.records_without_series())
+    foreign = find_foreign_records(info, records) if info else {}
+    return [record for record in records if record.key not in foreign]
 
 
 def find_hidden_videos(store: Store, info: RunInfo, listed: Sequence[Record]) -> list[HiddenVideo]:

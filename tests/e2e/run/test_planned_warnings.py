@@ -57,17 +57,11 @@ def test_the_plan_has_the_warnings_that_need_no_video(run_command, options, warn
 
 
 @pytest.mark.slow
-def test_the_plan_and_the_table_name_a_plugins_frame_rate_and_other_length(run_command):
+def test_the_plan_and_the_table_name_a_plugins_frame_rate(run_command):
     Path("hold.py").write_text(PLUGIN.format(frame="last"))
     command = f"{TINY} --plugin hold.py --methods hold"
     for output in (run_command(f"{command} --dry-run").err, run_command(command).out):
         assert "Hold is timed at 10 fps instead of 30 fps" in output
-    assert "another length" not in run_command(f"{TINY} --methods svd --dry-run").err
-    longer = run_command(f"{TINY} --methods svd --dry-run --frames 30").err
-    assert "with another length. To match it, pass --frames 17" in longer
-    assert "to `report`" not in longer  # The report hides the other length, so `report --frames` would not compare it.
-    wider = run_command(f"{TINY} --methods svd --dry-run --metrics mawe --set video.width=112").err
-    assert "cannot be compared on MAWE" in wider
 
 
 @pytest.mark.slow

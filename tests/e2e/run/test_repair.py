@@ -82,7 +82,7 @@ def test_the_plan_and_the_report_warn_of_mixed_videos(bench):
 @pytest.mark.slow
 def test_a_repair_restores_the_settings_of_an_earlier_command(bench):
     mix_first_chunks(bench, "still", "--set methods.other.class=pan")
-    bench(f"{STILL} --set methods.other.class=pan --methods other --frames 18 --set first_chunk.guidance_scale=2")
+    bench(f"{STILL} --set methods.other.class=pan --methods other --set first_chunk.guidance_scale=2")
     bench(find_advice(bench("verify out", code=4)))
     assert bench.generated == [7]
 

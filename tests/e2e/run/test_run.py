@@ -343,7 +343,7 @@ def test_a_new_version_of_a_metric_is_scored_again_on_the_same_videos(here: Path
 @pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 @pytest.mark.usefixtures("shared_imports")
-def test_another_list_of_prompts_in_the_same_folder_keeps_the_means(here: Path) -> None:
+def test_another_list_of_prompts_in_the_same_folder_adds_to_the_means(here: Path) -> None:
     for texts in ("A\nB\nC\nD\n", "B\nC\nD\nE\n"):
         Path("p.txt").write_text(texts)
         write_first_chunks(Path())
@@ -352,8 +352,8 @@ def test_another_list_of_prompts_in_the_same_folder_keeps_the_means(here: Path) 
     (row,) = csv.DictReader(Path("out/report/table1.csv").read_text().splitlines())
     grid = json.loads(Path("out/run.json").read_text())["cells"]
     files = [json.loads(Path(f"out/cells/{cell}.json").read_text()) for cell in grid]
-    assert sorted(file["prompt"]["text"] for file in files) == list("BCDE")
-    assert (row["brightness_n"], row["brightness_undefined"]) == ("4", "0")
+    assert sorted(file["prompt"]["text"] for file in files) == list("ABCDE")
+    assert (row["brightness_n"], row["brightness_undefined"]) == ("5", "0")
     assert float(row["brightness_mean"]) == pytest.approx(fmean(f["scores"]["brightness"]["value"] for f in files))
 
 

@@ -1,6 +1,7 @@
 """A program gets the same numbers from `run` as its file from `score`, and no conversion of its video is silent."""
 
 import re
+import shutil
 from dataclasses import replace
 from pathlib import Path
 
@@ -43,7 +44,7 @@ def run(run_command):
 
 def read_stored_frames():
     store = Store("ran")
-    (record,) = store.records()
+    record = store.records()[-1]
     return np.concatenate(list(read_verified_video(store.video_path(record), record.num_frames)))
 
 
@@ -80,7 +81,8 @@ def test_a_folder_keeps_the_color_conversion_of_its_programs(run):
 
     assert "keeps the exact color conversion for Copy" in run("--frames 8 --seeds 1").err
     assert np.array_equal(read_stored_frames(), decode_clip(8, "exact"))
-    assert "keeps the" not in run("--frames 8 --seeds 1 --redo all").err
+    assert "keeps the exact" in run("--frames 8 --seeds 1 --redo all").err  # The row must not mix two conversions.
+    assert "keeps the" not in run("--frames 8 --seeds 0,1 --redo all").err
     assert np.array_equal(read_stored_frames(), decode_clip(8, "fast"))
 
 
@@ -96,6 +98,7 @@ def test_a_conversion_is_named_once_with_options_that_avoid_it(run, settings):
     assert note in run("--dry-run").err
 
     options = re.search(f"{re.escape(note)} .* pass (.*)", log)[1]
+    shutil.rmtree("ran")
     assert "Copy is" not in run(options).out
     assert np.array_equal(read_stored_frames(), decode_clip(8))
     assert "Copy is" not in run(f"{options} --dry-run").err

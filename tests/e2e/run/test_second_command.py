@@ -1,4 +1,4 @@
-"""A second command in a results folder never hides the work of the first in silence."""
+"""A second command in a results folder adds to the table. Only a sweep hides videos, and it says so."""
 
 from __future__ import annotations
 
@@ -7,23 +7,35 @@ import re
 import shlex
 import zipfile
 from pathlib import Path
+from unittest.mock import patch
 
 import pandas as pd
 import pytest
 
 from bench import compare, load
 from tests.support.commands import call
-from tests.support.stores import write_flat_video
 
 pytestmark = pytest.mark.usefixtures("workdir")
 
 
-FIRST_RUN = "--methods truth --prompts 2 --frames 16 --metrics exposure --set video.height=16 --set video.width=16"
+FIRST_RUN = {"--methods": "truth", "--prompts": "2", "--frames": "16", "--metrics": "exposure"}
+SMALL = ["--set", "video.height=16", "--set", "video.width=16"]
 
 
-def run(options: str = "", out: str = "out") -> None:
+def run(options: str = "", out: str = "out", code: int = 0) -> None:
     """Run `FIRST_RUN` with further options, which take precedence."""
-    assert call("run", *shlex.split(f"{FIRST_RUN} {options}"), "--executor", "serial", "--quiet", "--out", out) == 0
+    words = shlex.split(options)
+    first = [word for option, value in FIRST_RUN.items() if option not in words for word in (option, value)]
+    assert call("run", *first, *SMALL, *words, "--executor", "serial", "--quiet", "--out", out) == code
+
+
+def run_as_earlier_release(options: str, out: str = "out") -> None:
+    """Let a command take the place of the table, as up to 0.24.0."""
+    with (
+        patch("bench.planning.prepare.check_run"),
+        patch("bench.execution.run.list_kept_records", return_value=[]),
+    ):
+        run(options, out)
 
 
 def count_videos(*folders: str, **options: object) -> dict[str, int]:
@@ -46,26 +58,68 @@ def test_the_settings_of_several_earlier_commands_are_named_in_one_list(capsys):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("options", "finding", "rows"),
+    ("options", "count"),
     [
-        ("--seeds 1", "2 stored videos of Rendered truth, with other seeds", {"": 4}),
-        ("--prompts 1", "1 stored video of Rendered truth, with other prompts", {"": 2}),
-        ("--frames 12", "another length (16 frames)", {" (12 frames)": 2, " (16 frames)": 2}),
-        ("--set video.height=24 --set video.width=24", "another resolution (16x16)", {" (24x24)": 2, " (16x16)": 2}),
-        ("--set video.fps=5", "another frame rate (10 fps)", {" (5 fps)": 2, " (10 fps)": 2}),
-        ("--set methods.truth.chunk=4", "other settings (chunk)", {" (chunk=4)": 2, " (chunk=8)": 2}),
-        ("--set methods.truth.chunk=4 --seeds 1", "other settings (chunk)", {" (chunk=4)": 2, " (chunk=8)": 2}),
-        ("--seeds 1 --shard 1/2", "2 stored videos", {"": 3}),
+        ("--prompts 1", 2),
+        ("--prompts 1 --redo all", 2),
+        ("--prompts 3", 3),
+        ("--prompts 'a green square spinning on sand'", 3),
+        ("--seeds 1", 4),
+        ("--seeds 1 --shard 1/2", 3),
+        ("--prompts 1 --methods other --set methods.other.class=truth", 2),
     ],
 )
-def test_hidden_videos_are_counted_and_can_be_included_without_mixing_settings(options, finding, rows, capsys):
+def test_a_second_command_keeps_the_videos_of_the_first(options, count, capsys):
     run()
-    assert "Not shown" not in capsys.readouterr().err
+    before = load("out")[["video", "prompt_id", "value"]]
     run(options)
+    after = load("out", methods="truth")
+    assert len(after.merge(before)) == len(before)
+    assert after.video.nunique() == count
+    assert after.prompt_id.nunique() == after.prompt.nunique()
+    assert "Not shown" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("options", "cause"),
+    [
+        ("--frames 12", "with 16 frames, but this command asks for 12 frames"),
+        pytest.param("--frames 20 --redo all", "keeps its length", marks=pytest.mark.slow),
+        pytest.param("--set video.fps=5", "keeps its frame rate", marks=pytest.mark.slow),
+        pytest.param("--set methods.truth.chunk=4 --prompts 1", "other settings or code", marks=pytest.mark.slow),
+        pytest.param("--set methods.truth.chunk=4 --seeds 1", "other settings or code", marks=pytest.mark.slow),
+    ],
+)
+def test_a_trial_that_would_replace_the_table_is_refused_with_a_command_that_works(options, cause, capsys):
+    run()
+    before = Path("out/run.json").read_bytes()
+    capsys.readouterr()
+    run(options, code=2)
+    message = capsys.readouterr().err
+    assert cause in message
+    assert Path("out/run.json").read_bytes() == before
+    assert call(*shlex.split(re.search("python -m bench (.*)", message)[1])) == 0
+    assert count_videos("out-2")
+
+
+@pytest.mark.slow
+def test_a_sweep_counts_the_hidden_videos_and_gives_each_value_a_row(capsys):
+    run()
+    run("--set methods.truth.chunk=4")
     messages = capsys.readouterr().err
-    assert finding in messages
+    assert "2 stored videos of Rendered truth, with other settings (chunk)" in messages
     assert find_command(messages) == ["report", "out", "--all-runs"]
-    assert count_videos("out", all_runs=True) == {f"Rendered truth{label}": count for label, count in rows.items()}
+    assert count_videos("out", all_runs=True) == {"Rendered truth (chunk=4)": 2, "Rendered truth (chunk=8)": 2}
+
+
+@pytest.mark.slow
+def test_a_folder_with_several_lengths_returns_only_to_the_larger_table():
+    run()
+    run_as_earlier_release("--prompts 1 --frames 12")
+    assert count_videos("out", all_runs=True) == {"Rendered truth (12 frames)": 1, "Rendered truth (16 frames)": 2}
+    run()
+    run("--prompts 1 --frames 12", code=2)
+    assert load("out").frames.tolist() == [16, 16]
 
 
 @pytest.mark.slow
@@ -85,7 +139,8 @@ def test_videos_of_edited_code_are_replaced_and_never_share_a_row_with_the_new_o
     Path("ours.py").write_text(code)
     run("--plugin ours.py --methods ours")
     Path("ours.py").write_text(f"{code}# edited\n")
-    run("--plugin ours.py --methods ours --prompts 1")
+    run("--plugin ours.py --methods ours --prompts 1", code=2)
+    run_as_earlier_release("--plugin ours.py --methods ours --prompts 1")
     assert "Not shown: 1 stored video of Ours" in capsys.readouterr().err
     assert count_videos("out", all_runs=True) == {"Ours": 1, "Ours (earlier run)": 1}
 
@@ -97,22 +152,19 @@ def test_videos_of_a_release_without_a_history_join_their_row():
     del info["history"]
     Path("out/run.json").write_text(json.dumps(info))
     run("--seeds 1")
-    assert count_videos("out", all_runs=True) == {"Rendered truth": 4}
+    assert count_videos("out") == {"Rendered truth": 4}
 
 
-def test_another_metric_adds_a_column_as_long_as_the_videos_have_the_earlier_ones():
+def test_another_metric_adds_a_column_and_a_redo_keeps_the_others():
     run()
-    run("--metrics scuts")
-    assert load("out").metric.unique().tolist() == ["exposure", "scuts"]
-    run("--metrics scuts --seeds 1")
-    assert load("out").metric.unique().tolist() == ["scuts"]
-    assert set(load("out", all_runs=True).metric) == {"exposure", "scuts"}
+    run("--metrics scuts --redo all")
+    assert load("out").groupby("metric").value.count().to_dict() == {"exposure": 2, "scuts": 2}
 
 
 @pytest.mark.slow
 def test_a_model_that_is_named_is_shown_although_it_has_another_length():
     run()
-    run("--methods still --frames 18 --set first_chunk.num_inference_steps=1 --prompts 1")
+    run_as_earlier_release("--methods still --frames 18 --set first_chunk.num_inference_steps=1 --prompts 1")
     assert count_videos("out") == {"Still": 1}
     assert count_videos("out", methods="truth") == {"Rendered truth": 2}
 
@@ -121,7 +173,7 @@ def test_a_model_that_is_named_is_shown_although_it_has_another_length():
 def test_a_video_that_another_folder_shows_is_not_hidden(capsys):
     run(out="first")
     run()
-    run("--seeds 1")
+    run_as_earlier_release("--seeds 1")
     capsys.readouterr()
     load("out", "first")
     assert "leaves out" not in capsys.readouterr().err
@@ -131,7 +183,7 @@ def test_a_video_that_another_folder_shows_is_not_hidden(capsys):
 def test_compare_gives_a_command_that_pairs_the_hidden_videos(capsys):
     for out in ("old", "new"):
         run(out=out)
-        run("--seeds 1", out)
+        run_as_earlier_release("--seeds 1", out)
     capsys.readouterr()
     assert call("compare", "old", "new") == 0
     output = capsys.readouterr().out
@@ -140,21 +192,11 @@ def test_compare_gives_a_command_that_pairs_the_hidden_videos(capsys):
     assert json.loads(Path("result.json").read_text())["pairs"] == compare("old", "new", all_runs=True).pairs == 4
 
 
-def test_external_videos_are_hidden_unless_they_were_scored_again_or_deleted():
-    for number in range(3):
-        write_flat_video(Path(f"{number}.mkv"), 100 + number, count=4)
-    options = ["--method", "ours", "--metrics", "exposure", "--out", "out"]
-    assert call("score", "0.mkv", "1.mkv", "2.mkv", *options) == 0
-    Path("2.mkv").unlink()
-    assert call("score", "0.mkv", "--frames", "3", *options) == 0
-    assert sorted(Path(path).name for path in load("out", all_runs=True).video) == ["0.mkv", "1.mkv"]
-
-
 @pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
 def test_the_report_and_its_page_give_a_command_that_includes_every_video(capsys):
     run()
-    run("--frames 12 --seeds 1")
+    run_as_earlier_release("--frames 12 --seeds 1")
     capsys.readouterr()
     assert call("report", "out") == 0
     assert "python -m bench report out --all-runs" in Path("out/report/index.html").read_text(encoding="utf-8")
@@ -168,10 +210,10 @@ def test_the_report_and_its_page_give_a_command_that_includes_every_video(capsys
 @pytest.mark.usefixtures("blank_figures")
 def test_a_bundle_counts_the_hidden_videos_without_the_path_of_their_folder(capsys):
     run(out="ada_lovelace/out")
-    run("--prompts 1", out="ada_lovelace/out")
+    run("--set methods.truth.chunk=4", out="ada_lovelace/out")
     capsys.readouterr()
     assert call("report", "ada_lovelace/out", "--bundle", "shared.zip") == 0
     assert find_command(capsys.readouterr().err) == ["report", str(Path("ada_lovelace/out")), "--all-runs"]
     with zipfile.ZipFile("shared.zip") as bundle:
-        assert b"Not shown: 1 stored video" in bundle.read("report/index.html")
+        assert b"Not shown: 2 stored videos" in bundle.read("report/index.html")
         assert not [name for name in bundle.namelist() if b"lovelace" in bundle.read(name)]

@@ -174,9 +174,7 @@ def test_report_shows_the_generation_and_scoring_prompts(workdir: Path) -> None:
 
 
 @pytest.mark.slow
-def test_video_whose_caption_is_now_cleaned_counts_once(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_video_whose_caption_is_now_cleaned_counts_once(monkeypatch: pytest.MonkeyPatch) -> None:
     for seed, name in enumerate("ab"):
         Path(f"{name}.txt").write_text(f"a red fox\nNegative prompt: blurry\nSteps: 20, Seed: {seed}\n")
     command = ["score", "a.mkv", "b.mkv", "--plugin", "plugin.py", "--metrics", "words", "--out", "out"]
@@ -186,4 +184,3 @@ def test_video_whose_caption_is_now_cleaned_counts_once(
     assert load("out").prompt.nunique() == 2
     assert call(*command) == 0
     assert load("out").prompt.tolist() == ["a red fox", "a red fox"]
-    assert "again with other prompts." in capsys.readouterr().err

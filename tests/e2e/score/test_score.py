@@ -116,7 +116,7 @@ def test_second_command_reuses_stored_scores(here: Path) -> None:
     assert get_brightness(score("a.mkv", "b.mkv")) == [11, 30]
     assert get_brightness(score("a.mkv", "b.mkv", "--redo", "all")) == [10, 30]
     replace_stored_score(10.0, 11.0)
-    assert get_brightness(score("a.mkv", "b.mkv", "--frames", "8")) == [10, 30]
+    assert get_brightness(score("a.mkv", "b.mkv", "--chunk", "4")) == [10, 30]
     replace_stored_score(10.0, 11.0)
     assert get_brightness(score("a.mkv", "b.mkv", "--set", "metrics.brightness.limit=40")) == [10, 30]
 
@@ -377,7 +377,7 @@ def test_extra_columns_are_kept(here: Path) -> None:
     ]
     Path("m.jsonl").write_text('{"path": "a.mkv", "cfg": 7.5, "nested": {"a": [1]}}\n')
     score("--manifest", "m.jsonl")
-    assert [record["extra"] for record in load_records()] == [{"cfg": "7.5", "nested": '{"a": [1]}'}]
+    assert load_records()[0]["extra"] == {"cfg": "7.5", "nested": '{"a": [1]}'}
 
 
 def test_missing_seeds_are_numbered_consecutively(here: Path) -> None:
@@ -431,4 +431,4 @@ def test_timings_at_another_resolution_predict_nothing(here: Path, run_command) 
     line = "score --metrics brightness --plugin plugin.py --executor serial"
     run_command(line, "a.mkv")
     assert "no timings yet" not in run_command(line, "a.mkv", "--redo", "all", "--dry-run").out
-    assert "no timings yet for: brightness" in run_command(line, "a.mkv", "--size", "20x20", "--dry-run").out
+    assert "no timings yet for: brightness" in run_command(f"{line} a.mkv --size 20x20 --redo all --dry-run").out

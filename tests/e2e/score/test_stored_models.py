@@ -225,7 +225,7 @@ class Lab:
         methods = self.random.choice(["base", "fork", "base,fork"])
         options = {
             "out": self.random.choice(["a", "b"]),
-            "prompts": self.random.choice([1, 2]),
+            "prompts": 2,
             "redo": self.random.choice(["", "", "all"]),
         }
         means = get_means(run(methods, "base/plugin.py", "fork/plugin.py", **options))
