@@ -51,7 +51,8 @@ class AmbiguityError(ConfigError):
         return f"{self.hint}. Otherwise: {message}" if self.hint else message
 
     def _describe_alternative(self, example: int) -> str:
-        name = PurePath(self.videos.names[example]).name
+        file_names = [PurePath(name).name for name in self.videos.names]
+        name = (file_names if len(set(file_names)) == len(file_names) else self.videos.names)[example]
         extension = PurePath(self.videos.paths[example]).suffix if self.videos.paths else ".mp4"
         likeliest = max(self.listing.texts, key=lambda text: len(extract_keywords(name) & extract_keywords(text)))
         line = f"{name}{extension}|{_shorten_prompt(likeliest)}"

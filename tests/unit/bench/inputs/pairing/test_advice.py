@@ -218,6 +218,16 @@ def test_two_numbers_that_fit_the_list_are_rejected_with_a_pattern_for_each(temp
     assert read_offered_pairings(write(names), "two numbers") == expected
 
 
+def test_the_suggested_list_line_has_the_folder_if_file_names_repeat():
+    lines = {f"{seed}/{line}.mp4": line for seed in range(4) for line in range(4)}
+    for name in lines:
+        Path("out", name).parent.mkdir(parents=True, exist_ok=True)
+        Path("out", name).touch()
+    assert f"as in {Path('0/0.mp4')}|" in read_error("out")
+    Path("p.txt").write_text("\n".join(f"{name}|{PROMPTS[line]}" for name, line in lines.items()))
+    assert all(video.prompt == PROMPTS[int(Path(video.path).stem)] for video in collect(["out"], "p.txt", ""))
+
+
 def test_seeds_before_the_index_are_not_taken_for_a_partial_run():
     lines = {f"{seed}_{line}": line for seed in range(2) for line in range(4)}
     assert read_offered_pairings(write(lines), "two numbers")[1] == lines
