@@ -1,4 +1,4 @@
-"""Refuse a `--set` of `[run]` or `[video]` that cannot take effect.
+"""Refuse a `--set` that cannot take effect.
 
 Values in a profile are defaults, so options override them silently.
 """
@@ -51,9 +51,11 @@ def refuse_ignored_score_settings(options: ScoreOptions) -> None:
     given = merge_overrides(options.overrides)
     refuse_conflict(given, "run.metrics", "--metrics", list(options.metrics) or None)
     refuse_conflict(given, "run.device", "--device", options.device or None)
-    for key, advice in GENERATION_SETTINGS.items():
-        if key in given and (options.paths or options.manifest):
-            raise _build_error(key, f"it applies only to `run`. {advice.format(quote_argument(str(given[key])))}")
+    for key, value in given.items():
+        is_for_generation = key in GENERATION_SETTINGS or key.startswith(("methods.", "first_chunk."))
+        if is_for_generation and (options.paths or options.manifest):
+            advice = GENERATION_SETTINGS.get(key, "Omit it").format(quote_argument(str(value)))
+            raise _build_error(key, f"it applies only to `run`. {advice}")
 
 
 def _build_error(key: str, reason: str) -> ConfigError:

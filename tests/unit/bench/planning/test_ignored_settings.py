@@ -67,6 +67,7 @@ def test_run_refuses_a_setting_that_an_option_overrides(setting, options, is_ign
     [
         ("video.num_frames=4", True),
         ("run.num_prompts=1", True),
+        ("methods.svd.dtype=float32", True),
         ('run.metrics=["mawe"]', True),
         ("run.device=cpu --device cuda", True),
         ("run.device=cpu --device cpu", False),
