@@ -76,7 +76,8 @@ class Monitor:
 
         The result covers the videos logged so far. For the mean of all ranks, call `log(step, [])` after a barrier.
         It is empty while the step still has videos of an earlier run, or if different videos of a padded prompt would
-        weigh more than the others. A warning then names the prompts.
+        weigh more than the others. A warning then names the prompts. A metric is left out if its files changed between
+        two videos of the step.
 
         With the metrics of a packaged profile, or with "time_to_failure", the result also has the mean time to failure,
         the fraction of videos that "failed", and the fraction for each cause that occurs, such as "failed_loop".

@@ -23,6 +23,7 @@ from bench.config.environment import stay_offline, use_file_backend
 from bench.config.training_steps import format_step_name
 from bench.errors import BenchError
 from bench.execution.run import execute
+from bench.identity.comparison import list_mixed_files
 from bench.inputs.manifest import VideoEntry
 from bench.monitoring.request import Reply, Request, read_has_nonfinite, read_video
 from bench.monitoring.step_log import NewVideo, StepLog
@@ -132,7 +133,7 @@ def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = Fa
         )
         failed_fractions = _count_failures(records)
     step_means = {name: summary.mean for (name, _), summary in summarize_records(records, metrics).items()}
-    means = {name: step_means.get(name) for name in names} | failed_fractions
+    means = {name: step_means.get(name) for name in names if not _mixes_versions(name, records)} | failed_fractions
     num_broken = sum(bool(record.broken) for record in records)
     if num_broken:
         means["broken"] = num_broken / len(records)
@@ -140,6 +141,11 @@ def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = Fa
     if explain and warnings:
         log_message(f"warning: {' '.join(warnings)}")
     return {name: mean for name, mean in means.items() if mean is not None}
+
+
+def _mixes_versions(metric: str, records: Sequence[Record]) -> bool:
+    """Return whether a step's videos were scored with different versions of a metric's files."""
+    return bool(list_mixed_files(record.scores[metric].fingerprints for record in records if metric in record.scores))
 
 
 def _count_failures(records: Sequence[Record]) -> dict[str, float]:

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -21,6 +22,7 @@ from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT
 from bench.errors import ConfigError
 from bench.monitoring import client
 from bench.monitoring.writer import Writer
+from bench.store.store import Store
 from metrics import MetricError
 from tests.support.monitoring import score_in_process
 
@@ -255,6 +257,17 @@ def test_a_step_has_no_means_while_it_has_videos_of_an_abandoned_run(tmp_path, m
     assert log("resumed", restart, 0, ["rain"]) == {}
     assert "earlier run: 'snow'" in capsys.readouterr().err
     assert log("resumed", restart, 0, ["snow"]) == {"exposure": 0}
+
+
+@pytest.mark.usefixtures("in_process")
+def test_a_mean_of_two_versions_of_a_metric_is_omitted(tmp_path):
+    monitor = Monitor(tmp_path, profile="mini", metrics="exposure, scuts")
+    monitor.log(1, [drifting(0), drifting(120)], ["rain", "snow"])
+    store = Store(tmp_path)
+    for version, record in enumerate(store.records()):
+        score = replace(record.scores["exposure"], fingerprints={"helpers.py": f"{version:016}"})
+        store.save(record.with_scores({"exposure": score}))
+    assert list(monitor.log(1, [], [])) == ["scuts"]
 
 
 def test_a_setting_of_generated_videos_is_refused_before_the_training_starts():
