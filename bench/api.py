@@ -344,7 +344,7 @@ def report(
         filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
             prompts, for other people to judge. Without it, only the report's page offers these studies.
-        all_runs: Whether to include the videos of earlier commands, which have other prompts, seeds or settings.
+        all_runs: Whether to include the videos that are not shown, such as a sweep's earlier settings.
         profile: Build this protocol's table from the result files in `runs` and `imports` alone, without videos.
         names: With `profile`, the pattern of the videos' file names, as in `score`. `{model}` may also be a folder.
 
@@ -410,7 +410,7 @@ def compare(
         allow_missing: Whether the gate passes despite missing or failed scores.
         reference: Compare the videos frame by frame instead of their scores. `margin` then sets the required values,
             such as {"psnr": 30}.
-        all_runs: Whether to include the videos that earlier commands generated for other prompts or seeds.
+        all_runs: Whether to include the prompts and seeds that a report does not show.
 
     Returns:
         A comparison with the gate's verdict in `passed`, the reasons in `failures`, and the numbers in `table`.
@@ -451,7 +451,7 @@ def load(*folders: str | Path, methods: Names = "", all_runs: bool = False) -> S
     Args:
         folders: Results folders, addresses such as s3://bucket/run, or bundles. Several are combined in one table.
         methods: The models to load. Defaults to all.
-        all_runs: Whether to include the videos of earlier commands, which have other prompts, seeds or settings.
+        all_runs: Whether to include the videos that are not shown, such as a sweep's earlier settings.
 
     Raises:
         ConfigError: No folder was passed, or a model is in none of the folders.

@@ -56,7 +56,7 @@ STANDARD_OUTPUT = "-"
     "--margin then sets the required value, such as psnr=30.",
 )
 @click.option("--allow-missing", is_flag=True, help="Do not fail because of missing scores or errors.")
-@click.option("--all-runs", is_flag=True, help="Include the videos of earlier commands with other prompts or seeds.")
+@click.option("--all-runs", is_flag=True, help="Include the prompts and seeds that a report does not show.")
 @click.option(
     "--json",
     "json_path",

@@ -100,7 +100,7 @@ def _parse_lengths(
 @click.option(
     "--all-runs",
     is_flag=True,
-    help="Include the videos of earlier commands with other prompts, seeds or settings. Default: the latest run's.",
+    help="Include the videos that are not shown, such as a sweep's earlier settings. Default: the latest settings.",
 )
 @click.option(
     "--all-videos",

@@ -210,7 +210,7 @@ def score(
 
     PATHS are video files, folders of videos, folders of frame images, or glob patterns. Each folder of videos counts
     as one model. The scores are added to the results folder --out. Run the same command again to resume.
-    Without PATHS, --metrics are added to the videos that the results folder already has.
+    Omitted options are inherited from that folder. Without PATHS, --metrics are added to the videos that it has.
     """
     import_single_threaded_numpy()
     from bench.api import score_videos
@@ -296,13 +296,18 @@ def _finish(
         log_message(f"warning: {warning}")
     keys = {video.key for video in (work.grid.cells if work.is_shard else records)}
     loaded = load_results([store], Selection(keys=keys)) if records or not summary.unsaved_failures else None
+    hidden = {video.record.key for video in loaded.stored.hidden} if loaded is not None else set()
+    records = [record for record in records if record.key not in hidden]  # Interim saves count in no mean.
     if loaded is not None and not summary.unsaved_failures:
+        for note in loaded.stored.hidden_notes if hidden & keys else ():
+            log_message(f"note: {note}")
         if json_path is not None and work.is_shard:
             log_message(f"note: {json_path} gets only this shard's videos. For all videos, omit --shard afterward")
         print_score_summary(loaded, records, metrics, store, screen, requested)
         print_output(format_last_line(store, summary, screen))
     if json_path is not None:  # This comes last, so that the table is printed even if the disk is full.
-        full_records = with_unsaved_failures(list(_read_records(grid, store)), summary.unsaved_failures)
+        shown = [record for record in _read_records(grid, store) if record.key not in hidden]
+        full_records = with_unsaved_failures(shown, summary.unsaved_failures)
         if loaded is not None:
             full_records = scores_table.copy_time_to_failure(full_records, loaded.whole)
         scores_table.write_results(json_path, full_records, metrics)

@@ -1,7 +1,7 @@
 """Read the records of one results folder.
 
-A folder contributes every model that it has for the prompts, seeds and video length of its latest `run`. Its other
-videos are hidden unless they are requested; see `bench.store.findings.hidden_videos`.
+A folder contributes every model that it has for the prompts, seeds and video length in its run.json. Its other
+videos, and interim saves, are hidden unless they are requested. See `bench.store.findings.hidden_videos`.
 """
 
 from collections import Counter
@@ -20,6 +20,7 @@ from bench.identity.comparison import without_local_paths
 from bench.inputs.known_lists import identify_known_list
 from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.findings.hidden_videos import HiddenVideo, find_foreign_records, find_hidden_videos
+from bench.store.findings.interim_saves import find_interim_saves
 from bench.store.records import Record
 from bench.store.renaming import restore_former_models
 from bench.store.run_info import OWN_PROMPTS, FormerModel, RunInfo, external_method_info, generated_methods
@@ -100,10 +101,14 @@ def _select_records(store: Store, info: RunInfo, all_runs: bool, hidden_rows: Co
     restored, former_models = restore_former_models(store)
     unlisted = [*store.unlisted_records(), *with_current_prompt_ids(restored, info)]
     candidates = [*listed, *unlisted]
-    foreign = find_foreign_records(info, candidates)
+    foreign = {*find_foreign_records(info, candidates)}
+    interim = (
+        [] if info.has_all_runs else find_interim_saves(record for record in candidates if record.key not in foreign)
+    )
+    foreign.update(video.record.key for video in interim)
 
     included, hidden = [], []
-    for video in find_hidden_videos(store, info, candidates):
+    for video in (*find_hidden_videos(store, info, candidates), *interim):
         if all_runs or video.row in hidden_rows:
             included.append(video)
         else:

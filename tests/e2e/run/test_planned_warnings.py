@@ -37,7 +37,8 @@ class Hold:
 def store_as_earlier_release():
     store = Store("out")
     (record,) = store.records()
-    return store.save(replace(record, stretched=None, start_format=None))
+    store.save(replace(record, stretched=None, start_format=None))
+    return Store("out").records()[0]
 
 
 @pytest.mark.slow

@@ -6,11 +6,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.analysis.records.sources import gather
+from bench import load
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
 from bench.store.ffv1 import VideoWriter
-from bench.store.store import Store
 from tests.e2e.score.scoring import load_model_titles, load_records, score
 
 pytestmark = pytest.mark.usefixtures("here")
@@ -76,21 +75,23 @@ def make_frames(seed, count):
 
 
 @pytest.mark.parametrize(
-    ("short", "expected"),
+    ("short", "num_counted"),
     [
-        (make_frames(0, 60)[:30], "short.mkv is the beginning of long.mkv"),
-        (make_frames(0, 60)[30:], "short.mkv is the end of long.mkv"),
-        (make_frames(1, 30), None),
-        (np.concatenate([make_frames(0, 60)[:20], make_frames(1, 20)]), None),
+        (make_frames(0, 60)[:30], 1),
+        (make_frames(0, 60)[30:], 1),
+        (make_frames(1, 30), 2),
+        (np.concatenate([make_frames(0, 60)[:20], make_frames(1, 20)]), 2),
     ],
     ids=["beginning", "end", "same first frame", "same opening"],
 )
-def test_parts_of_other_videos_are_named(short, expected, capsys):
+def test_parts_of_other_videos_count_in_no_mean(short, num_counted, capsys):
     noise = np.random.default_rng(0).integers(0, 3, short.shape, np.uint8)  # Each file is encoded separately.
     Path("outputs").mkdir()
     for name, frames in (("long", make_frames(0, 60).copy()), ("short", short + noise)):
         with VideoWriter(Path(f"outputs/{name}.mkv"), 8.0) as video:
             video.write(frames)
-    score("outputs", "--set", 'metrics.stillness.flow=""', metrics="stillness")
-    for text in (capsys.readouterr().err, " ".join(gather([Store("results/scores")]).notes)):
-        assert expected in text if expected else "interim" not in text
+    written = score("outputs", "--set", 'metrics.stillness.flow=""', metrics="stillness")
+    assert written["rows"][0]["videos"] == num_counted
+    assert ("interim saves" in capsys.readouterr().err) == (num_counted == 1)
+    assert sorted(set(load("results/scores", methods="outputs").frames), reverse=True) == [60, len(short)][:num_counted]
+    assert load("results/scores", all_runs=True).video.nunique() == 2
