@@ -242,7 +242,7 @@ def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.Dat
         "segments.csv": data_files.tabulate_segments(whole),
         **data_files.tabulate_summaries(report),
         TIME_WINDOWS_FILE: summarize_time_windows(results),
-        "breaks.csv": data_files.tabulate_video_breaks(whole.results),
+        "breaks.csv": data_files.tabulate_video_breaks(whole.results, report.model_events),
         "worst.csv": data_files.tabulate_worst_windows(whole),
         "cuts.csv": data_files.tabulate_cuts(whole.results),
         "chunks.csv": data_files.tabulate_chunks(results),

@@ -34,6 +34,14 @@ MORE_COLUMNS = """
     document.querySelector("#table-1 tbody tr").insertAdjacentHTML("beforeend", cell.repeat(20));
 """
 
+READ_COLUMN = """
+const cells = [...arguments[0].tBodies[0].rows].map((row) => row.cells[arguments[1]]).filter(Boolean);
+const readWord = (cell) => cell.textContent.trim().toLowerCase().match(/^[a-z]+/)?.[0];
+const read = (cell) => (cell.dataset.value ? Number(cell.dataset.value) : readWord(cell));
+return cells.filter((cell) => cell.dataset.value !== "").map(read).filter((value) => value !== undefined);
+"""
+"""A script that returns the numbers of a table's column, or the first words of its texts."""
+
 LONG_TITLE = """
 const texts = document.createTreeWalker(document.querySelector("main"), NodeFilter.SHOW_TEXT);
 while (texts.nextNode()) {
@@ -66,20 +74,25 @@ def test_html_in_prompts_is_not_executed(page: Chrome) -> None:
     )
 
 
-def test_columns_sort_and_trivial_baselines_stay_at_the_bottom(page: Chrome) -> None:
-    rows = "document.querySelectorAll('#table-1 tbody th[scope=row]')"
-    names = f"return [...{rows}].map((head) => head.firstChild.textContent.trim())"
-    click = "document.querySelector('#table-1 thead th[data-better] button').click()"
-    first = page.execute_script(names)
-    page.execute_script(
-        "[...document.querySelectorAll('#table-1 thead button')].find((b) => b.textContent.startsWith('SCuts')).click()"
-    )
-    assert page.execute_script(names)[0].startswith("StreamingT2V")
-    page.execute_script(click)
-    page.execute_script(click)
-    assert page.execute_script(names)[-1] == "Still"
-    assert sorted(page.execute_script(names)) == sorted(first)
-    assert page.execute_script("return document.querySelectorAll('#table-1 [aria-sort]').length") == 1
+def test_every_summary_opens_its_part_and_every_header_sorts_its_column(page: Chrome) -> None:
+    for summary in page.find_elements("css selector", "details:not([open], .filmstrips) > summary"):
+        click(page, summary)
+        assert summary.get_property("parentElement").get_property("open")
+    tables = {
+        table.find_element("tag name", "thead").text: table for table in page.find_elements("css selector", ".sortable")
+    }
+    assert len(tables) > 1
+    for table in tables.values():
+        last_block = table.find_elements("tag name", "tbody")[-1]
+        rows = set(last_block.find_elements("tag name", "tr"))
+        for column, header in enumerate(table.find_elements("css selector", "thead th")):
+            is_descending = header.get_attribute("data-better") == "higher"
+            for descending in (is_descending,) if column else (False, True):
+                click(page, header.find_element("tag name", "button"))
+                values = page.execute_script(READ_COLUMN, table, column)
+                assert values == sorted(values, reverse=descending), header.text
+        assert table.find_elements("css selector", "[aria-sort]") == [header]
+        assert set(last_block.find_elements("tag name", "tr")) == rows  # Trivial baselines stay at the bottom.
 
 
 @pytest.mark.parametrize("width", [1400, 390])

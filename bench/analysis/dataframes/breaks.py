@@ -13,17 +13,21 @@ import pandas as pd
 from bench._system.console import count_noun
 from bench.analysis.temporal.breaks import LASTING_KINDS, Break, find_breaks, to_breaks
 from bench.analysis.temporal.onset_breaks import find_stagnation
+from bench.analysis.temporal.stability import read_record_stability
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.content import KINDS as BROKEN_KINDS
-from metrics.failures.findings import ASSUMED_FPS
+from metrics.failures.findings import ASSUMED_FPS, LOOP, RESET
 from metrics.failures.jumps import CUT_DETECTORS, count_encoding_cuts, read_cuts
 from metrics.failures.switches import Switches
-from metrics.stability import STAGNATION
+from metrics.stability import DEGRADATION, STAGNATION
 
 FIELDS = [field.name for field in fields(Break) if field.name != "label"]
 """The columns that describe a break in `breaks.csv`. The newer column `label` comes last in that file."""
+
+FAILURE_CAUSES = {RESET: "reset", LOOP: "loop", "cut": "cuts", "seam": "cuts", "flash": "flashes"}
+"""The kind of failure that a kind of break can cause, where their names differ."""
 
 CUT_TOLERANCE_FRAMES = 2
 """Two detected cuts this close together are the same cut. A dissolve has no exact frame."""
@@ -65,16 +69,27 @@ def _breaks_after_first_chunk(record: Record, shared: int, metrics: Sequence[Met
     return breaks
 
 
-def summarize_break_kinds(breaks: pd.DataFrame) -> pd.DataFrame:
+def summarize_break_kinds(breaks: pd.DataFrame, records: Sequence[Record]) -> pd.DataFrame:
     """Return the most certain break of each method and label, with the most frequent labels first.
 
-    Two columns are added: videos (the number of affected videos) and first (their median onset in seconds).
+    A degradation of several kinds counts for each of them, as in the scorecard. Three columns are added: videos (the
+    number of affected videos), failed (those whose first failure is of this kind) and first (the earliest second).
     """
+    pairs = zip(breaks["metric"], breaks["label"], strict=True)
+    labels = [label.split(", ") if metric == DEGRADATION else [label] for metric, label in pairs]
+    breaks = breaks.assign(label=labels).explode("label", ignore_index=True)
     names = ["method", "label"]
     most_certain = breaks.loc[breaks.groupby(names, sort=False)["certainty"].idxmax()] if len(breaks) else breaks
     earliest = breaks.sort_values(["video", "frame"], kind="stable").drop_duplicates(["video", "label"])
-    counts = earliest.groupby(names)["seconds"].agg(videos="size", first="median")
+    earliest["failed"] = [_is_first_failure(row.kind, row.metric, records[row.video]) for row in earliest.itertuples()]
+    counts = earliest.groupby(names).agg(videos=("video", "size"), failed=("failed", "sum"), first=("seconds", "min"))
     return most_certain.join(counts, on=names).sort_values("videos", ascending=False, kind="stable")
+
+
+def _is_first_failure(kind: str, metric: str, record: Record) -> bool:
+    video = read_record_stability(record)
+    cause = DEGRADATION if metric == DEGRADATION else FAILURE_CAUSES.get(kind, kind)
+    return video is not None and video.cause == cause
 
 
 def merge_cuts(record: Record) -> list[tuple[int, str]]:

@@ -11,6 +11,7 @@ Example: four videos show a fault at frame 500, and each at one other frame.
     (4, '1e-08')
 """
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -34,7 +35,7 @@ class Coincidence(NamedTuple):
         log_p: An upper bound for the log probability of so many visible faults by chance.
         size: The median size of the visible faults.
         prompts: The number of prompts with a visible fault.
-        videos: The number of videos that show the fault at half of their observed positions, and at two if they
+        affected: The rows of the videos that show the fault at half of their observed positions, and at two if they
             have several.
         total: The number of videos with an observed position.
     """
@@ -42,8 +43,13 @@ class Coincidence(NamedTuple):
     log_p: float
     size: float
     prompts: int
-    videos: int
+    affected: Sequence[int]
     total: int
+
+    @property
+    def videos(self) -> int:
+        """The number of affected videos."""
+        return len(self.affected)
 
 
 def read_sizes(sizes: Matrix, frames: Positions) -> Matrix:
@@ -68,7 +74,7 @@ def measure_coincidence(
     is_observed = ~np.isnan(found)
     is_visible = found >= min_size
     if not is_visible.any():
-        return Coincidence(0.0, 0.0, 0, 0, int(is_observed.any(axis=1).sum()))
+        return Coincidence(0.0, 0.0, 0, (), int(is_observed.any(axis=1).sum()))
 
     is_as_large = sizes >= found[is_visible].min()
     num_nearby = np.maximum(1, _count_nearby(~np.isnan(sizes), frames, radius))
@@ -81,7 +87,7 @@ def measure_coincidence(
         log_p=_bound_log_probability(trials, hits, expected) if hits >= MIN_EXCESS * expected else 0.0,
         size=float(np.median(found[is_visible])),
         prompts=len(np.unique(prompts[is_visible.any(axis=1)])),
-        videos=int((is_visible.sum(axis=1) >= min_visible).sum()),
+        affected=np.flatnonzero(is_visible.sum(axis=1) >= min_visible).tolist(),
         total=int(is_observed.any(axis=1).sum()),
     )
 

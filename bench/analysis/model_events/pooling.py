@@ -7,11 +7,13 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from bench.analysis.model_events.coincidence import NO_FRAME, Coincidence, Positions, measure_coincidence
+from bench.analysis.model_events.coincidence import NO_FRAME, Coincidence, Positions, measure_coincidence, read_sizes
 from bench.analysis.model_events.faults import BREAKS, FAULTS, Fault
 from bench.analysis.model_events.periods import Period, find_period
 from bench.analysis.model_events.signals import Matrix
@@ -44,6 +46,14 @@ SEPARATION_SECONDS = 0.4
 """Two events of one kind are at least this far apart."""
 
 
+class Occurrence(NamedTuple):
+    """A fault in one video: the key of its record, the first frame, and the size in the unit of `Fault.min_size`."""
+
+    video: str
+    frame: int
+    size: float
+
+
 @dataclass(frozen=True)
 class ModelEvent:
     """A fault that a model shows at the same time, or with the same period, under different prompts.
@@ -58,6 +68,7 @@ class ModelEvent:
         total: The number of videos that are long enough to show it.
         size: Its median size where it is visible, in the unit of `Fault.min_size`.
         width: The length in frames of the window in which it was measured.
+        occurrences: Where each of the `videos` shows the fault, if only faintly.
     """
 
     method: str
@@ -69,6 +80,7 @@ class ModelEvent:
     total: int
     size: float = 1.0
     width: int = 1
+    occurrences: tuple[Occurrence, ...] = ()
 
 
 def pool_events(videos: Sequence[Video]) -> list[ModelEvent]:
@@ -150,7 +162,7 @@ class _Search:
         frames = clear_frames[is_significant]
         # A periodic fault can be visible at only some of its joins, as when it grows over time.
         if period and (is_on_period := self._mark_on_period(frames, period)).any():
-            if event := self._describe_if_visible(sizes, self._repeat(frames[is_on_period])):
+            if event := self._describe_if_visible(sizes, self._repeat(frames[is_on_period]), period):
                 yield replace(event, period=period.length)
             frames = frames[~is_on_period]
         for frame in frames:
@@ -219,8 +231,11 @@ class _Search:
         found = (self._measure(sizes, frames, threshold) for threshold in thresholds)
         return any(each.prompts >= self.min_prompts and each.log_p <= max_log_p for each in found)
 
-    def _describe_if_visible(self, sizes: Matrix, frames: Positions) -> ModelEvent | None:
-        """Return the event at these frames of each video, if enough videos show it."""
+    def _describe_if_visible(self, sizes: Matrix, frames: Positions, period: Period | None = None) -> ModelEvent | None:
+        """Return the event at these frames of each video, if enough videos show it.
+
+        If the frames are only some of a `period`, the event's occurrences include the others.
+        """
         found = self._measure(sizes, frames, self.fault.min_size)
         if found.videos < max(1, self.min_fraction * found.total):
             return None
@@ -228,9 +243,27 @@ class _Search:
         onset = self.fault.locate_onset(self.width)
         onsets = tuple(int(frame) + onset for frame in longest if frame >= 0)
         video = self.stack.videos[0]
-        return ModelEvent(
+        event = ModelEvent(
             video.method, self.fault, video.fps, onsets, None, found.videos, found.total, found.size, self.width
         )
+        windows = frames if period is None else np.hstack([frames, self._repeat(self._omit_near(period, longest))])
+        return replace(event, occurrences=tuple(self._list_occurrences(windows, found.affected)))
+
+    def _omit_near(self, period: Period, frames: Positions) -> Positions:
+        return period.frames[~self._mark_on_period(period.frames, period._replace(frames=frames))]
+
+    def _list_occurrences(self, windows: Positions, rows: Sequence[int]) -> Iterator[Occurrence]:
+        """Yield the windows in which some videos show the fault. A sudden fault is located within its window."""
+        sizes = read_sizes(self.sizes, windows)
+        for row in rows:
+            is_shown = sizes[row] >= self.faint_size
+            for start, size in sorted(zip(windows[row, is_shown].tolist(), sizes[row, is_shown].tolist(), strict=True)):
+                within = self._sizes_by_frame[row, start : start + self.width] if self.fault.is_sudden else [0]
+                yield Occurrence(self.stack.videos[row].key, start + int(np.nanargmax(within)), size)
+
+    @cached_property
+    def _sizes_by_frame(self) -> Matrix:
+        return self.fault.measure(self.stack.signals, 1, self.stack.fps)
 
 
 def _drop_explained(events: Sequence[ModelEvent], distance: int) -> list[ModelEvent]:

@@ -47,6 +47,7 @@ class Video:
         first_chunk: The length of a declared first chunk that the model was given.
         shared_opening: The number of first frames that another video also shows.
         file_hash: The SHA-256 of its file, or "" if that is unknown.
+        key: The key of its record.
     """
 
     method: str
@@ -60,6 +61,7 @@ class Video:
     first_chunk: int = 0
     shared_opening: int = 0
     file_hash: str = ""
+    key: str = ""
 
 
 @dataclass(frozen=True)
@@ -139,6 +141,7 @@ def collect_videos(results: Results, methods: Collection[str]) -> list[Video]:
             first_chunk=results.shared_frames(record),
             shared_opening=shared_openings.get(record.key, 0),
             file_hash=record.video_sha256,
+            key=record.key,
         )
         for index, record in records.items()
     ]

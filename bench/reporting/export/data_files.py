@@ -16,6 +16,8 @@ from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.metric_names import MAWE
+from bench.analysis.model_events.breaks import add_model_events
+from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.training_runs import list_training_runs, name_curve
@@ -269,10 +271,10 @@ def tabulate_chunks(results: Results) -> pd.DataFrame:
     return join_video_columns(results, chunks, columns)
 
 
-def tabulate_video_breaks(results: Results) -> pd.DataFrame:
-    """Return `breaks.csv`: every break. Within a video, the most confident break comes first."""
+def tabulate_video_breaks(results: Results, events: Sequence[ModelEvent] = ()) -> pd.DataFrame:
+    """Return `breaks.csv`: every break. Within a video, the most confident break comes first, and `events` last."""
     columns = ["method", "prompt", "seed", *FIELDS, *VIDEO_ID_COLUMNS, "label"]
-    return join_video_columns(results, results.breaks, columns)
+    return join_video_columns(results, add_model_events(results, events), columns)
 
 
 def tabulate_worst_windows(report: Report) -> pd.DataFrame:

@@ -1,13 +1,15 @@
-"""The lists of failures that open from the scorecard's rows, and the links to videos that are published elsewhere."""
+"""The failures and findings that open from the scorecard's rows, and the links to videos published elsewhere."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import PurePath, PurePosixPath
 from urllib.parse import unquote, urlsplit
 
+from bench._system.containers import group_by
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.failed_videos import FailedVideo, list_failed_videos
 from bench.analysis.sentences.outcomes import name_cause
+from bench.reporting.html.findings import Sighting, list_sightings
 from bench.reporting.html.previews import Evidence, Previews
 from bench.store.records import Record
 
@@ -38,6 +40,24 @@ class FailureEntry:
     host: str
 
 
+@dataclass(frozen=True)
+class FindingEntry:
+    """One video that shows a finding, with the name and the URL of its file as in `FailureEntry`."""
+
+    record: Record
+    frames: list[int]
+    file: str
+    link: str
+
+
+@dataclass(frozen=True)
+class ModelEvidence:
+    """The content of an opened row: the model's first failures, and the videos of each further finding."""
+
+    failures: list[FailureEntry]
+    findings: dict[str, list[FindingEntry]]
+
+
 def read_public_url(record: Record) -> str:
     """Return the address at which a video is published. Anyone can write a bundle, so only plain HTTPS is accepted."""
     url = record.extra.get(PUBLIC_URL, "").strip()
@@ -52,8 +72,28 @@ def read_public_url(record: Record) -> str:
     return url.partition("#")[0]
 
 
-def list_failure_entries(report: Report, previews: Previews, links: Mapping[str, str]) -> dict[str, list[FailureEntry]]:
-    """Return the failures by method, those with evidence first. `links` has the URLs of the full-size videos."""
+def collect_evidence(report: Report, previews: Previews, links: Mapping[str, str]) -> dict[str, ModelEvidence | None]:
+    """Return each model's evidence by method, or None if it has none. `links` has the URLs of the full-size videos."""
+    sightings = list_sightings(report)
+    evidence: dict[str, ModelEvidence | None] = {}
+    for method, failures in _list_failures(report, previews, links).items():
+        by_finding = group_by(sightings.get(method, []), lambda sighting: sighting.finding)
+        findings = {finding: _list_videos(group, previews, links) for finding, group in by_finding.items()}
+        evidence[method] = ModelEvidence(failures, findings) if failures or findings else None
+    return evidence
+
+
+def _list_videos(sightings: Sequence[Sighting], previews: Previews, links: Mapping[str, str]) -> list[FindingEntry]:
+    """Return the videos that show one finding, those with a preview first."""
+    entries = []
+    for key, group in group_by(sightings, lambda sighting: sighting.record.key).items():
+        record, link = group[0].record, links.get(key, "")
+        entries.append(FindingEntry(record, [sighting.frame for sighting in group], _name_file(record, link), link))
+    return sorted(entries, key=lambda entry: entry.record.key not in previews.by_key)
+
+
+def _list_failures(report: Report, previews: Previews, links: Mapping[str, str]) -> dict[str, list[FailureEntry]]:
+    """Return the failures by method, those with evidence first."""
     entries: dict[str, list[FailureEntry]] = {row.method: [] for row in report.rows}
     for video in sorted(list_failed_videos(report), key=lambda video: video.record.key not in previews.evidence):
         record = video.record

@@ -17,6 +17,7 @@ from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
+from bench.analysis.model_events.breaks import add_model_events
 from bench.analysis.result_files.imports import is_imported_column
 from bench.analysis.sentences.footnotes import describe_intervals
 from bench.analysis.sentences.outcomes import count_first_failures, name_first_failure
@@ -26,7 +27,7 @@ from bench.reporting.figures.model_plot import has_small_multiples
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.table_1_curves import CUMULATIVE_FIGURE, WINDOWS_FIGURE
 from bench.reporting.figures.time_curves import MAX_LINES
-from bench.reporting.html.failures import list_failure_entries, read_public_url
+from bench.reporting.html.failures import collect_evidence, read_public_url
 from bench.reporting.html.filmstrips import build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, describe_broken, to_script_json
 from bench.reporting.html.previews import STRIP_FRAMES, Previews
@@ -135,7 +136,7 @@ def render_page(
         # The videos
         "previews": previews,
         "links": links,
-        "failures": list_failure_entries(report, previews, links),
+        "failures": collect_evidence(report, previews, links),
         "filmstrips": filmstrips,
         "first_filmstrips": max(filmstrips, key=lambda group: len(group.strips), default=None),
         "has_borderline_videos": any(strip.is_borderline for group in filmstrips for strip in group.strips),
@@ -226,9 +227,10 @@ def write_score_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
 def _describe_details(report: Report) -> dict[str, object]:
     """Return the variables of `details.html.j2` and of the templates that it includes."""
     differences = significant_pairs(report.comparisons).sort_values("p_adjusted", kind="stable")
+    breaks = add_model_events(report.results, report.model_events)
     return {
         "definitions": _select_cards(report),
-        "break_summaries": list(summarize_break_kinds(report.results.breaks).itertuples()),
+        "break_summaries": list(summarize_break_kinds(breaks, report.results.records).itertuples()),
         "differences": list(differences.itertuples()),
         "problems": list(list_missing_results(report).items()),
         "protocol": protocol.lay_out_protocol(report),

@@ -2,13 +2,21 @@
 "use strict";
 const videoDialog = document.getElementById("video-dialog");
 
+// Unlike `decodeURIComponent`, this accepts a file name that is not UTF-8.
+const decodePath = (path) => new URLSearchParams(`path=${path.replace(/[+&]/g, encodeURIComponent)}`).get("path");
+
 // A list plays the video below its link. A table has no room for a player, so a dialog opens.
 function playLink(link) {
   document.querySelector(".playback")?.remove();
   const video = createElement("video", { controls: "", playsinline: "", "aria-label": link.textContent });
   const playback = createElement("div", { class: "playback" }, video);
   video.addEventListener("error", () => {
-    playback.textContent = "The video is unavailable, or this browser cannot play its format. Open the file in a video player.";
+    const path = link.protocol === "file:" ? decodePath(link.pathname).replace(/^\/(?=[A-Z]:)/i, "") : link.href;
+    playback.replaceChildren(
+      "The video is unavailable, or this browser cannot play its format. Open it in a video player such as VLC: ",
+      createElement("code", { class: "paste" }, path),
+    );
+    playback.scrollIntoView({ block: "nearest" });
   });
   video.addEventListener("loadedmetadata", () => playback.scrollIntoView({ block: "nearest" }));
   video.muted = true;
@@ -20,8 +28,9 @@ function playLink(link) {
 }
 
 videoDialog.addEventListener("close", () => videoDialog.querySelector(".playback")?.remove());
+// For a lossless video, the browser would only open an empty player. Here, the reader gets its path.
 addEventListener("click", (event) => {
-  const link = event.target.closest("a.play, #videos a.bad");
+  const link = event.target.closest("a.play, a.moment, a[href$='.mkv']");
   if (!link || opensElsewhere(event)) return;
   event.preventDefault();
   playLink(link);

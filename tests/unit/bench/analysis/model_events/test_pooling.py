@@ -52,6 +52,26 @@ def test_a_fault_that_grows_keeps_its_period():
     assert name_events(make_videos(*edits)) == ["jumps in contrast by 11% every 81 frames"]
 
 
+@pytest.mark.parametrize("phrase", ["pauses for 2 s", "jumps by 3.5× its motion", "flashes by 17%"])
+def test_an_event_lists_the_videos_and_frames_that_show_it(phrase):
+    videos = [make_video(prompt, *(FAULTS[phrase] if prompt else ()), key=str(prompt)) for prompt in range(7)]
+    (event,) = pool_events(videos)
+    assert [occurrence[:2] for occurrence in event.occurrences] == [(key, join) for key in "123456" for join in JOINS]
+
+
+def test_jumps_that_nearly_line_up_are_listed_at_each_videos_own_frame():
+    videos = [make_video(prompt, ("motion", 150 + prompt, 151 + prompt, 6), key=str(prompt)) for prompt in range(12)]
+    (event,) = pool_events(videos)
+    assert [occurrence.frame for occurrence in event.occurrences] == list(range(150, 162))
+
+
+def test_a_fault_that_grows_lists_its_faint_occurrences_too():
+    edits = at_joins("contrast", 1.03, joins=JOINS[:2]) + at_joins("contrast", 1.12, joins=JOINS[2:])
+    (event,) = pool_events(make_videos(*edits))
+    assert len(event.frames) == 1
+    assert {occurrence.frame for occurrence in event.occurrences} == set(JOINS)
+
+
 def test_a_fault_in_the_last_frames_is_found():
     assert name_events(make_videos(("luma", LENGTH - 4, LENGTH, 1.5))) == ["jumps in brightness by 19% at 19.8 s"]
 

@@ -175,7 +175,7 @@ def test_an_unranked_model_shows_the_reason() -> None:
     assert glide.endswith("not ranked: all 3 videos loop for most of their length")
     breaks = [(one.method, one.kind, one.frame) for one in new_report.results.breaks.itertuples()]
     assert breaks == [("glide", "repeat", 16)] * 3  # the end of the shared first chunk
-    (loops,) = summarize_break_kinds(new_report.results.breaks).itertuples()
+    (loops,) = summarize_break_kinds(new_report.results.breaks, records).itertuples()
     assert (loops.kind, loops.videos, loops.frame) == ("repeat", 3, 16)
 
 

@@ -1,0 +1,145 @@
+"""Follow the links of the report's page, from disk and from a server, and go back."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from urllib.parse import parse_qs, urldefrag
+from urllib.request import urlopen
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from bench.reporting import write_report
+from bench.reporting.html.transcode import encode_preview, wrap_rgb_frames
+from bench.store.files import file_digest
+from bench.store.store import Store
+from tests.browser.conftest import open_page
+from tests.support.browser import act, click, find, is_in_window, reveal, texts, wait_for_script, wait_until
+from tests.support.series.events import FPS, JOINS, LENGTH, make_jumping_run
+
+pytestmark = pytest.mark.slow
+
+READ_LINKS = """
+const links = [...document.querySelectorAll("header a, nav a, main a")];
+return links.map((link) => {
+  const address = link.getAttribute("href");
+  const target = address.startsWith("#") ? address.split("?")[0] : link.pathname.split(".").at(-1);
+  const part = link.closest("details[id], section, nav")?.id;
+  const isFile = /\\.(csv|md|pdf|tex|txt)$/.test(address);
+  const isShown = !link.closest(".filmstrips:not([open]), .narrow-finding");
+  return { url: link.href, kind: isShown ? [isFile || part, link.className, target].join() : null };
+});
+"""
+"""A script that lists the links. Those of one kind differ only in their file, video or frame."""
+
+EXPAND_TO_LINK = """
+const link = document.querySelectorAll("header a, nav a, main a")[arguments[0]];
+for (const details of document.querySelectorAll("details")) if (details.contains(link)) details.open = true;
+return link;
+"""
+
+READ_TOP = """
+const link = document.querySelectorAll("header a, nav a, main a")[arguments[0]];
+return link.checkVisibility() && [link.getBoundingClientRect().top, link.closest("nav") ? scrollY : 0];
+"""
+
+
+@pytest.fixture(scope="module")
+def external(tmp_path_factory):
+    """The page of eight external videos that jump every 81 frames. Only some of them have a preview."""
+    folder = tmp_path_factory.mktemp("external")
+    store = Store(folder / "run")
+    info, records = make_jumping_run(JOINS)
+    store.open(info)
+    for number, record in enumerate(records):
+        path = folder / f"{number}.mp4"
+        encode_preview(wrap_rgb_frames([np.full((LENGTH, 16, 16, 3), 20 * number, np.uint8)]), path, (16, 16), FPS)
+        store.save(replace(record, source=str(path), video_sha256=file_digest(path), video_bytes=path.stat().st_size))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("bench.analysis.leaderboard.preview_selection.PREVIEW_PIXELS", 2 * LENGTH * 16 * 16)
+        return write_report(store)
+
+
+def follow(page, link, downloads):
+    """Click a link, assert its effect, and return whether the browser has a way back."""
+    address, url = link.get_dom_attribute("href"), link.get_property("href")
+    frame, classes = link.get_dom_attribute("data-frame"), set(link.get_property("className").split())
+    before, files = page.current_url, set(downloads.iterdir())
+    if frame is None:
+        link.click()
+    else:  # Another mark may cover this one, at the same frame.
+        act(page).click(link).perform()
+    if frame is not None:
+        assert find(page, "#scrub").get_property("value") == frame
+        return False
+    if classes & {"play", "moment"} or address.endswith(".mkv"):
+        if address.endswith(".mkv"):
+            (path,) = wait_until(lambda: texts(page, ".playback code"))
+            assert Path(path).as_uri() == url
+        else:
+            wait_for_script(page, "return document.querySelector('.playback video').played.length")
+        assert is_in_window(page, find(page, ".playback > *"))
+        if texts(page, "#video-dialog button"):
+            click(page, "#video-dialog button")
+        return False
+    if address.startswith("#compare?"):
+        query = parse_qs(address.partition("?")[2])
+        loop = wait_for_script(page, "return compareClock.loopRange && [compareClock.loopRange, compareClock.fps]")
+        assert loop[0]["from"] == max(0, int(query["f"][0]) - loop[1])
+        chosen = find(page, ".filmstrip.chosen")
+        assert chosen.get_attribute("data-key") == query["v"][0]
+        assert is_in_window(page, find(page, f".player[data-method={chosen.get_attribute('data-method')}] video"))
+    elif address.startswith("#"):
+        wait_for_script(page, f"return document.getElementById({json.dumps(address[1:])}).open !== false")
+        assert is_in_window(page, find(page, f"{address} :is(h1, h2, summary)"))
+    else:
+        wait_until(lambda: page.current_url == url or set(downloads.iterdir()) - files, url)
+        if page.current_url == url and url.endswith(".mp4"):
+            wait_for_script(page, "return document.querySelector('video').readyState")
+    return page.current_url != before
+
+
+def is_at(page, index, place):
+    return page.execute_script(READ_TOP, index) == pytest.approx(place, abs=1)
+
+
+@pytest.mark.parametrize("name", ["report", "study", "external"])
+def test_every_link_has_a_target_and_back_returns_to_it(browser, request, name, locate, tmp_path):
+    page = open_page(browser, locate(request.getfixturevalue(name)), width=1280, height=720)
+    page.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allowAndName", "downloadPath": str(tmp_path)})
+    links = page.execute_script(READ_LINKS)
+    for url in {urldefrag(link["url"]).url for link in links}:
+        assert url.startswith(page.current_url[:5])  # A served page cannot open a file on the reader's disk.
+        with urlopen(url) as response:
+            assert response.read()
+
+    last_of_kind = {link["kind"]: index for index, link in enumerate(links) if link["kind"]}
+    assert len(last_of_kind) > 10
+    for kind, index in last_of_kind.items():
+        link = reveal(page, page.execute_script(EXPAND_TO_LINK, index))
+        place = page.execute_script(READ_TOP, index)
+        if follow(page, link, tmp_path):
+            page.back()
+            wait_until(partial(is_at, page, index, place), f"back at {kind}")
+
+
+def test_a_finding_opens_its_videos_and_frames_which_are_also_in_the_csv_file(browser, external, locate):
+    page = open_page(browser, locate(external))
+    assert "every 81 frames (8/8)" in find(page, ".lane[data-method=a]").text
+    click(page, ".lane[data-method=a]")
+    assert texts(page, ".further-finding .said + span") == ["frames 70, 151, 232"] * 8
+    assert sorted(name[-5:] for name in texts(page, ".further-finding .file")) == [f"{n}.mp4" for n in range(8)]
+    breaks = pd.read_csv(external.parent / "breaks.csv").query("kind == 'model_event'")
+    assert breaks.groupby("prompt")["frame"].agg(tuple).tolist() == [JOINS] * 8
+    assert texts(page, ".further-finding b") == [f"{label}, in 8 videos" for label in set(breaks["label"])]
+
+
+def test_a_model_without_failures_opens_its_stagnant_videos(browser, study):
+    page = open_page(browser, study)
+    click(page, ".lane[data-method=steady]")
+    assert texts(page, ".further-finding .file") == ["steady/steady-p1.mkv", "steady/steady-p2.mkv"]
+    assert texts(page, ".further-finding .said + span") == ["frame 8"] * 2
