@@ -141,7 +141,10 @@ if (document.getElementById("judge-data")) {
 
   const actions = { start, undo, forget: deleteAnswers, export: exportAnswers };
   for (const [name, action] of Object.entries(actions)) $(name).addEventListener("click", action);
-  for (const button of answerButtons) button.addEventListener("click", () => submitAnswer(button.dataset.answer));
+  for (const button of answerButtons) {
+    // A system can be set to allow a double click more time than `MIN_VIEWING_MS`.
+    button.addEventListener("click", (event) => event.detail < 2 && submitAnswer(button.dataset.answer));
+  }
   $("name").addEventListener("input", () => writeStorage("localStorage", JUDGE_KEY, $("name").value));
   $("name").addEventListener("keydown", (event) => event.key === "Enter" && !event.isComposing && start());
   addEventListener("keydown", (event) => {
