@@ -15,8 +15,8 @@ from bench.analysis.dataframes.breaks import FIELDS, merge_cuts
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
 from bench.analysis.leaderboard.content import Report
+from bench.analysis.leaderboard.event_breaks import add_model_events
 from bench.analysis.metric_names import MAWE
-from bench.analysis.model_events.breaks import add_model_events
 from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow

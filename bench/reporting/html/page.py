@@ -13,11 +13,11 @@ from bench.analysis.dataframes.breaks import summarize_break_kinds
 from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.human_eval.agreement import summarize_judgements
 from bench.analysis.leaderboard.content import Report
+from bench.analysis.leaderboard.event_breaks import add_model_events
 from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
-from bench.analysis.model_events.breaks import add_model_events
 from bench.analysis.result_files.imports import is_imported_column
 from bench.analysis.sentences.footnotes import describe_intervals
 from bench.analysis.sentences.outcomes import count_first_failures, name_first_failure
