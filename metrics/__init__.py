@@ -153,7 +153,7 @@ def score_frames(
     prompt = "" if prompt is None else prompt
     _warn_of_unreadable_prompt(prompt, metrics_by_name)
     rate = fps if isinstance(fps, AssumedFps) else float(fps)
-    scorer = VideoScorer({}, prompt, rate)
+    scorer = VideoScorer({}, prompt, rate, may_have_seams=len(seams) > 0)
     with withhold_stdin():
         skipped = scorer.add_all(metrics_by_name)
     for name, score in skipped.items():

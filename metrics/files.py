@@ -52,7 +52,7 @@ def score_file(
     """Score a video file with the result of `resolve_metrics`. See `metrics.score` for arguments and errors."""
     reader = VideoReader(path, max_damaged, color_conversion=color_conversion)
     probe = reader.probe()
-    scorer = VideoScorer({}, prompt, probe.fps)
+    scorer = VideoScorer({}, prompt, probe.fps, may_have_seams=len(seams) > 0)
     features = None
     if cache is not None:
         features = CachedFeatures(cache, reader.cache_key(content_hash(Path(path), num_frames)), prompt)

@@ -14,7 +14,16 @@ import numpy as np
 from metrics.api import Accumulator, Frames, Metric, Score
 from metrics.decoding.prefetch import read_ahead
 from metrics.errors import WeightsError, explain_missing_packages
-from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, PreparingPass, SharesWork, VideoFacts
+from metrics.features.base import (
+    Arrays,
+    Feature,
+    FeaturePass,
+    FeatureReader,
+    PreparingPass,
+    SharesWork,
+    VideoFacts,
+    VideoInputs,
+)
 from metrics.runtime.threads import count_cores
 
 PreparedInputs = Mapping[Feature, Future[Any]]
@@ -31,6 +40,7 @@ class VideoScorer:
         metrics: The metrics, by the name under which their scores are returned.
         prompt: The video's prompt. May be empty.
         fps: The video's frame rate.
+        may_have_seams: False if `compute` will get no seams, so that nothing is computed for a metric that needs them.
 
     Attributes:
         seconds: Wall time per metric so far. A shared feature is charged to the first metric that uses it.
@@ -39,12 +49,11 @@ class VideoScorer:
         failed: The metrics that are skipped from now on, because a subclass's `step` caught their error.
     """
 
-    def __init__(self, metrics: Mapping[str, Metric], prompt: str, fps: float) -> None:
+    def __init__(self, metrics: Mapping[str, Metric], prompt: str, fps: float, *, may_have_seams: bool = True) -> None:
         self.seconds: dict[str, float] = defaultdict(float)
         self.failed: set[str] = set()
         self.tables: dict[Feature, Arrays] = {}
-        self._prompt = prompt
-        self._fps = fps
+        self._inputs = VideoInputs(prompt, fps, may_have_seams)
         self._num_frames = 0
         self._metrics: dict[str, Metric] = {}
         self._accumulators: dict[str, Accumulator] = {}
@@ -58,13 +67,13 @@ class VideoScorer:
         """Add a metric before the first frame. A metric that raises, as for missing weights, is not added."""
         with self.step(name), explain_missing_packages(name):
             if isinstance(metric, FeatureReader):
-                features = [feature for feature in metric.features_at(self._fps) if feature not in self.tables]
+                features = [feature for feature in metric.select_features(self._inputs) if feature not in self.tables]
                 new = [feature for feature in features if feature not in self._passes]
-                self._passes |= {feature: metric.open(feature, self._prompt) for feature in new}
+                self._passes |= {feature: metric.open(feature, self._inputs.prompt) for feature in new}
                 for feature in features:
                     self._readers[feature].append(name)
             else:
-                self._accumulators[name] = metric.begin(self._prompt, self._fps)
+                self._accumulators[name] = metric.begin(self._inputs.prompt, self._inputs.fps)
             self._metrics[name] = metric
         for consumer in (*self._passes.values(), *self._accumulators.values()):
             if isinstance(consumer, SharesWork):
@@ -133,7 +142,7 @@ class VideoScorer:
         for feature, pass_ in self._active_passes():
             with self.step(*self._readers[feature]):
                 self.tables[feature] = pass_.arrays()
-        video = VideoFacts(self._prompt, self._fps, self._num_frames, tuple(seams))
+        video = VideoFacts(self._inputs.prompt, self._inputs.fps, self._num_frames, tuple(seams))
         scores = {}
         for name, metric in self._metrics.items():
             if name in self.failed:

@@ -126,8 +126,16 @@ def _read_and_score(
     rate = (target.rate if target is not None else 0.0) or external.fps or properties.fps
     content = reader.cache_key(external.content, target)
     features = CachedFeatures(cache, content, record.prompt.scored_text) if cache is not None else None
-    video_scorer = scorer.begin(metrics, record.prompt.scored_text, rate, features, external.fps, color_conversion)
-    # The weights are still missing, so there is no need to read the video again.
+    video_scorer = scorer.begin(
+        metrics,
+        record.prompt.scored_text,
+        rate,
+        features,
+        external.fps,
+        color_conversion,
+        may_have_seams=bool(external.seams),
+    )
+    # Each metric lacks its weights or an input, so there is no need to read the video again.
     if record.status == "ok" and not video_scorer.active:
         return record.with_scores(video_scorer.scores(()))
     check = ContentCheck(rate)

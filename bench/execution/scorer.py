@@ -29,7 +29,7 @@ from bench.store.score_validation import validate_score
 from generators.weights import MissingWeightsError
 from metrics.api import Frames, Metric
 from metrics.errors import WeightsError, explain_missing_packages
-from metrics.features.base import Arrays, Feature, FeatureReader
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoInputs
 from metrics.features.cache import CachedFeatures
 from metrics.features.flow_statistics import DisStatisticsPass
 from metrics.runtime.availability import OMITTED, HasOptionalPart
@@ -65,11 +65,13 @@ class Scorer:
         features: CachedFeatures | None = None,
         stated_fps: float = 0.0,
         color_conversion: str = "exact",
+        *,
+        may_have_seams: bool = True,
     ) -> IsolatedVideoScorer:
         """Return the scorer for one video.
 
         `stated_fps` is the user's frame rate, or 0 if `fps` is the file's. `color_conversion` is the conversion with
-        which the caller decodes the video. Both are stored with the scores.
+        which the caller decodes the video. Both are stored with the scores. See `VideoScorer` for `may_have_seams`.
         """
         unscored = {}
         for name, settings in metrics.items():
@@ -84,7 +86,8 @@ class Scorer:
                 switches=serialize_switches(prompt) if "switches" in metric.info.inputs else "",
             )
         identities = {name: self._identity(name, settings) for name, settings in metrics.items()}
-        video = IsolatedVideoScorer(unscored, identities, prompt, fps, self.warnings, features)
+        inputs = VideoInputs(prompt, fps, may_have_seams)
+        video = IsolatedVideoScorer(unscored, identities, inputs, self.warnings, features)
         video.single_core = self.single_core
         num_loaded = len(self._metrics)
         for name, settings in metrics.items():
@@ -126,12 +129,11 @@ class IsolatedVideoScorer(VideoScorer):
         self,
         unscored: Mapping[str, StoredScore],
         identities: Mapping[str, Identity],
-        prompt: str,
-        fps: float,
+        inputs: VideoInputs,
         warnings: list[str],
         features: CachedFeatures | None,
     ) -> None:
-        super().__init__({}, prompt, fps)
+        super().__init__({}, inputs.prompt, inputs.fps, may_have_seams=inputs.may_have_seams)
         self.single_core = False
         self._scores = dict(unscored)
         self._identities = identities
@@ -141,8 +143,14 @@ class IsolatedVideoScorer(VideoScorer):
 
     @property
     def active(self) -> bool:
-        """True if at least one metric can run. Otherwise there is no need to read the video."""
-        return len(self.failed) < len(self._scores)
+        """True if at least one metric has work to do. Otherwise there is no need to read the video."""
+        return any(
+            not isinstance(metric, FeatureReader)
+            or not metric.lacks_input(self._inputs)
+            or metric.select_features(self._inputs)
+            for name, metric in self._metrics.items()
+            if name not in self.failed
+        )
 
     def add(self, name: str, metric: Metric) -> None:
         """Add a metric, and load its features from the cache if they are there."""
@@ -160,10 +168,10 @@ class IsolatedVideoScorer(VideoScorer):
         """Read a metric's features from the cache. Those that a plugin defines are valid only for its current files."""
         fingerprints = self._identities[name].get_fingerprints()
         if not fingerprints or not isinstance(metric, FeatureReader):
-            return shared.find({name: metric}, self._fps)
+            return shared.find({name: metric}, self._inputs.fps)
         own = replace(shared, content=f"{shared.content} {content_key(fingerprints)}")
         found = {}
-        for feature in metric.features_at(self._fps):
+        for feature in metric.select_features(self._inputs):
             cache = self._caches[feature] = shared if type(feature).__module__.startswith("metrics.") else own
             if (arrays := cache.cache.get(cache.content, feature.identity(cache.prompt))) is not None:
                 found[feature] = arrays

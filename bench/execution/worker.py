@@ -335,7 +335,7 @@ class Worker:
             conversion = self.grid.profile.run.color_conversion
             record = score_external(record, cell.external, metrics, self._scorer, self._cache, conversion)
             return replace(record, machine=self._machine)
-        video = self._scorer.begin(metrics, cell.prompt.scored_text, record.fps)
+        video = self._scorer.begin(metrics, cell.prompt.scored_text, record.fps, may_have_seams=bool(record.seams))
         check = ContentCheck(record.fps, record.first_generated_frame)
         if is_new:
             for frames in check.watch(read_verified_video(self.store.video_path(record), record.num_frames)):

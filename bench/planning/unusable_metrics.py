@@ -29,7 +29,7 @@ from generators.weights import (
 )
 from generators.weights.integrity import describe_damage
 from generators.weights.locations import describe_checksum_mismatch
-from metrics.api import MetricInfo
+from metrics.api import MetricInfo, StyledPrompt
 from metrics.decoding import DEFAULT_FPS
 from metrics.errors import WeightsError, explain_missing_packages
 from metrics.registry import BUILT_IN
@@ -89,6 +89,7 @@ def _try_loading(plugin: Plugin[MetricInfo], settings: Settings, weights_dir: st
     """Load a metric's networks on the CPU, and return the error message, or "" if there is none."""
     name = plugin.info.name
     on_cpu = {**settings, "device": "cpu"} if "device" in settings else settings
+    prompt = StyledPrompt("a prompt", "a style")  # A metric that lacks an input would load nothing.
     weights_errors = (MissingWeightsError, WeightsError)
     try:
         with (
@@ -96,7 +97,7 @@ def _try_loading(plugin: Plugin[MetricInfo], settings: Settings, weights_dir: st
             wrap_errors(MetricFailure, name, passing=weights_errors),
             explain_missing_packages(name),
         ):
-            construct(plugin.cls, with_local_weights(name, on_cpu, weights_dir), name).begin("a prompt", DEFAULT_FPS)
+            construct(plugin.cls, with_local_weights(name, on_cpu, weights_dir), name).begin(prompt, DEFAULT_FPS)
     except (MetricFailure, *weights_errors) as error:
         return str(error)
     return ""

@@ -16,7 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Part, PromptSchedule, Score, mean_or_none, metric
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, VideoInputs, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.per_frame import SeriesMean
 
@@ -79,11 +79,14 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
     def scaled(self, mean: NDArray[np.float64]) -> NDArray[np.float64]:
         return 100 * mean
 
+    def lacks_input(self, inputs: VideoInputs) -> bool:
+        return not inputs.prompt.strip()
+
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        if self.lacks_input(video.inputs):
+            return Score(None, {}, {"cosine": []}, "the CLIP score needs a prompt, but the video has none")
         features = tables[self._feature()]
         parts = self._describe_model(features)
-        if not video.prompt.strip():
-            return Score(None, parts, {"cosine": []}, "the CLIP score needs a prompt, but the video has none")
         cosine, switch_parts = _compute_cosines(features, video.prompt)
         parts |= switch_parts
         if "bias" in features:

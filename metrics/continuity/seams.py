@@ -30,7 +30,7 @@ from numpy.typing import NDArray
 from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Part, Score, Series, mean_or_none, metric
 from metrics.continuity.seam_search import guess_boundaries
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, VideoInputs, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import FrameStatistics, frame_columns
@@ -48,6 +48,10 @@ NOISE_FLOORS = MappingProxyType(
 Each is in its signal's unit: squared gray levels per channel for "warp_error", pixels for "flow_change", 1 - cosine for
 "clip", and gray levels for the others.
 """
+
+PIXEL_STATISTICS = (FrameStatistics("colour"), FrameStatistics("difference"))
+
+NO_SEAMS_REASON = "no chunk boundaries are declared"
 
 LUMA_WEIGHTS = np.array([0.299, 0.587, 0.114])
 """Weights of R, G, B in luminance. Source: ITU-R BT.601."""
@@ -78,7 +82,8 @@ class Seams(FlowSettings, FeatureReader):
             is off by default, because pretrained CLIP changes as much within chunks as at jumps.
 
     Series, one entry per boundary: `seam` (the first frame of the later chunk), `contrast`, and each signal's contrast
-    under the signal's name. If no boundaries are declared, the score is None and `parts` contains an estimate of them.
+    under the signal's name. If no boundaries are declared, the score is None. `parts` then contains an estimate of
+    them, provided that another metric computes the same optical flow.
 
     Attributes:
         clip_model: See `ClipScore.model`. The CLIP signal is used if `clip_model`, `clip_pretrained` or `clip_weights`
@@ -107,7 +112,7 @@ class Seams(FlowSettings, FeatureReader):
 
     def features(self) -> tuple[Feature, ...]:
         clip = self._available_clip
-        required = (self.flow_feature(), FrameStatistics("colour"), FrameStatistics("difference"))
+        required = (self.flow_feature(), *PIXEL_STATISTICS)
         return required if clip is None else (*required, clip)
 
     def _clip(self) -> ClipFeatures | None:
@@ -146,6 +151,13 @@ class Seams(FlowSettings, FeatureReader):
         ]
         return _average_defined(inside)
 
+    def lacks_input(self, inputs: VideoInputs) -> bool:
+        return not inputs.may_have_seams
+
+    def select_features(self, inputs: VideoInputs) -> tuple[Feature, ...]:
+        """Always select the pixel statistics, which cost little. With another metric's flow, they give the estimate."""
+        return tuple(dict.fromkeys((*super().select_features(inputs), *PIXEL_STATISTICS)))
+
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         score = self._score(tables, video)
         if self.omits_optional_part():
@@ -153,6 +165,8 @@ class Seams(FlowSettings, FeatureReader):
         return score
 
     def _score(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        if not tables.keys() >= set(self.features()):  # No other metric has computed the flow.
+            return Score(None, {}, {"seam": [], "contrast": []}, NO_SEAMS_REASON)
         clip = self._available_clip
         embeddings = None if clip is None else tables[clip]["image"]  # [T, D]
         has_zero_embedding = embeddings is not None and not embeddings.any(axis=1).all()
@@ -172,11 +186,10 @@ class Seams(FlowSettings, FeatureReader):
 
     def _guess_seams(self, signals: Signals, num_frames: int) -> Score:
         """Return an undefined score whose `parts` contain the boundaries estimated from the video."""
-        reason = "no chunk boundaries are declared"
         guess = guess_boundaries(signals, NOISE_FLOORS)
         empty: dict[str, list[float | None]] = {"seam": [], "contrast": []}
         if guess is None:
-            return Score(None, {"guess": "none found"}, empty, reason)
+            return Score(None, {"guess": "none found"}, empty, NO_SEAMS_REASON)
         series = seam_contrasts(signals, guess.boundaries, num_frames)
         parts: dict[str, Part] = {
             "guess": "boundaries " + ",".join(map(str, guess.boundaries)),
@@ -184,7 +197,7 @@ class Seams(FlowSettings, FeatureReader):
             "guess_strength": guess.strength,
             "guess_contrast": self.window(series, 0, num_frames),
         }
-        return Score(None, parts, empty, reason + "; `parts` holds a guess")
+        return Score(None, parts, empty, f"{NO_SEAMS_REASON}; `parts` holds a guess")
 
 
 def pair_signals(pairs: Arrays, frame: Arrays, image: NDArray[np.float32] | None) -> Signals:

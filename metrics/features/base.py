@@ -101,7 +101,33 @@ class FeaturePass(Protocol):
         """Return the arrays of all frames; called once, after the last `update`."""
 
 
+@runtime_checkable
+class ChecksAvailability(Protocol):
+    """A feature that can tell without loading its network whether `load` would fail."""
+
+    def is_unavailable(self) -> bool:
+        """Return whether the feature needs a package or weights that this machine does not have."""
+
+
+def is_unavailable(feature: Feature) -> bool:
+    """Return whether a feature is known to lack its weights or a package."""
+    return isinstance(feature, ChecksAvailability) and feature.is_unavailable()
+
+
 # Metrics that read features
+
+
+@dataclass(frozen=True)
+class VideoInputs:
+    """The inputs of a metric that are known before the first frame.
+
+    Attributes:
+        may_have_seams: False if it is already certain that no chunk boundaries will be declared.
+    """
+
+    prompt: str
+    fps: float
+    may_have_seams: bool = True
 
 
 @dataclass(frozen=True)
@@ -112,6 +138,11 @@ class VideoFacts:
     fps: float
     num_frames: int
     seams: tuple[int, ...] = ()
+
+    @property
+    def inputs(self) -> VideoInputs:
+        """The argument of `FeatureReader.lacks_input` for this video."""
+        return VideoInputs(self.prompt, self.fps, bool(self.seams))
 
 
 class FeatureReader(ABC):
@@ -132,9 +163,22 @@ class FeatureReader(ABC):
         """Return the features to compute for a video with this frame rate. Override it to sample frames by time."""
         return self.features()
 
+    def lacks_input(self, inputs: VideoInputs) -> bool:
+        """Return whether the score is undefined for any frames, as a CLIP score is without a prompt."""
+        return False
+
+    def select_features(self, inputs: VideoInputs) -> tuple[Feature, ...]:
+        """Return the features to open for a video.
+
+        A metric that lacks an input computes nothing. It keeps only its unavailable features, because opening one
+        raises the error that names the missing weights.
+        """
+        features = self.features_at(inputs.fps)
+        return tuple(filter(is_unavailable, features)) if self.lacks_input(inputs) else features
+
     @abstractmethod
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        """Return the score. `tables` holds the arrays of each of the metric's features."""
+        """Return the score. `tables` holds the arrays of each of the metric's features, unless it lacks an input."""
 
     @abstractmethod
     def window(self, series: Series, start: int, stop: int) -> float | None:
@@ -159,7 +203,8 @@ class _StandaloneAccumulator:
         self._prompt = prompt
         self._fps = fps
         self._num_frames = 0
-        self._passes = {feature: metric.open(feature, prompt) for feature in dict.fromkeys(metric.features_at(fps))}
+        features = dict.fromkeys(metric.select_features(VideoInputs(prompt, fps)))
+        self._passes = {feature: metric.open(feature, prompt) for feature in features}
 
     def update(self, frames: Frames) -> None:
         if not len(frames):

@@ -29,7 +29,7 @@ from metrics.decoding import DEFAULT_FPS, READER_VERSION, frame_files, source_ki
 from metrics.decoding.arrays import hash_array
 from metrics.decoding.sources import stored_file
 from metrics.errors import VideoError
-from metrics.features.base import Arrays, Feature, FeatureReader
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoInputs
 
 DEFAULT_LIMIT = 2 * 1024**3
 """Maximum cache size in bytes. A 240-frame video takes about 0.5 MB, mostly for CLIP features."""
@@ -183,7 +183,8 @@ class CachedFeatures:
     def find(self, metrics: Mapping[str, object], fps: float = DEFAULT_FPS) -> dict[Feature, Arrays]:
         """Return the cached arrays of the features that these metrics read from a video with this frame rate."""
         readers = (metric for metric in metrics.values() if isinstance(metric, FeatureReader))
-        features = dict.fromkeys(feature for reader in readers for feature in reader.features_at(fps))
+        inputs = VideoInputs(self.prompt, fps)
+        features = dict.fromkeys(feature for reader in readers for feature in reader.select_features(inputs))
         cached = {feature: self.cache.get(self.content, feature.identity(self.prompt)) for feature in features}
         return {feature: arrays for feature, arrays in cached.items() if arrays is not None}
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
-from metrics.features.base import Feature, FeaturePass, FeatureReader, Loaded
+from metrics.features.base import Feature, FeaturePass, FeatureReader, Loaded, is_unavailable
 
 PassFactory = Callable[[], FeaturePass]
 """Returns a new pass of the wrapped feature."""
@@ -26,6 +26,9 @@ class WrappedFeature(ABC):
     @abstractmethod
     def wrap(self, new_pass: PassFactory) -> FeaturePass:
         """Return a pass for one video."""
+
+    def is_unavailable(self) -> bool:
+        return is_unavailable(self.feature)
 
     def load(self) -> Loaded:
         loaded = self.feature.load()

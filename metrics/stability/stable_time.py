@@ -9,13 +9,14 @@ no degradation, so its stable time is its whole length, 0.75 s.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import AssumedFps, Part, Prefix, Score, Series, metric, onset_parts
-from metrics.features.base import VideoFacts
+from metrics.features.base import Arrays, Feature, VideoFacts, VideoInputs
 from metrics.per_frame import Columns, window_each_video
 from metrics.stability.assessment import Assessment
 from metrics.stability.degradation import SeverityReader
@@ -71,9 +72,15 @@ class StableTime(SeverityReader):
         }
         return Score(prefix.value, parts, prefix.series)
 
+    def lacks_input(self, inputs: VideoInputs) -> bool:
+        return isinstance(inputs.fps, AssumedFps)
+
+    def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        if self.lacks_input(video.inputs):
+            return Score(None, {"variant": self._variant}, reason=UNKNOWN_RATE)
+        return super().read(tables, video)
+
     def build_score(self, assessment: Assessment, video: VideoFacts) -> Score:
-        if isinstance(video.fps, AssumedFps):
-            return Score(None, {"variant": assessment.variant}, reason=UNKNOWN_RATE)
         series = assessment.series
         onset = find_onset(series)
         parts: dict[str, Part] = {

@@ -24,7 +24,7 @@ from numpy.typing import NDArray
 
 from metrics.api import AssumedFps, Prefix, Score, Series, metric, onset_parts
 from metrics.decoding import DEFAULT_FPS
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, VideoInputs, to_json_list
 from metrics.per_frame import Columns, window_each_video
 from metrics.stability.calibration import load_calibration
 from metrics.stability.features.image_statistics import ImageStatistics, list_picture_notes
@@ -112,7 +112,12 @@ class Stagnation(FeatureReader):
         onset = find_stagnation_onset(frames, np.array(prefix.series["stagnant"], float), prefix.num_frames)
         return Score(prefix.value, onset_parts(onset, prefix.fps), prefix.series)
 
+    def lacks_input(self, inputs: VideoInputs) -> bool:
+        return isinstance(inputs.fps, AssumedFps)
+
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        if self.lacks_input(video.inputs):
+            return Score(None, reason=UNKNOWN_RATE)
         return score_stagnation(tables[ImageStatistics(video.fps)], load_calibration().stagnant_similarity, video)
 
     def build_score(self, frames: list[int], similarity: Curve, threshold: float, video: VideoFacts) -> Score:
@@ -131,8 +136,6 @@ def score_stagnation(statistics: Arrays, threshold: float, video: VideoFacts) ->
 
     A similarity is 1 minus a change. Samples whose similarity is above `threshold` are stagnant.
     """
-    if isinstance(video.fps, AssumedFps):
-        return Score(None, reason=UNKNOWN_RATE)
     if video.num_frames < max(2, MIN_SECONDS * video.fps):
         return Score(None, reason=TOO_SHORT)
     horizon = _count_horizon_samples(video.fps)

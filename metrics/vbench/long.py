@@ -22,7 +22,7 @@ from numpy.typing import NDArray
 from metrics.alignment.clip import ZERO_NORM_REASON
 from metrics.api import AssumedFps, Part, Score, Series, mean_or_none, metric
 from metrics.errors import SettingError
-from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
+from metrics.features.base import Arrays, Feature, VideoFacts, VideoInputs, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.dreamsim import DreamSimFeatures
 from metrics.features.networks import DinoFeatures
@@ -81,6 +81,9 @@ class _LongConsistency(_Reencoding, WrappedFeatureReader):
         clip_format = ClipFormat.for_video(CLIP_SECONDS, fps, read_encoding(self))
         return PerClip(self._within(), clip_format), FirstFrames(self._between(), clip_format)
 
+    def lacks_input(self, inputs: VideoInputs) -> bool:
+        return isinstance(inputs.fps, AssumedFps)
+
     def _split_features(
         self, tables: Mapping[Feature, Arrays], video: VideoFacts
     ) -> tuple[dict[tuple[int, int], NDArray[Any]], NDArray[Any]]:
@@ -120,10 +123,10 @@ class _LongConsistency(_Reencoding, WrappedFeatureReader):
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         names = ("clip_start", "clip_stop", "in_clip", "clip_previous", "clip_first")
         empty: dict[str, list[float | None]] = {name: [] for name in names}
+        if self.lacks_input(video.inputs):
+            return Score(None, {}, empty, "the video states no frame rate, which is needed to cut two-second clips")
         if video.num_frames < 2:
             return Score(None, {}, empty, "consistency needs at least two frames")
-        if isinstance(video.fps, AssumedFps):
-            return Score(None, {}, empty, "the video states no frame rate, which is needed to cut two-second clips")
         clips, between = self._split_features(tables, video)
         first_frames = similarities(between)
         series: dict[str, list[float | None]] = {

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Part, PromptSchedule, Score, Series, StyledPrompt, metric
-from metrics.features.base import Arrays, Feature, VideoFacts, to_json_list
+from metrics.features.base import Arrays, Feature, VideoFacts, VideoInputs, to_json_list
 from metrics.features.clip import ClipSettings
 from metrics.features.networks import ViClipFeatures
 from metrics.vbench.clip_average import CLIP_SCORE, ClipwiseMean, mean_over_clips
@@ -54,14 +54,20 @@ class OverallConsistency(ResizingReader):
         covers_video = bool(series["frames"]) and start <= 0 and stop >= (series["frames"][0] or 0)
         return series["cosine"][0] if covers_video else None
 
+    def lacks_input(self, inputs: VideoInputs) -> bool:
+        return not inputs.prompt.strip() or isinstance(inputs.prompt, PromptSchedule)
+
+    def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        if not self.lacks_input(video.inputs):
+            return super().read(tables, video)
+        empty: Series = {"cosine": [], "frames": []}
+        if isinstance(video.prompt, PromptSchedule):
+            return Score(None, {}, empty, "the prompt changes during the video, and ViCLIP needs a single prompt")
+        return Score(None, {}, empty, "ViCLIP needs a prompt, and the video has none")
+
     def _read_video(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         arrays = tables[ViClipFeatures(self.weights, self.device)]
         parts: dict[str, Part] = {"prompt_truncated": bool(arrays["truncated"][0])}
-        empty: Series = {"cosine": [], "frames": []}
-        if not video.prompt.strip():
-            return Score(None, parts, empty, "ViCLIP needs a prompt, and the video has none")
-        if isinstance(video.prompt, PromptSchedule):
-            return Score(None, parts, empty, "the prompt changes during the video, and ViCLIP needs a single prompt")
         cosine = to_json_list((l2_normalize(arrays["video"]) @ l2_normalize(arrays["text"])).reshape(1))
         series: Series = {"cosine": cosine, "frames": [float(video.num_frames)]}
         return Score(cosine[0], parts, series, "" if cosine[0] is not None else ZERO_NORM_REASON)
@@ -93,14 +99,17 @@ class AppearanceStyle(ClipSettings, ClipwiseMean):
     def resolved(self) -> Mapping[str, str]:
         return self.clip_feature().text_settings()
 
+    def lacks_input(self, inputs: VideoInputs) -> bool:
+        return not isinstance(inputs.prompt, StyledPrompt)
+
+    def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        if self.lacks_input(video.inputs):
+            reason = 'the prompt has no style: add a `style` field to the prompt list, such as "Van Gogh style"'
+            return Score(None, {}, {"score": []}, reason)
+        return super().read(tables, video)
+
     def _read_video(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        assert isinstance(video.prompt, StyledPrompt)
         arrays = tables[self.clip_feature()]
-        if not isinstance(video.prompt, StyledPrompt):
-            return Score(
-                None,
-                {},
-                {"score": []},
-                'the prompt has no style: add a `style` field to the prompt list, such as "Van Gogh style"',
-            )
         scores = arrays["scale"] * (l2_normalize(arrays["image"]) @ l2_normalize(arrays["style"])) / 100
         return self.scored(scores, {"style": video.prompt.style})

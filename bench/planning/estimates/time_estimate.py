@@ -30,7 +30,7 @@ from bench.store.store import Store
 from generators.weights import MissingWeightsError
 from metrics.api import Metric
 from metrics.errors import MetricError
-from metrics.features.base import Feature
+from metrics.features.base import Feature, FeatureReader, VideoInputs
 
 DECODING_SECONDS, PIXEL_METRIC_SECONDS = 8e-9, 4e-9
 """CPU seconds per pixel: to decode H.264, and for a typical metric's work outside its networks (AMD EPYC)."""
@@ -140,7 +140,7 @@ def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Ta
     comparable = find_comparable_videos(grid, store)
 
     estimate = TimeEstimate()
-    groups = _group_tasks(grid, tasks)
+    groups = _group_tasks(grid, tasks, predictable)
     for group, group_tasks in groups.items():
         videos = [task.cell.external for task in group_tasks if task.cell.external is not None]
         shapes = sample_shapes(videos, max(MIN_HEADERS_PER_MODEL, SAMPLED_HEADERS // len(groups)))
@@ -288,10 +288,17 @@ def _has_unknown_network(settings: Settings) -> bool:
     return bool(checkpoint) and checkpoint not in locations and not Path(settings["flow_weights"]).exists()
 
 
-def _group_tasks(grid: Grid, tasks: Sequence[Task]) -> dict[_TaskGroup, list[Task]]:
+def _group_tasks(grid: Grid, tasks: Sequence[Task], predictable: Mapping[str, Metric]) -> dict[_TaskGroup, list[Task]]:
+    """Group tasks by their work. A metric that lacks an input, such as a prompt, does none."""
+    readers = {name: metric for name, metric in predictable.items() if isinstance(metric, FeatureReader)}
     groups = defaultdict(list)
     for task in tasks:
-        metrics = tuple(grid.metrics if task.kind == "video" else task.stale)
+        external = task.cell.external
+        inputs = VideoInputs(
+            task.cell.prompt.scored_text, grid.profile.video.fps, external is None or bool(external.seams)
+        )
+        pending = grid.metrics if task.kind == "video" else task.stale
+        metrics = tuple(name for name in pending if name not in readers or not readers[name].lacks_input(inputs))
         groups[_TaskGroup(task.cell.method, task.kind, metrics)].append(task)
     return groups
 

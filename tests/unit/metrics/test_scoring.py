@@ -14,7 +14,7 @@ from PIL import Image
 from safetensors.torch import save_file
 
 from metrics.alignment.clip import ClipScore
-from metrics.api import Score, mean_or_none, metric
+from metrics.api import AssumedFps, PromptSchedule, Score, mean_or_none, metric
 from metrics.continuity.scuts import SceneCuts
 from metrics.continuity.seams import Seams
 from metrics.errors import SettingError, WeightsError
@@ -26,8 +26,13 @@ from metrics.motion.mawe import Mawe, MaweScript
 from metrics.motion.stillness import Stillness
 from metrics.runtime.weights import read_tensors
 from metrics.scoring import VideoScorer
+from metrics.stability.stable_time import StableTime
+from metrics.stability.stagnation import Stagnation
 from metrics.vbench.flickering import Flickering
+from metrics.vbench.long import BackgroundConsistencyLong, SubjectConsistencyLong
+from metrics.vbench.text import AppearanceStyle, OverallConsistency
 from tests.conftest import REPOSITORY
+from tests.support.small_metrics import CLIP, ENCODER
 
 TINY_CLIP = {
     "embed_dim": 16,
@@ -342,3 +347,43 @@ def test_training_checkpoint_is_rejected(tmp_path):
     torch.save({"student": {"weight": torch.ones(1)}}, tmp_path / "a.pth")
     with pytest.raises(WeightsError, match="a training checkpoint"):
         read_tensors(tmp_path / "a.pth")
+
+
+@pytest.mark.parametrize(
+    ("create_metric", "prompt", "fps", "reason"),
+    [
+        (lambda: ClipScore(weights=CLIP), " ", 8.0, "needs a prompt"),
+        (lambda: AppearanceStyle(weights=CLIP, clip_seconds=2), "a ball", 8.0, "has no style"),
+        (lambda: OverallConsistency(weights=__file__, width=64), "", 8.0, "needs a prompt"),
+        (lambda: OverallConsistency(weights=__file__), PromptSchedule("rain", ((2, "sun"),)), 8.0, "single prompt"),
+        (lambda: SubjectConsistencyLong(weights=ENCODER), "", AssumedFps(8), "frame rate"),
+        (lambda: BackgroundConsistencyLong(weights=CLIP), "", AssumedFps(8), "frame rate"),
+        (Stagnation, "", AssumedFps(8), "frame rate"),
+        (StableTime, "", AssumedFps(8), "frame rate"),
+    ],
+)
+def test_a_metric_that_lacks_an_input_opens_no_feature(monkeypatch, create_metric, prompt, fps, reason):
+    idle = create_metric()
+    monkeypatch.setattr(idle, "open", lambda feature, prompt: pytest.fail(f"{feature} was opened"))
+    scorer, alone = VideoScorer({"idle": idle}, prompt, fps), idle.begin(prompt, fps)
+    scorer.update(make_random_walk(4))
+    score = scorer.compute()["idle"]
+    assert score == alone.compute()
+    assert score.value is None
+    assert reason in score.reason
+    assert idle.window(score.series, 0, 4) is None
+
+
+@pytest.mark.parametrize("shares_flow", [False, True])
+def test_undeclared_seams_are_estimated_only_from_the_flow_of_another_metric(shares_flow):
+    seams = Seams(flow="dis", size=32)
+    others = {"mawe": Mawe(flow="dis", size=32)} if shares_flow else {}
+    scorer = VideoScorer({"seams": seams, **others}, "", 8.0, may_have_seams=False)
+    scorer.update(make_random_walk(8))
+    score = scorer.compute()["seams"]
+    assert (score.value, seams.flow_feature() in scorer.tables, "guess" in score.parts) == (None, *[shares_flow] * 2)
+
+
+def test_missing_weights_are_named_even_without_a_prompt(tmp_path):
+    with pytest.raises(WeightsError, match="no ViCLIP weights"):
+        VideoScorer({"overall": OverallConsistency(weights=str(tmp_path / "absent.pth"), width=64)}, "", 8.0)
