@@ -7,13 +7,15 @@ half precision would change a score by as much as the published curves differ fr
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
 import numpy as np
 import torch
 from PIL import Image
-from torch import Tensor
+from torch import Tensor, nn
+from torch.overrides import TorchFunctionMode
 from torchvision.transforms.functional import InterpolationMode, center_crop, resize
 
 from metrics.api import Frames, PromptSchedule, StyledPrompt
@@ -21,6 +23,7 @@ from metrics.errors import WeightsError
 from metrics.features.base import Arrays, FramePass
 from metrics.features.hub_models import explain_unsupported, find_model_folder, get_display_name, needs_lowercase
 from metrics.features.preprocessing import frames_to_tensor, normalize_pixels, to_device
+from metrics.runtime.cpu_linear import FastLinear
 from metrics.runtime.library_logging import mute_logging, quiet_transformers
 from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import load_pretrained
@@ -83,13 +86,15 @@ class OpenClip(ClipNetwork):
     ) -> None:
         import open_clip
 
+        from metrics.features.cpu_clip import speed_up_image_encoder
+
         super().__init__()
         self._as_vbench = resize_mode is None
         self._dtype = dtype
         self._device = device
         name = f"local-dir:{weights}" if weights else model
         try:
-            with mute_logging():
+            with mute_logging(), _SkipRandomWeights():
                 self._model = open_clip.create_model(
                     name,
                     pretrained=None if weights else pretrained,
@@ -110,6 +115,7 @@ class OpenClip(ClipNetwork):
         self.activation = next((name for name in module_names if "GELU" in name), "other")
         self.scale = float(self._model.logit_scale.detach().float().exp())
         self.bias = None if self._model.logit_bias is None else float(self._model.logit_bias.detach())
+        speed_up_image_encoder(self._model.visual)
 
     def prepare(self, frames: Frames) -> Frames | Tensor:
         """Resize and normalize frames. VBench's preprocessing runs later on the device, in `pixels`."""
@@ -131,7 +137,7 @@ class OpenClip(ClipNetwork):
         )
 
     def encode(self, prepared: Frames | Tensor) -> Tensor:
-        with torch.inference_mode(), full_float32():
+        with torch.inference_mode(), full_float32(), FastLinear():
             features: Tensor = self._model.encode_image(self.pixels(prepared).to(getattr(torch, self._dtype)))
         return features.float()
 
@@ -182,7 +188,7 @@ class PretrainedClip(ClipNetwork):
     def encode(self, prepared: dict[str, Tensor]) -> Tensor:
         inputs = {name: to_device(values, self._device) for name, values in prepared.items()}
         inputs["pixel_values"] = inputs["pixel_values"].to(self._dtype)
-        with torch.inference_mode(), full_float32():
+        with torch.inference_mode(), full_float32(), FastLinear():
             features: Tensor = self._network.get_image_features(**inputs).pooler_output.float()
         return features
 
@@ -236,6 +242,18 @@ class ClipFeaturesPass(FramePass):
         if isinstance(prompt, StyledPrompt):
             arrays["style"] = network.text(prompt.style)[0].cpu().numpy()
         return arrays
+
+
+class _SkipRandomWeights(TorchFunctionMode):
+    """A context in which new layers stay uninitialized, for a network whose checkpoint then replaces every weight.
+
+    The tensors' own random methods still run, because rejection sampling would never end without them.
+    """
+
+    def __torch_function__(self, func: Callable[..., Any], types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        if func in (nn.init.uniform_, nn.init.normal_, nn.init.kaiming_uniform_):
+            return args[0] if args else kwargs["tensor"]
+        return func(*args, **(kwargs or {}))
 
 
 def _strip_padding(tokens: Tensor, padding: Tensor) -> list[int]:

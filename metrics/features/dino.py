@@ -18,6 +18,7 @@ from metrics.api import Frames
 from metrics.errors import WeightsError
 from metrics.features.base import FramePass, Loaded
 from metrics.features.preprocessing import frames_to_tensor, normalize_pixels
+from metrics.runtime.cpu_linear import FastLinear
 from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import load_pretrained, read_model_config, read_tensors, resolve_weights_file
 
@@ -46,7 +47,7 @@ def load(weights: str, device: str, preprocess: str) -> Loaded:
     network = load_dino(weights, device, fetch="vbench" if preprocess == "vbench" else "subject_consistency_long")
 
     def features(frames: Frames) -> Tensor:
-        with torch.inference_mode(), full_float32():
+        with torch.inference_mode(), full_float32(), FastLinear():
             return network(preprocess_frames(frames, preprocess, device)).float()
 
     return Loaded(lambda prompt: FramePass("image", features, FRAMES_PER_BATCH, (0, 1)))

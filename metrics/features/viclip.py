@@ -23,6 +23,7 @@ from torchvision.transforms.functional import InterpolationMode, center_crop, re
 
 from metrics.api import Frames
 from metrics.features.base import Arrays
+from metrics.features.cpu_clip import speed_up_blocks
 from metrics.features.preprocessing import frames_to_tensor, normalize_pixels
 from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import load_weights, read_model_config, require_weights_file
@@ -47,7 +48,9 @@ def load(weights: str, device: str) -> ViClip:
         ViClipConfig(**{size.name: config[size.name] for size in fields(ViClipConfig) if size.name in config})
     )
     load_weights(network, file, "ViCLIP", entry="model")
-    return network.eval().to(device)
+    network.eval().to(device)
+    speed_up_blocks(network.vision_encoder.transformer, only_class_token=True)
+    return network
 
 
 @dataclass(frozen=True)

@@ -90,12 +90,14 @@ def _load_siglip(folder: Path, device: str) -> Encoder:
     import torch
     from transformers import SiglipVisionModel
 
+    from metrics.runtime.cpu_linear import FastLinear
+
     network = load_pretrained(SiglipVisionModel, folder, use_safetensors=True).float().to(device)
 
     def encode(image: Image) -> Arrays:
         batch = torch.from_numpy(image[None]).to(device).permute(0, 3, 1, 2)  # [1, 3, H, W]
         pixels = batch.float() / 127.5 - 1  # from -1 to 1
-        with torch.inference_mode(), full_float32(), at_most_one_thread_per_core():
+        with torch.inference_mode(), full_float32(), at_most_one_thread_per_core(), FastLinear():
             return {"embedding": network(pixel_values=pixels).pooler_output[0].cpu().numpy()}
 
     return encode
