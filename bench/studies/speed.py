@@ -1,19 +1,23 @@
-"""Measure the CPU time of scoring, relative to a plain PyAV decoding loop or a plain torchvision loop.
+"""Measure the CPU time of scoring, relative to plain programs that compute the same values.
 
-With `--videos`, whole processes are compared on real videos: `score --profile gate --no-cache`, the PyAV loop and
-FFmpeg with comparable filters, if installed. If DINOv2 has been fetched, the gate is also timed with it. With
-`--flow-weights` too, MAWE is compared with a torchvision loop on the first frames of the first video. Adding
-`--cores` compares its wall-clock time on one core and on several instead, which needs an idle machine. With `--busy`,
-`score` is timed alone and beside two busy processes. Without videos, single steps are timed on synthetic frames.
+The first table compares CLIP with a batched open_clip loop, SCuts with PySceneDetect, and MAWE with a torchvision loop,
+each with one thread. It uses the first of `--videos`, or a synthetic video of 30 s. CLIP and SCuts are timed as whole
+processes, and MAWE per frame pair. Run `python -m bench fetch clip` first. Without `--flow-weights`, RAFT gets random
+weights, which take the same time.
+
+With `--videos`, a second table compares `score --profile gate --no-cache` with a PyAV decoding loop, and with FFmpeg's
+comparable filters if it is installed. If DINOv2 has been fetched, the gate is also timed with it.
+
+`--cores` instead compares the wall-clock time of MAWE on one core and on several, which needs an idle machine. With
+`--busy`, `score` is timed alone and beside two busy processes.
 
 The measurements take turns, so that a busy machine slows all of them alike. Compare ratios between machines, not times.
 
 Example:
+    $ python -m bench.studies.speed
     $ python -m bench.studies.speed --videos a.mp4 b.mp4
-    $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --frames 6
     $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --frames 5 --cores 2
     $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --busy mawe_fast
-    $ python -m bench.studies.speed
 """
 
 from __future__ import annotations
@@ -30,37 +34,36 @@ from contextlib import ExitStack, contextmanager
 from itertools import pairwise
 from pathlib import Path
 from statistics import fmean
+from typing import NamedTuple
 
-import av
 import cv2
 import numpy as np
 import pandas as pd
 import torch
-from PIL import Image
-from torchvision.models.optical_flow import RAFT
+from torchvision.models.optical_flow import RAFT, raft_large
 
+from bench.api import load
 from bench.validation.invariances import write_h264
 from bench.validation.markdown import markdown_table
-from metrics import Frames, read_frames, score
-from metrics.features.frame_statistics import FrameStatistics
+from metrics import Frames, read_frames
+from metrics.features.clip import ClipSettings
 from metrics.features.hub_models import find_model_folder
+from metrics.features.openai_clip import OPENAI_CLIP_CHECKPOINTS
 from metrics.flow.raft import load_pretrained_raft
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import pair_numbers
 from metrics.motion.mawe import Mawe, MaweScript
 from metrics.stability.variants import DINOV2
 
-SIZES = ((480, 832), (720, 1280))
-"""Height and width of the synthetic videos, in pixels."""
+SYNTHETIC_SHAPE = (480, 480, 832)
+"""The frames, height and width of the synthetic video: as many as in 30 s of a typical model at 16 fps."""
+
+PROMPT = "a person plays the piano"
 
 FLOW_SIDE = 720
 """Side length in pixels of the square frames on which MAWE estimates optical flow."""
 
 PYAV_BASELINE = "PyAV: decode and convert to RGB"
-
-TORCHVISION_BASELINE = "torchvision, pair by pair"
-
-PIXEL_METRICS = ("scuts", "exposure", "flickering", "collapse", "repetition")
 
 GATE = "score --profile gate --no-cache"
 
@@ -83,10 +86,46 @@ for path in sys.argv[1:]:
             frame.to_ndarray(format="rgb24")
 """
 
+SCENEDETECT_PROGRAM = """
+import sys
+from scenedetect import AdaptiveDetector, detect
+
+print(len(detect(sys.argv[1], AdaptiveDetector(), start_in_scene=True)) - 1)
+"""
+
+OPEN_CLIP_PROGRAM = """
+import sys
+from itertools import islice
+import av, open_clip, torch
+
+path, prompt, name, checkpoint = sys.argv[1:]
+model, _, transform = open_clip.create_model_and_transforms(name, pretrained=checkpoint)
+model.eval()
+cosines = []
+with torch.inference_mode(), av.open(path) as container:
+    text = model.encode_text(open_clip.get_tokenizer(name)([prompt]), normalize=True)[0]
+    images = (transform(frame.to_image()) for frame in container.decode(video=0))
+    while batch := list(islice(images, 16)):
+        cosines.append(model.encode_image(torch.stack(batch), normalize=True) @ text)
+print(100 * torch.cat(cosines).mean().item())
+"""
+
 BUSY_LOOP = "import os\nparent = os.getppid()\nwhile os.getppid() == parent: pass"
 """A program that keeps one core busy for as long as its parent lives."""
 
+ONE_THREAD = {"OMP_NUM_THREADS": "1", "MKL_NUM_THREADS": "1"}
+
 Command = Sequence[str]
+
+
+class Measurement(NamedTuple):
+    """The CPU time of a program, and the score that it computed."""
+
+    seconds: float
+    value: float | None
+
+
+Program = Callable[[], Measurement]
 
 
 def moving_texture(num_frames: int, height: int, width: int) -> Frames:
@@ -94,59 +133,6 @@ def moving_texture(num_frames: int, height: int, width: int) -> Frames:
     noise = np.random.default_rng(0).integers(0, 256, (height, width + 2 * num_frames, 3), np.uint8)
     texture = cv2.normalize(cv2.GaussianBlur(noise, (0, 0), 4), None, 0, 255, cv2.NORM_MINMAX)
     return np.stack([texture[:, 2 * i : 2 * i + width] for i in range(num_frames)])
-
-
-def build_steps(path: Path, frames: Frames) -> Mapping[str, Callable[[], object]]:
-    """Return the processing steps to time, by name."""
-    from open_clip.transform import PreprocessCfg, image_transform_v2
-
-    clip_transform = image_transform_v2(PreprocessCfg(), is_train=False)
-    return {
-        "PyAV: decode alone": lambda: decode_with_pyav(path, convert=False),
-        PYAV_BASELINE: lambda: decode_with_pyav(path, convert=True),
-        "read_frames: the same, exact colours": lambda: list(read_frames(path)),
-        "resize for MAWE": lambda: resize_frames(frames, FLOW_SIDE),
-        "resize for CLIP": lambda: [clip_transform(Image.fromarray(frame)) for frame in frames],
-        "frame statistics, all": lambda: FrameStatistics().begin("").update(frames),
-        "frame statistics, difference alone": lambda: FrameStatistics("difference").begin("").update(frames),
-        "read, and all metrics without networks": lambda: score(path, metrics=PIXEL_METRICS),
-    }
-
-
-def decode_with_pyav(path: Path, *, convert: bool) -> None:
-    """Decode a video with a plain single-threaded PyAV loop, optionally converting the frames to RGB."""
-    with av.open(str(path)) as container:
-        stream = container.streams.video[0]
-        stream.codec_context.thread_count = 1
-        for frame in container.decode(stream):
-            if convert:
-                frame.to_ndarray(format="rgb24")
-
-
-def measure_best_times(calls: Mapping[str, Callable[[], object]], rounds: int) -> pd.Series[float]:
-    """Return the minimum CPU time of each call. The calls alternate for `rounds` rounds plus one warm-up round."""
-    best = dict.fromkeys(calls, float("inf"))
-    for _ in range(rounds + 1):
-        for name, call in calls.items():
-            start = time.process_time()
-            call()
-            best[name] = min(best[name], time.process_time() - start)
-    return pd.Series(best)
-
-
-def compare_steps(num_frames: int, rounds: int) -> pd.DataFrame:
-    """Return the CPU time per frame of each processing step, with one thread, at each of `SIZES`."""
-    torch.set_num_threads(1)
-    cv2.setNumThreads(1)
-    table = pd.DataFrame()
-    for height, width in SIZES:
-        with tempfile.TemporaryDirectory() as scratch:
-            frames, path = moving_texture(num_frames, height, width), Path(scratch, "video.mp4")
-            write_h264(path, frames)
-            seconds = measure_best_times(build_steps(path, frames), rounds)
-        table[f"{width}×{height}, ms a frame"] = 1000 * seconds / num_frames
-        table[f"{width}×{height}, × PyAV's reading"] = seconds / seconds[PYAV_BASELINE]
-    return table.rename_axis("step")
 
 
 def compute_mawe_with_torchvision(model: RAFT, frames: Frames, size: int) -> float:
@@ -187,24 +173,65 @@ def compare_cores(frames: Frames, weights: str, rounds: int, cores: int, size: i
     return table.assign(speedup=seconds[1] / seconds)
 
 
-def compare_mawe(frames: Frames, weights: str, rounds: int, size: int = FLOW_SIDE) -> pd.DataFrame:
-    """Return the value and the best CPU time per frame pair of `mawe` and of a torchvision loop, with one thread."""
+def measure_call(call: Callable[[], float | None], pairs: int) -> Measurement:
+    """Return the CPU time per frame pair of a function that computes MAWE."""
+    start = time.process_time()
+    value = call()
+    return Measurement((time.process_time() - start) / pairs, value)
+
+
+def measure_score(video: Path, metric: str) -> Measurement:
+    """Run `score` with one metric and one thread."""
+    with tempfile.TemporaryDirectory() as scratch:
+        options = ["--metrics", metric, "--prompts", PROMPT, "--set", "run.threads=1", "--no-cache", "--out", scratch]
+        seconds, _ = run_command([sys.executable, "-m", "bench", "score", str(video), *options], ONE_THREAD)
+        return Measurement(seconds, float(load(scratch)["value"].item()))
+
+
+def measure_program(source: str, *arguments: object) -> Measurement:
+    """Run a Python program that prints a score, with one thread."""
+    seconds, output = run_command([sys.executable, "-c", source, *map(str, arguments)], ONE_THREAD)
+    return Measurement(seconds, float(output))
+
+
+def list_peers(video: Path, flow_weights: str, flow_frames: int) -> dict[str, tuple[Program, Program]]:
+    """Return our program and its peer for each comparison. CLIP is left out unless it has been fetched."""
+    peers: dict[str, tuple[Program, Program]] = {}
+    if checkpoint := OPENAI_CLIP_CHECKPOINTS[ClipSettings.model].find():
+        peers["CLIP against open_clip, whole command"] = (
+            lambda: measure_score(video, "clip"),
+            lambda: measure_program(OPEN_CLIP_PROGRAM, video, PROMPT, ClipSettings.model, checkpoint),
+        )
+    else:
+        print("note: CLIP is not measured. Run `python -m bench fetch clip`.", file=sys.stderr)
+    peers["SCuts against PySceneDetect, whole command"] = (
+        lambda: measure_score(video, "scuts"),
+        lambda: measure_program(SCENEDETECT_PROGRAM, video),
+    )
+    frames = next(read_frames(video, chunk=flow_frames))
+    model = load_pretrained_raft("raft_large", flow_weights)
+    peers["MAWE against torchvision, per frame pair"] = (
+        lambda: measure_call(prepare_mawe(frames, flow_weights, FLOW_SIDE), len(frames) - 1),
+        lambda: measure_call(lambda: compute_mawe_with_torchvision(model, frames, FLOW_SIDE), len(frames) - 1),
+    )
+    return peers
+
+
+def compare_peers(peers: Mapping[str, tuple[Program, Program]], rounds: int) -> pd.DataFrame:
+    """Return the median CPU time and the score of our programs and their peers, and how many times as fast ours are."""
     torch.set_num_threads(1)
     cv2.setNumThreads(1)
-    model = load_pretrained_raft("raft_large", weights)
-    rows = []
-    for _ in range(rounds):
-        calls = {
-            TORCHVISION_BASELINE: lambda: compute_mawe_with_torchvision(model, frames, size),
-            "mawe": prepare_mawe(frames, weights, size),
-        }
-        for name, call in calls.items():
-            start = time.process_time()
-            value = call()
-            rows.append((name, value, (time.process_time() - start) / (len(frames) - 1)))
-    table = pd.DataFrame(rows, columns=["program", "MAWE", "CPU s per pair"]).groupby("program", sort=False).min()
-    seconds = table["CPU s per pair"]
-    return table.assign(speedup=seconds[TORCHVISION_BASELINE] / seconds)
+    columns = ["comparison", "our CPU s", "our score", "peer's CPU s", "peer's score"]
+    rows = [(name, *ours(), *peer()) for name, (ours, peer) in peers.items() for _ in range(rounds)]
+    table = pd.DataFrame(rows, columns=columns).groupby("comparison", sort=False).median()
+    return table.assign(speedup=table["peer's CPU s"] / table["our CPU s"])
+
+
+def save_random_raft(path: Path) -> str:
+    """Write a checkpoint of the large RAFT with random weights, and return its path."""
+    torch.manual_seed(0)
+    torch.save(raft_large().state_dict(), path)
+    return str(path)
 
 
 def build_commands(videos: Sequence[Path], out: Path) -> dict[str, list[Command]]:
@@ -225,16 +252,27 @@ def build_commands(videos: Sequence[Path], out: Path) -> dict[str, list[Command]
     return commands
 
 
-def measure_cpu_seconds(command: Command) -> float:
-    """Run a command and return its user and system CPU time, including start-up and worker processes."""
+def run_command(command: Command, variables: Mapping[str, str]) -> tuple[float, str]:
+    """Run a command with more environment variables. Return its CPU time, with that of its children, and its output."""
     before = os.times()
     result = subprocess.run(  # noqa: S603
-        command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", check=False
+        command,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        errors="replace",
+        check=False,
+        env={**os.environ, **variables},
     )
     after = os.times()
     if result.returncode:
         raise SystemExit(f"error: {command[0]} exited with code {result.returncode}:\n{result.stderr}")
-    return after.children_user - before.children_user + after.children_system - before.children_system
+    return after.children_user - before.children_user + after.children_system - before.children_system, result.stdout
+
+
+def measure_cpu_seconds(command: Command) -> float:
+    """Return the user and system CPU time of a command, including start-up and worker processes."""
+    return run_command(command, {})[0]
 
 
 def compare_programs(videos: Sequence[Path], rounds: int) -> pd.DataFrame:
@@ -265,46 +303,45 @@ def compare_loads(arguments: Sequence[str], rounds: int) -> pd.DataFrame:
     measurements = []
     for _ in range(rounds):
         seconds = {}
-        for load, count in (("alone", 0), ("beside two busy processes", 2)):
+        for label, count in (("alone", 0), ("beside two busy processes", 2)):
             with tempfile.TemporaryDirectory() as scratch, busy_processes(count):
                 command = [sys.executable, "-m", "bench", "score", "--no-cache", "--out", f"{scratch}/run", *arguments]
-                seconds[load] = measure_cpu_seconds(command)
+                seconds[label] = measure_cpu_seconds(command)
         measurements.append(seconds)
     medians = pd.DataFrame(measurements).median()
     return pd.DataFrame({"CPU seconds": medians, "× alone": medians / medians["alone"]}).rename_axis("score")
 
 
 def main() -> None:
-    """Print the measurements as a Markdown table."""
+    """Print the measurements as Markdown tables."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--videos", type=Path, nargs="+", help="video files on which whole programs are compared")
-    parser.add_argument("--flow-weights", help="a RAFT checkpoint; times MAWE on the first of --videos")
-    parser.add_argument("--frames", type=int, default=16, help="length of the synthetic videos, or frames for MAWE")
-    parser.add_argument("--cores", type=int, help="with --flow-weights: compare MAWE on one core and on this many")
+    parser.add_argument("--videos", type=Path, nargs="+", help="video files (default: a synthetic video)")
+    parser.add_argument("--flow-weights", default="", help="a RAFT checkpoint")
+    parser.add_argument("--frames", type=int, default=3, help="frames on which MAWE is timed (default: 3)")
+    parser.add_argument("--cores", type=int, help="compare MAWE on one core and on this many")
     parser.add_argument("--busy", metavar="A,B", help="metrics to time on --videos beside two busy processes")
-    parser.add_argument("--rounds", type=int, help="repetitions (default: 3 with --videos, otherwise 10)")
+    parser.add_argument("--rounds", type=int, default=3, help="repetitions (default: 3)")
     options = parser.parse_args()
+    if options.frames < 2:
+        parser.error("--frames must be at least 2")
     if options.busy:
         if not options.videos:
             parser.error("--busy needs --videos")
-        arguments = [*map(str, options.videos), "--metrics", options.busy, "--flow-weights", options.flow_weights or ""]
-        print(markdown_table(compare_loads(arguments, options.rounds or 3), ".2f"))
+        arguments = [*map(str, options.videos), "--metrics", options.busy, "--flow-weights", options.flow_weights]
+        print(markdown_table(compare_loads(arguments, options.rounds), ".2f"))
         return
-    if options.flow_weights:
-        if not options.videos or options.frames < 2:
-            parser.error("--flow-weights needs --videos, and --frames of at least 2")
-        frames = next(read_frames(options.videos[0], chunk=options.frames))
+    with tempfile.TemporaryDirectory() as scratch:
+        video = options.videos[0] if options.videos else Path(scratch, "video.mp4")
+        if not options.videos:
+            write_h264(video, moving_texture(*SYNTHETIC_SHAPE))
+        weights = options.flow_weights or save_random_raft(Path(scratch, "raft.pth"))
         if options.cores:
-            table = compare_cores(frames, options.flow_weights, options.rounds or 3, options.cores)
-        else:
-            table = compare_mawe(frames, options.flow_weights, options.rounds or 3)
-        print(markdown_table(table, ".6f"))
-        return
+            frames = next(read_frames(video, chunk=options.frames))
+            print(markdown_table(compare_cores(frames, weights, options.rounds, options.cores), ".6f"))
+            return
+        print(markdown_table(compare_peers(list_peers(video, weights, options.frames), options.rounds), ".4g"))
     if options.videos:
-        table = compare_programs(options.videos, options.rounds or 3)
-    else:
-        table = compare_steps(options.frames, options.rounds or 10)
-    print(markdown_table(table, ".2f"))
+        print("\n" + markdown_table(compare_programs(options.videos, options.rounds), ".2f"))
 
 
 if __name__ == "__main__":

@@ -11,16 +11,30 @@ from bench.studies import speed
 from bench.validation.invariances import write_h264
 
 
-def test_step_timings_are_printed(monkeypatch, capsys):
-    monkeypatch.setattr(speed, "SIZES", ((48, 64),))
-    monkeypatch.setattr(speed, "FLOW_SIDE", 72)
-    monkeypatch.setattr(torch, "set_num_threads", lambda count: None)  # do not affect later tests
+@pytest.fixture
+def unchanged_threads(monkeypatch):
+    monkeypatch.setattr(torch, "set_num_threads", lambda count: None)
     monkeypatch.setattr(speed.cv2, "setNumThreads", lambda count: None)
-    monkeypatch.setattr(sys, "argv", ["speed", "--frames", "4", "--rounds", "1"])
+
+
+@pytest.mark.usefixtures("unchanged_threads")
+def test_the_speedup_is_the_ratio_of_median_times():
+    ours, peer = iter([2, 9, 1]), iter([6, 5, 7])
+    programs = (lambda: speed.Measurement(next(ours), 0.5), lambda: speed.Measurement(next(peer), 0.25))
+    assert speed.compare_peers({"a": programs}, rounds=3).loc["a"].tolist() == [2, 0.5, 6, 0.25, 3]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("unchanged_threads")
+def test_the_peers_compute_our_scores(monkeypatch, capsys):
+    monkeypatch.setattr(speed, "SYNTHETIC_SHAPE", (4, 48, 64))
+    monkeypatch.setattr(speed, "FLOW_SIDE", 128)
+    monkeypatch.setattr(sys, "argv", ["speed", "--frames", "2", "--rounds", "1"])
     speed.main()
-    printed = capsys.readouterr().out
-    for name in (speed.PYAV_BASELINE, "read, and all metrics without networks", "64×48"):
-        assert name in printed
+    scuts, mawe = (line.split(" | ") for line in capsys.readouterr().out.splitlines()[-2:])
+    assert ("PySceneDetect" in scuts[0], "torchvision" in mawe[0]) == (True, True)
+    assert scuts[2] == scuts[4] == "0"
+    assert float(mawe[2]) == pytest.approx(float(mawe[4]), rel=1e-3)
 
 
 @pytest.mark.slow
