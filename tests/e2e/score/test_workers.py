@@ -137,6 +137,15 @@ def test_a_network_makes_few_small_videos_worth_a_worker_per_core(monkeypatch, c
     assert "scoring will take about 25 seconds if this machine is otherwise idle, mainly for mawe_fast" in output.err
 
 
+def test_the_estimate_leaves_out_a_metric_that_lacks_its_input(capsys):
+    Path("raft.pth").touch()
+    command = ["score", "clips", "--dry-run", "--metrics", "seams", "--flow-weights", "raft.pth"]
+    main(command)
+    assert "scoring will take" not in capsys.readouterr().err
+    main([*command, "--seams", "4"])
+    assert "mainly for seams" in capsys.readouterr().err
+
+
 def test_a_slow_metric_without_a_network_gets_workers_too(monkeypatch, capsys):
     monkeypatch.setattr(time_estimate, "measure_cpu_speed", lambda: 1.0)
     assert planned_workers(capsys, "--metrics", "motion_amplitude") == "up to 2 processes on this machine"

@@ -18,10 +18,11 @@ from bench.execution.scorer import Scorer
 from bench.planning.task import TaskPlanner
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
-from metrics.api import Score, metric
+from metrics.api import AssumedFps, Score, metric
 from metrics.errors import WeightsError
 from metrics.features.base import FeatureReader
 from metrics.features.cache import CachedFeatures, FeatureCache
+from metrics.stability.stagnation import Stagnation
 
 FRAMES = np.full((6, 8, 8, 3), 7, np.uint8)
 PASSES: list[str] = []
@@ -111,6 +112,12 @@ def test_a_metric_that_fails_keeps_the_others(
     location = r" \(test_scorer\.py, line \d+\)" if status == "failed" else ""
     assert re.fullmatch(re.escape(reason) + location, scores["faulty"].reason)
     assert (scores["brightness"].status, scores["brightness"].value) == ("ok", 7.0)
+
+
+@pytest.mark.parametrize("fps", [8.0, AssumedFps(8.0)])
+def test_a_video_is_read_only_for_a_metric_that_has_its_inputs(fps: float) -> None:
+    catalog = Catalog({}, {"stagnation": Plugin(Stagnation, Stagnation.info, "here")}, {})
+    assert Scorer(catalog).begin({"stagnation": {}}, "", fps).active != isinstance(fps, AssumedFps)
 
 
 def test_cached_features_are_not_computed_again(tmp_path: Path) -> None:
