@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import json
+import shutil
 
 import pytest
 
+from bench.analysis.human_eval.review_import import import_review
+from bench.analysis.records.sources import gather
+from bench.reporting import write_report
 from bench.store.reviews import read_review, restore_answers
 from bench.store.store import Store
-from tests.browser.conftest import AXE, open_study, skip_or_fail
+from tests.browser.conftest import AXE, open_page, open_study, skip_or_fail
 from tests.support.browser import (
     END,
     ENTER,
@@ -36,6 +40,10 @@ from tests.support.sample_run import FPS, NUM_FRAMES
 pytestmark = pytest.mark.slow
 
 SPEED = "return document.querySelector('#review video').playbackRate"
+STARTS_OF_PLAYBACK = """
+const { played } = document.querySelector(".playback video");
+return played.length && [played.start(0)];
+"""
 IS_PLAYING = "return !document.querySelector('#review video').paused"
 
 
@@ -178,6 +186,29 @@ def test_a_review_by_mouse_counts_for_the_videos_of_the_run(review, study, tmp_p
     records = Store(study.parents[1]).records()
     answers = restore_answers(read_review(tmp_path / "review.json"), records).answers
     assert {answer.video for answer in answers} == {record.video_sha256 for record in records}
+
+
+@pytest.mark.usefixtures("blank_figures")
+def test_a_disagreement_with_the_checks_plays_its_video(browser, study, tmp_path):
+    page = open_study(browser, study, "#review")
+    press(page, "Cy", ENTER, *[END, "l", ENTER] * 2)
+    export(page, tmp_path)
+    shutil.copytree(study.parents[1], tmp_path / "run", ignore=shutil.ignore_patterns("report"))
+    import_review(read_review(tmp_path / "review.json"), gather([Store(tmp_path / "run")]))
+    page = open_page(browser, write_report(Store(tmp_path / "run")))
+    starts = []
+    for link in page.find_elements("css selector", "#disagreements .play"):
+        click(page, link)
+        starts += wait_for_script(page, STARTS_OF_PLAYBACK)
+    assert sorted(starts) == pytest.approx([0, 8.5])  # Three seconds before the earlier failure.
+
+
+def test_without_storage_the_review_warns_and_still_exports(browser, archives, tmp_path):
+    page = open_study(browser, archives["review"])
+    page.execute_script("Storage.prototype.setItem = () => { throw new DOMException('denied'); }")
+    press(page, "Cy", ENTER, "n", ENTER)
+    assert "Export them" in find(page, "#review-warning").text
+    assert export(page, tmp_path) == [("none", None, "")]
 
 
 def test_a_mark_that_was_not_saved_is_kept_unless_it_is_undone(review, tmp_path):

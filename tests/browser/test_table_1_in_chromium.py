@@ -13,7 +13,7 @@ from bench.reporting import write_report
 from bench.reporting.terminal.summary import format_run_summary
 from bench.store.store import Store
 from tests.browser.conftest import FPS, FRAMES, open_page, write_video
-from tests.support.browser import texts
+from tests.support.browser import click, find, texts, wait_for_script
 from tests.support.curve_runs import describe_run, make_video
 from tests.support.sample_run import PROMPTS
 from tests.support.table_1 import TERMINAL, find_row
@@ -73,7 +73,7 @@ def test_the_videos_play_while_they_are_visible_until_the_user_pauses_them(brows
     assert not is_playing()
     scroll_to("grid")
     WebDriverWait(page, 240).until(is_playing)
-    page.execute_script("document.getElementById('play').click()")
+    click(page, "#play")
     scroll_to("table-1")
     scroll_to("grid")
     assert not is_playing()
@@ -118,3 +118,12 @@ def test_the_play_button_draws_its_icon(browser, page_file):
         icons[button.get_attribute("aria-label")] = icon.get_attribute("class")
     assert icons == {"Play": "to-play", "Pause": "to-pause"}
     assert button.get_attribute("textContent").strip() == ""
+
+
+def test_the_slider_names_a_model_that_lacks_the_prompt(browser, page_file):
+    page = open_page(browser, page_file)
+    click(page, "#wipe-box summary", "#wipe-a option[value^=a_model]")
+    wait_for_script(page, "return document.querySelectorAll('#wipe video').length === 2")
+    assert find(page, "#wipe-note").text == ""
+    click(page, "#prompt option:last-child")
+    assert find(page, "#wipe-note").text == f"{find(page, '#wipe-a option:checked').text} has no video of this prompt."
