@@ -1,4 +1,4 @@
-"""Warn of external videos whose files were regenerated after they were scored."""
+"""Find the external videos whose files were regenerated after they were scored."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -6,14 +6,43 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.containers import group_by
+from bench._system.portability import join_arguments
+from bench.errors import ConfigError
 from bench.store.external_videos import video_exists
+from bench.store.files import list_visible
 from bench.store.records import Record
 from bench.store.store import Store
+from generators.paths import is_file
 
 ADVICE = (
     "The scores still belong to the old videos. Pass the new videos to `score` to replace these scores, or add "
     "--method with a new name to keep both versions."
 )
+
+
+def refuse_changed_videos(store: Store, records: Sequence[Record], stores: Sequence[Store]) -> None:
+    """Raise ConfigError if one model's files now hold videos that none of the `stores` has scored."""
+    places = {store.relocation.get_place(record): record for record in records if record.source}
+    changed = [
+        path
+        for path, record in places.items()
+        if store.is_overwritten(replace(record, source=path)) and not _has_successor(record, path, stores)
+    ]
+    store.save_video_hashes()
+    if not changed:
+        return
+    folder = Path(changed[0]).parent
+    is_whole_folder = {str(path) for path in list_visible(folder, f"*{Path(changed[0]).suffix}")} == places.keys()
+    words = ["python", "-m", "bench", "score", *([str(folder)] if is_whole_folder else changed)]
+    words += ["--method", records[0].method, "--out", str(store)]
+    words += [word for plugin in store.info().plugins if is_file(Path(plugin)) for word in ("--plugin", plugin)]
+    videos = f"{count_noun(len(changed), 'video')} of {records[0].title}"
+    problem = f"{videos} changed since scoring, so the scores are outdated: {abbreviate(changed, 3)}."
+    raise ConfigError(f"{escape_text(problem)}\nTo score the new videos: {escape_text(join_arguments(words))}")
+
+
+def _has_successor(record: Record, path: str, stores: Sequence[Store]) -> bool:
+    return any(store.scored_files.find_successor(record, path) for store in stores)
 
 
 def describe_changed_videos(
@@ -30,7 +59,7 @@ def describe_changed_videos(
     for (store, _), own in group_by(external, lambda video: (video[0], video[1].method)).items():
         for path, record in _find_changed_files(store, [record for _, record in own]):
             is_place = path == store.relocation.get_place(record)
-            needs_scores = is_place and not any(other.scored_files.find_successor(record, path) for other in stores)
+            needs_scores = is_place and not _has_successor(record, path, stores)
             if needs_scores and path != record.source and video_exists(record.source):
                 unscored_in_copy.add(path)
             elif needs_scores:

@@ -1,6 +1,8 @@
 """Folders of videos are added, renamed and overwritten during a project."""
 
 import itertools
+import os
+import shlex
 import shutil
 import zlib
 from pathlib import Path
@@ -16,6 +18,7 @@ from bench.store.ffv1 import VideoWriter
 from bench.store.findings.verify import verify
 from bench.store.store import Store
 from tests.e2e.score.scoring import get_brightness, load_model_titles, replace_stored_score, score
+from tests.support.commands import call
 
 pytestmark = pytest.mark.usefixtures("here")
 
@@ -128,3 +131,21 @@ def test_an_empty_folder_is_a_note_unless_it_is_the_only_one(capsys):
     assert "note: next contains no videos yet" in capsys.readouterr().err
     with pytest.raises(ConfigError, match="contains no videos"):
         collect(["next"], "", "")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_same_size", [False, True])
+def test_compare_refuses_a_new_version_that_has_changed_since_scoring(is_same_size):
+    score(write_folder("base"), write_folder("ours"))
+    video = Path("ours/1.mkv")
+    state = video.stat()
+    content = video.read_bytes()
+    video.write_bytes(content.replace(b"Lavf", b"Lavg") if is_same_size else Path("a.mkv").read_bytes())
+    os.utime(video, ns=(state.st_atime_ns, state.st_mtime_ns))
+    bench.compare("results/scores:ours", "results/scores:base")
+    with pytest.raises(ConfigError, match="1 video of ours changed since scoring") as refusal:
+        bench.compare("results/scores:base", "results/scores:ours")
+    assert call(*shlex.split(str(refusal.value).partition("python -m bench ")[2])) == 0
+    bench.compare("results/scores:base", "results/scores:ours")
+    shutil.rmtree("ours")
+    bench.compare("results/scores:base", "results/scores:ours")
