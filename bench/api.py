@@ -78,6 +78,7 @@ def run(
     plugins: Files = (),
     set: Mapping[str, object] | None = None,
     redo: Literal["", "failed", "all", "mixed"] = "",
+    accept_changes: bool = False,
     shard: str = "",
     switch_every: str = "",
     score_prompt: str | Path | Sequence[str] = "",
@@ -102,6 +103,8 @@ def run(
         set: Overrides of the profile by dotted key, such as {"methods.svd.num_frames": 9, "run.workers": 2}.
         redo: Generate the "failed" videos, including broken ones, or "all" videos, again. "mixed" generates only the
             videos of the results folder that did not continue its stored first chunks.
+        accept_changes: Keep the stored videos and scores although a plugin, a module or a checkpoint has changed,
+            because the edit changes no result. Otherwise a changed module or checkpoint raises an error.
         shard: "I/N" processes every N-th video, starting at I.
         switch_every: For prompts that change during a video and have no times: how long each one lasts, in seconds
             ("10s") or frames ("160").
@@ -134,6 +137,7 @@ def run(
         switch_every=switch_every,
         score_prompt=_path_to_str(score_prompt),
         redo=_check_redo(redo),
+        accept_changes=accept_changes,
         shard=shard,
         reference=reference,
     )
@@ -166,6 +170,7 @@ def score(
     plugins: Files = (),
     set: Mapping[str, object] | None = None,
     redo: Literal["", "failed", "all"] = "",
+    accept_changes: bool = False,
     shard: str = "",
     imports: Files = (),
     fps: float | None = None,
@@ -209,7 +214,7 @@ def score(
         names: How file names identify prompts, such as "rank{_}-{n}-{seed}_ema". {n} is the prompt's number from 1,
             {n0} from 0, {prompt} its text, and {_} matches anything. "*" matches by order, and so do "AABB" and
             "ABAB" for several videos per prompt. Detected by default.
-        executor, plugins, set, redo, shard, switch_every, score_prompt: See `run`.
+        executor, plugins, set, redo, accept_changes, shard, switch_every, score_prompt: See `run`.
 
     Returns:
         A DataFrame with one row per video and metric, as from `load`.
@@ -249,6 +254,7 @@ def score(
         overrides=_build_overrides(set, executor),
         plugins=_to_strings(plugins),
         redo=_check_redo(redo),
+        accept_changes=accept_changes,
         shard=shard,
         imports=_to_strings(imports),
         fps=parse_frame_rate("" if fps is None else str(fps), "fps"),
@@ -494,6 +500,7 @@ def score_videos(
     from bench.inputs.reference_paths import add_reference_paths
     from bench.inputs.skipped_videos import format_plain_command
     from bench.inputs.timing import match_timings
+    from bench.planning.changed_files import refuse_changed_files
     from bench.planning.ignored_settings import refuse_ignored_score_settings
     from bench.planning.prepare import check_scoring_device, prepare_scoring
     from bench.planning.reuse.stored_grid import selects_stored_videos
@@ -520,6 +527,7 @@ def score_videos(
             format_command or format_plain_command,
         )
     work = prepare_scoring(videos, options, use_fetched=True)
+    refuse_changed_files(work.grid, work.catalog, work.store)
     check_protocol(work.grid.profile, is_fatal=prints_table)
     timings = match_timings(Path(options.timing), work.grid.cells) if options.timing else {}
     compact = progress is not None and stderr_is_terminal() and len(videos) > SCREEN_VIDEOS

@@ -82,22 +82,30 @@ class ConfigError(BenchError):
     exit_code = 2
 
 
+Remedies = dict[str, Mapping[str, str | bool] | str]
+"""By purpose: the options to change and their values, where "" removes an option, or else another whole command."""
+
+
 class ConflictError(ConfigError):
     """A command would replace or hide something that it does not name. The command line prints each remedy in full.
 
     Attributes:
         problem: What is wrong, without advice.
-        remedies: By purpose, such as "To replace the scores": the options to change, and their new values.
+        remedies: The ways forward, with purposes such as "To replace the scores".
     """
 
-    def __init__(self, problem: str, remedies: Mapping[str, Mapping[str, str]] | None = None) -> None:
+    def __init__(self, problem: str, remedies: Remedies | None = None) -> None:
         self.problem = problem
         self.remedies = remedies or {}
-        advice = [
-            f"{purpose}, pass {' '.join(f'{option} {value}' for option, value in changes.items())}"
-            for purpose, changes in self.remedies.items()
-        ]
+        advice = [f"{purpose}, {_describe_remedy(remedy)}" for purpose, remedy in self.remedies.items()]
         super().__init__(". ".join([problem, *advice]))
+
+
+def _describe_remedy(remedy: Mapping[str, str | bool] | str) -> str:
+    """Return a remedy for a Python program, whose arguments are named like the options."""
+    if isinstance(remedy, str):
+        return f"run `{remedy}`"
+    return "pass " + ", ".join(f"{option[2:].replace('-', '_')}={value!r}" for option, value in remedy.items())
 
 
 class PluginError(BenchError):

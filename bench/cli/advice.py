@@ -9,7 +9,7 @@ from bench._system.portability import join_arguments
 from bench.errors import ConflictError
 
 
-def format_command(**changes: str | Sequence[str]) -> str:
+def format_command(**changes: str | bool | Sequence[str]) -> str:
     """Return the current command line, with new values for some of its options. "" removes an option."""
     context = click.get_current_context()
     values = {
@@ -35,9 +35,10 @@ def format_remedies(error: ConflictError) -> str:
     """Return the message of a conflict, with one command line for each remedy."""
     names = {parameter.opts[0]: str(parameter.name) for parameter in click.get_current_context().command.params}
     lines = [f"{error.problem}."]
-    for purpose, changes in error.remedies.items():
-        command = format_command(**{names[option]: value for option, value in changes.items()})
-        lines.append(f"{purpose}: {command}")
+    for purpose, remedy in error.remedies.items():
+        if not isinstance(remedy, str):
+            remedy = format_command(**{names[option]: value for option, value in remedy.items()})
+        lines.append(f"{purpose}: {remedy}")
     return "\n".join(lines)
 
 

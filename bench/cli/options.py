@@ -165,6 +165,13 @@ SHARED_OPTIONS = (
         "broken videos, and mixed selects the videos that did not continue the stored first chunk.",
     ),
     grouped_option(
+        EXECUTION,
+        "--accept-changes",
+        is_flag=True,
+        help="Keep the stored videos and scores although a plugin, a module or a checkpoint has changed, because the "
+        "edit changes no result. The results folder records this.",
+    ),
+    grouped_option(
         EXECUTION, "--shard", default="", metavar="I/N", help="For job arrays: process every N-th video, starting at I."
     ),
     *RUN_SETTINGS.values(),

@@ -78,7 +78,6 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
     from bench.cli.progress import format_last_line
     from bench.config.protocol import check_protocol
     from bench.execution.run import execute
-    from bench.planning.changed_files import describe_changed_files
     from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
     from bench.reporting.planned_warnings import log_planned_warnings
@@ -89,9 +88,6 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
     check_protocol(work.grid.profile, is_fatal=True)
     log_planned_warnings(work)
     if dry_run:
-        if run_options.redo != "all":
-            for warning in describe_changed_files(work.part, work.catalog, work.store).values():
-                log_message(f"warning: {warning}")
         for line in describe_dry_run(work):
             print_output(line)
         return
@@ -159,18 +155,12 @@ def _format_table(work: PreparedWork, screen: Screen, requested: Collection[str]
 def _log_advice(work: PreparedWork, summary: RunSummary) -> None:
     """Log what went wrong, and the commands that finish the work."""
     folder = str(work.store)
-    redo_command = _format_redo_command(summary.outdated_methods, work.grid.reference, folder)
     repair_command = format_command(methods="", shard="", out=folder, redo="mixed")
-    for line in summary.remarks(redo_command, format_retry_command(), repair_command):
+    for line in summary.remarks(format_retry_command(), repair_command):
         log_message(line)
     if summary.set_aside:
         is_shard = len(work.part.cells) < len(work.grid.cells)  # With fewer methods, a shard has other videos.
         methods = list(work.grid.methods) if is_shard else summary.set_aside
-        retry_command = _format_redo_command(methods, work.grid.reference, folder, redo="failed")
+        selected = dict.fromkeys(filter(None, (*methods, work.grid.reference)))  # `--reference` must be among them.
+        retry_command = format_command(methods=",".join(selected), out=folder, redo="failed")
         log_message(f"To try the models that were set aside again: {retry_command}")
-
-
-def _format_redo_command(methods: Sequence[str], reference: str, out: str, redo: str = "all") -> str:
-    """Return the current command, changed to regenerate only these methods. `--reference` must be among them."""
-    selected = dict.fromkeys(filter(None, (*methods, reference)))
-    return format_command(methods=",".join(selected), out=out, redo=redo)

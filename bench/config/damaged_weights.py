@@ -42,7 +42,7 @@ def list_method_weights(name: str, settings: Settings) -> list[tuple[str, str]]:
     return list(dict.fromkeys(locations))
 
 
-def _list_local_weights(
+def list_local_weights(
     name: str, settings: Settings, weights_dir: str
 ) -> Iterator[tuple[str, str, Path, Collection[str]]]:
     """Yield the setting, location, path and replaced components for each of a method's weights that exist."""
@@ -67,7 +67,7 @@ def find_incomplete_downloads(name: str, settings: Settings, weights_dir: str) -
     if not is_pipeline(settings):
         return {}
     errors = {}
-    for setting, location, path, replaced in _list_local_weights(name, settings, weights_dir):
+    for setting, location, path, replaced in list_local_weights(name, settings, weights_dir):
         entry = find_entry(location) if location.startswith("hub:") else None
         _, _, part = setting.partition(".parts.")
         if entry is None or (part and not is_network(part)):  # A tokenizer may come from a network's repository.
@@ -84,7 +84,7 @@ def find_incomplete_downloads(name: str, settings: Settings, weights_dir: str) -
 def describe_damaged_weights(name: str, settings: Settings, weights_dir: str) -> Iterator[str]:
     """Yield a message for each of a method's settings whose weights are incomplete or have a damaged file."""
     incomplete = find_incomplete_downloads(name, settings, weights_dir)
-    for setting, location, path, replaced in _list_local_weights(name, settings, weights_dir):
+    for setting, location, path, replaced in list_local_weights(name, settings, weights_dir):
         if setting in incomplete:
             yield f"{setting}: {incomplete[setting]}"
             continue

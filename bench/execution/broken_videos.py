@@ -1,4 +1,4 @@
-"""Name the broken videos that a run has generated, and the broken first chunks that they continue.
+"""Name the broken videos that a run has generated, and discard the broken first chunks that they continue.
 
 A video counts if it is broken from its start, or from the end of the shared first chunk. See `Record.broken_output`.
 """
@@ -9,6 +9,7 @@ from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.containers import group_by
 from bench.errors import CorruptFileError
 from bench.planning.grid import Grid
+from bench.planning.task import Task
 from bench.store.records import Record
 from bench.store.store import Store
 from metrics.content import KINDS, ContentCheck
@@ -23,12 +24,13 @@ def describe_broken_output(broken: Sequence[Record]) -> Iterator[str]:
         yield escape_text(f"{method} has {count_noun(len(videos), 'broken video')} ({kinds}): {prompts}")
 
 
-def list_broken_first_chunks(grid: Grid, broken: Sequence[Record], store: Store) -> tuple[str, ...]:
-    """Return the JSON files of the broken first chunks of these videos. No command replaces a stored first chunk."""
-    keys = {video.key for video in broken}
-    start_keys = dict.fromkeys(cell.start_key for cell in grid.cells if cell.key in keys and cell.start_key)
-    fps = grid.profile.video.fps
-    return tuple(f"{store}/starts/{key}.json" for key in start_keys if _is_first_chunk_broken(key, fps, store))
+def discard_broken_first_chunks(grid: Grid, tasks: Sequence[Task], store: Store) -> None:
+    """Discard the broken first chunks of the broken videos that these tasks generate again."""
+    broken = {record.key for record in store.records_without_series() if record.broken_output}
+    cells = [task.cell for task in tasks if task.kind == "video" and task.key in broken and task.cell.start_key]
+    for key in dict.fromkeys(cell.start_key for cell in cells):
+        if _is_first_chunk_broken(key, grid.profile.video.fps, store):
+            store.first_chunks.discard(key)
 
 
 def _is_first_chunk_broken(key: str, fps: float, store: Store) -> bool:

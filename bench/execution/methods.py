@@ -15,6 +15,7 @@ import numpy as np
 
 from baselines.adapters.diffusers_pipeline.modular import list_supported_offloads
 from baselines.adapters.independent_calls import makes_independent_calls
+from baselines.adapters.program.command import Command
 from bench._system.global_settings import plugin_step
 from bench._system.processes import describe_exit
 from bench.config.catalog import FIRST_CHUNK
@@ -152,8 +153,8 @@ class LoadedMethod:
 
     def generate(self, attempt: Attempt, write: Callable[[Frames], None]) -> Generation:
         """Pass each new chunk of a video to `write`, or generate a first chunk. Raise AttemptFailed otherwise."""
-        if self._instance is None:
-            self.warnings += self._identity.start()
+        if self._instance is None or issubclass(self._cls, Command):  # A program loads its files for each video.
+            self._identity.start()
         stage: Stage = "first chunk" if attempt.start is None else "generating"
         context = VideoContext()
         try:
@@ -218,7 +219,7 @@ class LoadedMethod:
             yield
 
     def _finish(self, meter: CostMeter) -> Generation:
-        return Generation(meter.finish(), meter.chunks, meter.lossy, self._identity.get_fingerprints())
+        return Generation(meter.finish(), meter.chunks, meter.lossy, self._identity.get_loaded_fingerprints())
 
     def _get_instance(self) -> Any:
         """Return the method object, and construct it on first use. It loads its weights lazily."""

@@ -14,7 +14,6 @@ from dataclasses import replace
 
 from bench._system.console import abbreviate
 from bench.identity.keys import content_key
-from bench.identity.named_files import select_inputs
 from bench.identity.plugin import Identity
 from bench.planning.grid import Grid
 from bench.planning.prepare import PreparedWork
@@ -127,7 +126,7 @@ def _has_method_changed(records: Sequence[Record], grid: Grid, work: PreparedWor
     process_key = _identify_process()
     return any(
         (record.method in grid.placement.uses_caller_state and record.redo_id.endswith(process_key))
-        or (record.fingerprints and identities[record.method].list_changes(select_inputs(record.fingerprints)))
+        or (record.fingerprints and identities[record.method].list_changes(record.fingerprints))
         for record in records
     )
 

@@ -13,7 +13,6 @@ from contextlib import closing
 from dataclasses import replace
 from functools import partial
 
-from bench._system.console import log_message
 from bench.config.catalog import Catalog
 from bench.config.settings import construct, require_secrets, score_settings, with_local_weights
 from bench.errors import BenchError, MetricFailure, TransientStorageError, format_traceback, wrap_errors
@@ -48,8 +47,7 @@ class PairScorer:
         for name in set(names) - self._metrics.keys() - self._skip_reasons.keys():
             cls = self._catalog.metrics[name].cls
             identity = self._identities[name] = Identity(cls, self._grid.metrics[name])
-            for warning in identity.start():
-                log_message(f"warning: {warning}")
+            identity.start()
             try:
                 settings = with_local_weights(name, self._grid.metrics[name], self._grid.profile.run.weights_dir)
                 with identity.activate(), explain_missing_packages(name):

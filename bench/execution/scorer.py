@@ -103,7 +103,7 @@ class Scorer:
         key = (name, repr(sorted(settings.items())))
         if key not in self._identities:
             self._identities[key] = Identity(self._catalog.metrics[name].cls, settings)
-            self.warnings += self._identities[key].start()
+            self._identities[key].start()
         return self._identities[key]
 
     def _metric(self, name: str, settings: Settings) -> Metric:

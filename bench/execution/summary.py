@@ -8,14 +8,13 @@ Example:
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from itertools import chain
 from typing import NamedTuple
 
 from bench._system.console import abbreviate, count_noun, escape_text, join_words, pluralize
 from bench._system.garbage_collection import gc_disabled
-from bench._system.portability import join_arguments
 from bench._system.time_limits import format_longer_limit
 from bench.config.catalog import FIRST_CHUNK
 from bench.execution.broken_videos import describe_broken_output
@@ -76,8 +75,8 @@ class RunSummary:
         without_torch: The number of skipped videos whose method needs torch. `models_note` covers them.
         incomplete: The number of videos in `ok` on which a metric failed.
         reused: The number of finished videos that the command did not generate again. None for external videos.
-        changed_files: A warning for each method whose local files have changed since it generated its videos.
-        mixed_files: A warning for each other model or metric of the results folder that mixes versions of a file.
+        mixed_files: A warning for each model or metric of the results folder that mixes versions of a file.
+        mixes_versions: Whether the command's own videos or scores do, as after a change while the command ran.
         unsupported: The number of videos in `skipped` whose method does not support the request. No download helps.
         invalid_input: The number of failed videos and scores whose file or resolution is invalid. No retry helps.
         hidden_note: A note on the stored videos that the report leaves out, with the command that includes them.
@@ -94,7 +93,6 @@ class RunSummary:
         shard_progress: The progress of the whole run, if the command is one of several shards.
         broken_videos: The videos in `ok` that are broken. See `bench.execution.broken_videos`.
         broken_incomplete: The number of these videos that also count in `incomplete`.
-        broken_first_chunks: The files to delete, so that the broken first chunks of these videos are generated again.
     """
 
     planned: int
@@ -112,9 +110,9 @@ class RunSummary:
     explained: tuple[str, ...] = ()
     without_torch: int = 0
     reused: int | None = None
-    changed_files: Mapping[str, str] = field(default_factory=dict)
     incomplete: int = 0
     mixed_files: tuple[str, ...] = ()
+    mixes_versions: bool = False
     unsupported: int = 0
     invalid_input: int = 0
     hidden_note: str = ""
@@ -131,7 +129,6 @@ class RunSummary:
     shard_progress: ShardProgress | None = None
     broken_videos: tuple[Record, ...] = ()
     broken_incomplete: int = 0
-    broken_first_chunks: tuple[str, ...] = ()
 
     @property
     def exit_code(self) -> int:
@@ -140,7 +137,7 @@ class RunSummary:
         A metric without weights is an error only if the command requests it by name. An empty shard succeeds.
         """
         missing = self.missing or self.unfinished or self.asked_for or (self.planned and not self.ok)
-        return int(bool(self.failed or self.failed_scores or self.not_replaced or missing))
+        return int(bool(self.failed or self.failed_scores or self.not_replaced or self.mixes_versions or missing))
 
     @property
     def missing(self) -> int:
@@ -174,28 +171,17 @@ class RunSummary:
         count = sum(not video.source for video in self.broken_videos)
         if not count:
             return ""
-        steps = "fix the cause"
-        if self.broken_first_chunks:
-            steps += ", delete the files named above,"
-        return f"To generate the broken {pluralize(count, 'video')} again, {steps} and repeat `run` with --redo failed."
+        videos = pluralize(count, "video")
+        return f"To generate the broken {videos} again, fix the cause and repeat `run` with --redo failed."
 
-    @property
-    def outdated_methods(self) -> list[str]:
-        """The methods in `changed_files`. Generating their videos again brings them up to date."""
-        return [name for name in self.changed_files if name != FIRST_CHUNK]
-
-    def remarks(self, redo_command: str = "", retry_command: str = "", repair_command: str = "") -> list[str]:
+    def remarks(self, retry_command: str = "", repair_command: str = "") -> list[str]:
         """Return one line per corrupt file, warning and reason, followed by advice on how to retry.
 
-        `redo_command` regenerates the videos of `outdated_methods`. The default describes the Python call.
         `retry_command` is the command with `--redo failed`, where adding that option to the user's own would not do.
         `repair_command` regenerates the `mixed_videos`.
         """
         lines = [f"note: {note}" for note in self.damage] + [f"warning: {warning}" for warning in self.warnings]
         lines += [f"warning: {warning}" for warning in describe_broken_output(self.broken_videos)]
-        if files := self.broken_first_chunks:
-            chunks = count_noun(len(files), "shared first chunk is", "shared first chunks are")
-            lines.append(f"warning: {chunks} broken, and reused until you delete: {join_arguments(files)}")
         lines += [f"{count} x {reason}" for reason, count in self.reasons]
         if self.tracebacks:
             lines.append(f"Tracebacks: {self.tracebacks}")
@@ -230,10 +216,7 @@ class RunSummary:
             lines.append(f"To retry after these errors, {retry}{'' if retry_command else '.'}")
         if self.reused is not None:
             lines.append(f"Reused {self.reused} of {count_noun(self.planned, 'video')}.")
-        lines += [f"warning: {warning}" for warning in (*self.mixed_files, *self.changed_files.values())]
-        if self.outdated_methods:
-            call = f'call run with methods="{",".join(self.outdated_methods)}", redo="all" and this folder as out'
-            lines.append(f"To generate these videos again: {redo_command or call}")
+        lines += [f"{'error' if self.mixes_versions else 'warning'}: {mixture}" for mixture in self.mixed_files]
         if self.mixed_videos:
             heading, *names = name_mixed_videos(self.mixed_videos)
             repair = repair_command or 'repeat the call with redo="mixed"'
@@ -328,7 +311,7 @@ def _list_reasons(videos: Iterable[Record]) -> Iterator[str]:
 
 
 def add_folder_notes(summary: RunSummary, store: Store) -> RunSummary:
-    """Add to the summary of a `run` which stored videos are hidden or mixed, and which models mix two toy weights."""
+    """Add to the summary of a `run` which stored videos are hidden, or did not continue the stored first chunk."""
     info = store.info_or_none()
     if info is None:  # The next command replaces a corrupt run.json, and says so.
         return summary

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import hashlib
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from pathlib import PurePosixPath, PureWindowsPath
 
@@ -25,8 +25,8 @@ Fingerprints = Mapping[str, str]
 
 LOCATION_SEPARATOR = "/./"
 
-OUTPUT = "output"
-"""The placeholder fingerprint of a named file or folder to which the plugin writes. It is never compared."""
+IGNORED = "output"
+"""The placeholder fingerprint of a file or folder that is never compared, such as an output or an unused checkpoint."""
 
 
 def is_checkpoint(name: str) -> bool:
@@ -72,9 +72,7 @@ def _shorten_names(items: tuple[tuple[str, str], ...]) -> Fingerprints:
     return shortened
 
 
-def list_differences(
-    first: Fingerprints, second: Fingerprints, is_same: Callable[[str, str], bool] = has_same_content
-) -> list[str]:
+def list_differences(first: Fingerprints, second: Fingerprints) -> list[str]:
     """Return the files in which two sets of fingerprints differ.
 
     A file that only one side has cannot be compared, unless it is a checkpoint in a folder that both sides have. Other
@@ -84,13 +82,12 @@ def list_differences(
     second = {strip_location(name): fingerprint for name, fingerprint in second.items()}
     if first == second:
         return []
-    shared = {name for name in first.keys() & second.keys() if OUTPUT not in (first[name], second[name])}
+    shared = {name for name in first.keys() & second.keys() if IGNORED not in (first[name], second[name])}
     folders = (_list_folders(first) | _list_folders(second)) & shared
-    labels = {name: name for name in shared - folders if not is_same(first[name], second[name])}
-    for name in labels.keys() & {name for name in shared if has_same_content(first[name], second[name])}:
-        labels[name] = f"the modification time of {name}"
+    labels = {name: name for name in shared - folders if not has_same_content(first[name], second[name])}
     for name in first.keys() ^ second.keys():
-        if is_checkpoint(name) and any(is_inside(name, folder) for folder in folders):
+        is_compared = is_checkpoint(name) and first.get(name, second.get(name)) != IGNORED
+        if is_compared and any(is_inside(name, folder) for folder in folders):
             labels[name] = f"{name} (new)" if name in second else f"{name} (removed)"
     for folder in folders:
         content = [name for name in labels if is_inside(name, folder)]
@@ -106,7 +103,9 @@ def list_mixed_files(versions: Iterable[Fingerprints | None]) -> list[str]:
     names = set()
     for fingerprints in distinct.values():
         names.update(list_differences(seen, fingerprints))
-        seen = {**{strip_location(name): value for name, value in fingerprints.items()}, **seen}
+        for name, fingerprint in fingerprints.items():
+            if seen.get(strip_location(name), IGNORED) == IGNORED:
+                seen[strip_location(name)] = fingerprint
     return sorted({name.removesuffix(" (new)").removesuffix(" (removed)") for name in names})
 
 

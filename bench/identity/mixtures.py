@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from bench._system.console import abbreviate, escape_text
 from bench.identity.comparison import Fingerprints, list_mixed_files
 from bench.store.records import Record
+
+
+def describe_mixtures(records: Sequence[Record]) -> tuple[str, ...]:
+    """Return a warning for each model and metric that mixes versions of a file."""
+    return (*describe_mixed_videos(records), *describe_mixed_scores(records))
 
 
 def describe_mixed_videos(records: Iterable[Record], *, advise: bool = True) -> list[str]:
@@ -38,8 +43,8 @@ def describe_mixed_scores(records: Iterable[Record]) -> list[str]:
     for metric, fingerprints in versions.items():
         if names := list_mixed_files(fingerprints):
             warning = (
-                f"The scores of {metric} come from different versions of {abbreviate(names)}. Repeat the command of "
-                "each model, which scores its videos with the current version."
+                f"The scores of {metric} come from different versions of {abbreviate(names)}. To compute them with "
+                f"the current version, run `score` without paths, with --out RESULTS and --metrics {metric}."
             )
             warnings.append(escape_text(warning))
     return warnings

@@ -17,17 +17,21 @@ from pathlib import Path
 
 from bench._system.containers import list_strings
 from bench._system.portability import make_relative
+from bench.config.damaged_weights import list_local_weights
 from bench.config.importing.file_log import CHECKPOINT_EXTENSIONS, LOG_EXTENSIONS, OUTPUT_EXTENSIONS
 from bench.config.importing.local_imports import find_script_imports
 from bench.config.sections import Settings
-from bench.identity.comparison import Fingerprints, is_checkpoint, is_inside, strip_location
+from bench.identity.comparison import is_checkpoint
 from bench.store.files import is_visible
 from generators.supervision.redaction import ENVIRONMENT
+from generators.weights import find_entry
 
 MAX_FOLDER_FILES = 256
 """The number of files and subfolders that are read in a folder. A checkpoint has fewer; a dataset takes too long."""
 
 INCIDENTAL_SETTINGS = frozenset({"device", "dtype", "weights_dir", ENVIRONMENT})
+
+HUB_PREFIX = "hub:"
 
 CONFIGURATION_EXTENSIONS = frozenset({".cfg", ".conf", ".ini", ".json", ".sh", ".toml", ".yaml", ".yml"})
 MAX_CONFIGURATION_BYTES = 2**18
@@ -42,17 +46,6 @@ CONFIGURATION_TOKEN = re.compile(
     re.VERBOSE,
 )
 """No parser would do, because a template is not valid YAML or JSON until its placeholders are filled."""
-
-
-def select_inputs(fingerprints: Fingerprints) -> Fingerprints:
-    """Return the fingerprints of code, configurations, checkpoints and their folders. Any other file may be a log."""
-    extensions = {".py", *CONFIGURATION_EXTENSIONS}
-    inputs = [name for name in fingerprints if is_checkpoint(name) or Path(name).suffix in extensions]
-    return {
-        name: fingerprint
-        for name, fingerprint in fingerprints.items()
-        if name in inputs or any(is_inside(strip_location(file), strip_location(name)) for file in inputs)
-    }
 
 
 def without_outputs(files: Mapping[str, Path]) -> dict[str, Path]:
@@ -78,6 +71,23 @@ def find_setting_files(settings: Settings, own_folders: Sequence[Path]) -> dict[
                 found = candidates
                 break
         files |= found
+    return files
+
+
+def find_hub_files(settings: Settings, weights_dir: str) -> dict[str, Path]:
+    """Return a method's "hub:" locations, and the weights and configurations in them, wherever they are stored."""
+    files = {}
+    for _, location, path, replaced in list_local_weights("method", settings, weights_dir):
+        if not location.startswith(HUB_PREFIX):
+            continue
+        names = [file.relative_to(path).as_posix() for file in _walk_model_files(path)]
+        if location.count("/") == 1 and (entry := find_entry(location)):
+            names = entry.select_files(names)
+        files[location] = path
+        for name in names:
+            is_model_file = is_checkpoint(name) or Path(name).suffix in CONFIGURATION_EXTENSIONS
+            if is_model_file and name.partition("/")[0] not in replaced:
+                files[f"{location}/{name}"] = path / name
     return files
 
 

@@ -19,27 +19,41 @@ from bench.config.discovery import format_origin, list_code_files
 from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.conflicts import explain_failed_import, find_conflicts
 from bench.config.importing.file_log import WEIGHT_EXTENSIONS, FileLog, normalize_path
-from bench.config.importing.file_versions import UNKNOWN, FileVersion, is_unchanged
+from bench.config.importing.file_versions import UNKNOWN, FileVersion, has_same_content
 from bench.config.importing.local_imports import find_local_imports, is_local, list_imports, list_strings
 from bench.config.importing.modules import LIBRARIES, RESERVED_PACKAGES, changed_since_start, get_file
 from bench.config.importing.scopes import get_scope, list_program_modules
 from bench.config.sections import Settings
+from bench.errors import ConfigError
 from bench.identity.comparison import (
+    IGNORED,
     LOCATION_SEPARATOR,
-    OUTPUT,
     Fingerprints,
     is_checkpoint,
     is_inside,
     list_differences,
     strip_location,
 )
-from bench.identity.named_files import INCIDENTAL_SETTINGS, find_program_files, find_setting_files, without_outputs
+from bench.identity.named_files import (
+    CONFIGURATION_EXTENSIONS,
+    HUB_PREFIX,
+    INCIDENTAL_SETTINGS,
+    find_hub_files,
+    find_program_files,
+    find_setting_files,
+    without_outputs,
+)
 from bench.identity.program_libraries import select_program_libraries
-from generators.paths import is_dir
+from bench.identity.unloaded_files import list_unloaded_files
+from generators.paths import exists, is_dir
 from metrics.api import MetricInfo
 
 MAX_HASHED_BYTES = 2**37
 """If the named files are larger in total, as a folder with all steps of a training run is, only samples are hashed."""
+
+WEIGHTS_DIR = "weights_dir"
+IN_WEIGHTS_DIR = f"${LOCATION_SEPARATOR}{WEIGHTS_DIR}"
+"""The stored name of the folder that this setting names. Its files are compared with those of its next value."""
 
 
 class Identity:
@@ -52,11 +66,13 @@ class Identity:
     def __init__(self, cls: type[Any], settings: Settings) -> None:
         self._cls = cls
         self._settings = settings
+        self._is_metric = isinstance(getattr(cls, "info", None), MetricInfo)
         scope = get_scope(cls)
         self._scope = None if scope is None else scope.copy((cls.__qualname__, repr(sorted(settings.items()))))
         self._log = FileLog(None) if self._scope is None else self._scope.files
         self._started: dict[str, Path] = {}  # The result of `find_files` when the class was constructed.
         self._folder_names: dict[str, str] = {}
+        self._imported: dict[str, Path] = {}  # The modules that only its import statements name.
         self._current: dict[Path, str] = {}  # Fingerprints of the files as they are now.
         self._changes: dict[frozenset[tuple[str, str]], list[str]] = {}
         self._checked_folders: list[Path] | None = None
@@ -84,13 +100,26 @@ class Identity:
             # The plugin may already have left the command's working directory.
             folders = [] if self._scope is None else [*self._scope.own_folders, self._scope.working_directory]
             files = find_setting_files({**self._settings, "": self._list_literal_weights()}, folders)
+        if WEIGHTS_DIR in self._settings and not self._is_metric:
+            files |= find_hub_files(self._settings, str(self._weights_dir or ""))
         if self._scope is not None:
-            files |= {source.name: source for source in self._sources}
-            files |= find_local_imports(self._sources, self._scope.roots, RESERVED_PACKAGES)
-            files |= self._list_package_files()
-        elif isinstance(getattr(self._cls, "info", None), MetricInfo) and not any(map(is_checkpoint, files)):
+            files |= {source.name: source for source in self._sources} | self._list_package_files()
+            imported = find_local_imports(self._sources, self._scope.roots, RESERVED_PACKAGES)
+            self._imported = {name: normalize_path(path) for name, path in imported.items() if name not in files}
+            files |= imported
+        elif self._is_metric and not any(map(is_checkpoint, files)):
             return {}  # An option of a built-in metric, such as "crop", matches a folder by chance.
         return {name: normalize_path(path) for name, path in files.items()}
+
+    @cached_property
+    def _weights_dir(self) -> Path | None:
+        """The folder that the setting `weights_dir` names, if the plugin has one."""
+        value = self._settings.get(WEIGHTS_DIR)
+        if not value or not isinstance(value, str):
+            return None
+        folders = [Path()] if self._scope is None else [self._scope.working_directory, *self._scope.own_folders]
+        candidates = [normalize_path(folder / os.path.expanduser(value)) for folder in folders]  # noqa: PTH111
+        return next(filter(is_dir, candidates), candidates[0])
 
     def list_imported_files(self) -> list[Path]:
         """Return the local files that the plugin has imported, or that its import statements name."""
@@ -101,10 +130,13 @@ class Identity:
 
     def list_input_files(self) -> dict[str, Path]:
         """Return the files that another machine needs to compute the same results, by their names in messages."""
-        files = without_outputs(self.files)
+        downloads = {path for name, path in self.files.items() if name.startswith(HUB_PREFIX)}
+        files = without_outputs({name: path for name, path in self.files.items() if path not in downloads})
         if issubclass(self._cls, Command):  # Its folder may be relative to the home or to the working directory.
             files = {str(Path(self._settings["cwd"], name)): path for name, path in files.items()}
-        for path in self._log.used.keys() - set(files.values()) - self._log.written:  # Its import has read them.
+        for path in (
+            self._log.used.keys() - set(files.values()) - downloads - self._log.written
+        ):  # Its import has read them.
             files[strip_location(self._name_used_file(path))] = path
         module = self._cls.__module__
         is_installed = self._scope is not None and self._log.source is None
@@ -216,23 +248,20 @@ class Identity:
 
     # -- the files that were loaded ------------------------------------------------------------------------------------
 
-    def start(self) -> list[str]:
-        """Record the named files as they are now. Return a warning if this process cannot load their current code."""
+    def start(self) -> None:
+        """Record the named files as they are now. Raise ConfigError if this process cannot load their current code."""
         self._started = self._find_files()
         if self._scope is not None:
             self._scope.register()
+        if self._weights_dir is not None:
+            self._log.weights_folders = [self._weights_dir, self._weights_dir.resolve()]
         versions = read_versions(self._started)
         # Large files are hashed now, because training may overwrite them while the first video is generated.
         self._log.named |= {path: version for path, version in versions.items() if version.fingerprint}
         self._folder_names = {name: path.resolve().name for name, path in self._started.items() if is_dir(path)}
-        outdated = self._list_outdated_code()
-        for path in outdated:
-            self._log.used[path] = FileVersion(path)
-            self._log.used[path].fingerprint = UNKNOWN
-        if not outdated:
-            return []
-        names = abbreviate([name for name, path in self._started.items() if path in outdated] or [outdated[0].name])
-        return [escape_text(f"{names} changed, but cannot be imported again. Restart Python to run the new code.")]
+        if outdated := self._list_outdated_code():
+            names = abbreviate([name for name, path in self._started.items() if path in outdated] or [outdated[0].name])
+            raise ConfigError(escape_text(f"{names} changed, but cannot be imported again. Restart Python"))
 
     def _list_outdated_code(self) -> list[Path]:
         """Return the edited files of compiled modules and of libraries, which a process loads only once."""
@@ -264,20 +293,34 @@ class Identity:
         fingerprints = dict(self._folder_names)
         for name, path in names.items():
             if path in log.searched and LOCATION_SEPARATOR in name:
+                search = log.searched[path]
                 location, _, relative = name.partition(LOCATION_SEPARATOR)
-                folder = PurePosixPath(relative).parents[path.parents.index(log.searched[path])]
-                fingerprints[f"{location}{LOCATION_SEPARATOR}{folder}"] = log.searched[path].name
+                folder = PurePosixPath(relative).parents[path.parents.index(search.folder)]
+                fingerprints[f"{location}{LOCATION_SEPARATOR}{folder}"] = search.folder.name
+                for other in (Path(search.pattern), *(file.relative_to(search.folder) for file in search.candidates)):
+                    fingerprints[f"{location}{LOCATION_SEPARATOR}{folder / other}"] = IGNORED
         for name in self._folder_names:
             if any(path.is_relative_to(self._started[name]) and is_checkpoint(path.name) for path in log.written):
-                fingerprints[name] = OUTPUT
+                fingerprints[name] = IGNORED
         for name, path in names.items():
-            fingerprints[name] = OUTPUT if path in log.written else (log.used.get(path) or log.named[path]).fingerprint
+            fingerprints[name] = IGNORED if path in log.written else (log.used.get(path) or log.named[path]).fingerprint
         return {name: fingerprints[name] for name in sorted(fingerprints) if fingerprints[name]}
+
+    def get_loaded_fingerprints(self) -> dict[str, str]:
+        """Like `get_fingerprints`, but ignore the named files that a finished video has shown to be unused."""
+        unloaded = set(list_unloaded_files(self._started, self._log))
+        if self._scope is not None and (unseen := set(self._imported.values()) - self._log.used.keys()):
+            unseen -= set(map(get_file, [*self._scope.modules.values(), *sys.modules.copy().values()]))
+            unloaded |= {name for name, path in self._imported.items() if path in unseen}
+        return {name: IGNORED if name in unloaded else value for name, value in self.get_fingerprints().items()}
 
     def _name_used_file(self, path: Path) -> str:
         """Return "LOCATION/./NAME" for a file that only the running plugin has revealed."""
         assert self._scope is not None
-        folder = self._log.searched.get(path, path.parent)  # NAME must contain it.
+        folder = self._log.searched[path].folder if path in self._log.searched else path.parent  # NAME must contain it.
+        for weights_folder in self._log.weights_folders:
+            if folder.is_relative_to(weights_folder) and path.suffix != ".py":
+                return f"{IN_WEIGHTS_DIR}/{path.relative_to(weights_folder).as_posix()}"
         roots = [root for root in self._scope.roots if folder.is_relative_to(root)]
         if not roots:  # The folder's name tells apart the files of several models, but a user's name must not appear.
             is_in_home = str(folder) == os.path.expanduser("~")  # noqa: PTH111 - `Path.home` may raise
@@ -294,78 +337,104 @@ class Identity:
     # -- the files as they are now -------------------------------------------------------------------------------------
 
     def list_changes(self, stored: Fingerprints) -> list[str]:
-        """Return the files that differ from stored fingerprints. A file that is not on this machine is skipped."""
+        """Return the files whose content differs from stored fingerprints, apart from the plugin's own source.
+
+        A file that is not on this machine is skipped, unless another checkpoint in its folder may take its place.
+        """
         key = frozenset(stored.items())
         if key not in self._changes:
-            self._changes[key] = list_differences(stored, self._compute_current(stored), is_unchanged)
+            others = {name: fingerprint for name, fingerprint in stored.items() if name not in self._own_code}
+            current = self._compute_current(others)
+            names = list_differences(others, current)
+            if not any(map(is_checkpoint, current)):
+                names = [name for name in names if not name.endswith(" (removed)")]
+            self._changes[key] = list(map(self._show_weights_dir, names))
         return self._changes[key]
 
-    def list_content_changes(self, stored: Fingerprints) -> list[str]:
-        """Return the files whose content differs from stored fingerprints. Unlike `list_changes`, a copy never does."""
-        return list_differences(stored, self._compute_current(stored))
+    def list_source_changes(self, stored: Fingerprints) -> list[str]:
+        """Return the plugin's file, or the Python files of its package, that were edited, added or removed."""
+        current = self._compute_current(stored)
+        own = [name for name in self._own_code if stored.get(name, IGNORED) != IGNORED]
+        changes = [name for name in own if not has_same_content(stored[name], current.get(name, ""))]
+        package = next(iter(self._list_package_files()), "")
+        if package in stored:
+            changes += [f"{name} (new)" for name in self._own_code if name not in stored]
+            modules = [name for name in stored if is_inside(name, package) and name.endswith(".py")]
+            changes += [f"{name} (removed)" for name in modules if name not in self._own_code]
+        return sorted(changes)
+
+    def accept_changes(self, stored: Fingerprints) -> dict[str, str]:
+        """Return stored fingerprints as if the current files had produced the result."""
+        current = self._compute_current(stored)
+        accepted = dict(stored)
+        for name, fingerprint in stored.items():
+            now = current.pop(strip_location(name), None)
+            if now is None:
+                is_removed = any(is_inside(strip_location(name), strip_location(other)) for other in stored)
+                accepted[name] = IGNORED if is_removed else fingerprint
+            elif fingerprint != IGNORED and not has_same_content(fingerprint, now):
+                # Both versions of a method's source find its video, so it must differ from neither.
+                accepted[name] = IGNORED if name in self._own_code and not self._is_metric else now
+        return accepted | dict.fromkeys(filter(is_checkpoint, current), IGNORED)
+
+    def follow_weights_dir(self, stored: Fingerprints, earlier_dir: str) -> Fingerprints:
+        """Return fingerprints that refer to the current `weights_dir`, although they were stored with another one."""
+        if self._weights_dir is None or earlier_dir == self._settings[WEIGHTS_DIR]:
+            return stored
+        earlier_folder = normalize_path(os.path.expanduser(earlier_dir))  # noqa: PTH111
+        followed = dict(stored)
+        for name in stored:
+            path = self._locate(name)
+            if LOCATION_SEPARATOR not in name or name.startswith(IN_WEIGHTS_DIR) or path.suffix == ".py":
+                continue
+            folders = [folder for folder in path.parents if folder == earlier_folder]
+            if (
+                not earlier_dir and path.suffix not in CONFIGURATION_EXTENSIONS
+            ):  # The plugin has chosen a folder itself.
+                folders = list(reversed(path.parents))
+            for relative in (path.relative_to(folder).as_posix() for folder in folders):
+                if exists(self._weights_dir / relative):
+                    followed[f"{IN_WEIGHTS_DIR}/{relative}"] = followed.pop(name)
+                    break
+        return followed
+
+    @cached_property
+    def _own_code(self) -> list[str]:
+        """The names of the plugin's file, or of the Python files of its package. Their hash is part of its keys."""
+        source = self._log.source
+        code = {name: path for name, path in self.files.items() if path.suffix == ".py"}
+        return [name for name, path in code.items() if source is not None and path.is_relative_to(source)]
+
+    def _show_weights_dir(self, name: str) -> str:
+        is_in_weights_dir = self._weights_dir is not None and name.partition("/")[0] == WEIGHTS_DIR
+        return name.replace(WEIGHTS_DIR, self._settings[WEIGHTS_DIR].rstrip("/"), 1) if is_in_weights_dir else name
+
+    def _locate(self, name: str) -> Path:
+        """Return the path that a stored name has now."""
+        if name in self.files:
+            return self.files[name]
+        if name.startswith(IN_WEIGHTS_DIR):
+            return normalize_path(f"{self._weights_dir or Path.cwd()}{name.removeprefix(IN_WEIGHTS_DIR)}")
+        candidates = [normalize_path(folder / name) for folder in (self._home, Path())]
+        return candidates[0] if LOCATION_SEPARATOR in name else next(filter(read_state, candidates), candidates[0])
 
     def _compute_current(self, stored: Fingerprints) -> dict[str, str]:
-        """Return the fingerprints that the named files and the files in `stored` have now."""
-        files = dict(self.files)
-        for name in stored:
-            if LOCATION_SEPARATOR in name and name not in self.files:
-                files[strip_location(name)] = normalize_path(self._home / name)
-            elif name not in files:  # An earlier release has found it in another way.
-                candidates = [normalize_path(folder / name) for folder in (self._home, Path())]
-                files[name] = next(filter(read_state, candidates), candidates[0])
+        """Return the current fingerprints of stored files. Other files that the plugin may load are `UNKNOWN`."""
+        current = dict.fromkeys(self.files, UNKNOWN)
+        for name in (name for name in stored if LOCATION_SEPARATOR in name and "/*" in name):  # A search's pattern.
+            depth = name.count("/*")
+            folder = self._locate(name).parents[depth - 1]
+            found = (path.relative_to(folder) for path in folder.glob(name[name.index("/*") + 1 :]))
+            current |= {str(PurePosixPath(strip_location(name)).parents[depth - 1] / path): UNKNOWN for path in found}
+        files = {strip_location(name): self._locate(name) for name in stored if stored[name] != IGNORED}
         missing = {name: path for name, path in files.items() if path not in self._current}
         self._current |= {path: version.fingerprint for path, version in read_versions(missing).items()}
         self._current |= {path: path.resolve().name for path in missing.values() if is_dir(path)}
-        return {name: self._current[path] for name, path in files.items() if self._current.get(path)}
-
-    def list_newer_files(self, result: Path, stored: Fingerprints | None) -> list[str]:
-        """Return the files without a stored fingerprint that were modified after the file of a result was written.
-
-        Releases before 0.7.0 stored no fingerprints, 0.7.0 none of the checkpoints that a configuration names, and
-        0.8.0 none for metrics. The plugin's own source needs none, because its hash is part of the key.
-        """
-        source = self._log.source
-        files = {name: path for name, path in self.files.items() if path != source}
-        if stored is not None:
-            recorded = set(map(strip_location, stored))
-            outputs = [name for name in stored if stored[name] == OUTPUT]
-            unrecorded = [name for name in files if is_checkpoint(name) and name not in recorded]
-            files = {name: files[name] for name in unrecorded if not any(is_inside(name, output) for output in outputs)}
-        return _list_newer_files(files, result) + self._list_new_checkpoints(result, stored or {})
-
-    def _list_new_checkpoints(self, result: Path, stored: Fingerprints) -> list[str]:
-        """Return the checkpoints that were written after a result, into a folder that the plugin searched for one."""
-        written = read_state(result)
-        new = []
-        for folder in (name for name in stored if LOCATION_SEPARATOR in name):
-            short_folder = PurePosixPath(strip_location(folder))
-            loaded = [PurePosixPath(name) for name in map(strip_location, stored) if is_inside(name, str(short_folder))]
-            patterns = {
-                "*/" * len(file.relative_to(short_folder).parts[:-1]) + f"*{file.suffix}"
-                for file in loaded
-                if is_checkpoint(file.name)
-            }
-            location = normalize_path(self._home / folder)
-            for path in (path for pattern in sorted(patterns) for path in sorted(location.glob(pattern))):
-                state = read_state(path)
-                name = short_folder / path.relative_to(location).as_posix()
-                if written and state and state.modified_ns > written.modified_ns and name not in loaded:
-                    new.append(f"{name} (new)")
-        return new
-
-    def list_package_changes(self, result: Path, stored: Fingerprints) -> list[str]:
-        """Return the Python files of the user's package that were edited, added or removed since a result."""
-        files = self._list_package_files()
-        package = next(iter(files), "")
-        if package not in stored:  # Release 0.7.0 stored only the imported files.
-            return _list_newer_files(files, result)
-        current = self._compute_current({})
-        changes = []
-        for name in sorted({*stored, *current}):
-            if name.startswith(f"{package}/") and name.endswith(".py") and stored.get(name) != current.get(name):
-                remark = " (new)" if name not in stored else " (removed)" if name not in current else ""
-                changes.append(name + remark)
-        return changes
+        for name, path in files.items():
+            current.pop(name, None)
+            if self._current.get(path) and (path.suffix != ".py" or is_local(path)):
+                current[name] = self._current[path]
+        return current
 
 
 def _has_no_source(module: object) -> bool:
@@ -373,16 +442,10 @@ def _has_no_source(module: object) -> bool:
     return module is not None and getattr(module, "__spec__", None) is None and get_file(module) is None
 
 
-def _list_newer_files(files: Mapping[str, Path], result: Path) -> list[str]:
-    written = read_state(result)
-    if written is None:  # It is in object storage.
-        return []
-    states = {name: state for name, path in files.items() if (state := read_state(path))}
-    return [f"the modification time of {name}" for name in states if states[name].modified_ns > written.modified_ns]
-
-
 def read_versions(files: Mapping[str, Path]) -> dict[Path, FileVersion]:
     """Return the version of each regular file."""
     sizes = {path: state.size for path in files.values() if (state := read_state(path))}
     samples_only = sum(sizes.values()) > MAX_HASHED_BYTES
-    return {path: FileVersion(path, samples_only=samples_only) for path in sizes}
+    # The files in the snapshots of the Hub's cache never change, so that samples suffice to tell them from others.
+    cached = {path for name, path in files.items() if name.startswith(HUB_PREFIX) and "snapshots" in path.parts}
+    return {path: FileVersion(path, samples_only=samples_only or path in cached) for path in sizes}

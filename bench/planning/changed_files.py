@@ -1,169 +1,204 @@
-"""Find and describe the finished videos and scores whose code or checkpoint has changed. See `bench.identity`."""
+"""Refuse to reuse or extend the results of a checkpoint or module that has changed. See `bench.identity`.
 
-from collections.abc import Collection, Iterator, Sequence
-from dataclasses import replace
-from functools import partial
-from pathlib import Path
+A row has one version of a model, and a column has one version of a metric. Generating costs GPU hours, so the user
+decides whether stored results are replaced, or kept with `--accept-changes`. See `bench.execution.acceptance`.
+"""
 
-from bench._system.console import abbreviate, count_noun, escape_text
-from bench.config.catalog import FIRST_CHUNK, Catalog, Plugin
-from bench.config.discovery import UserModule, list_python_files
-from bench.config.method_source import locate_method
-from bench.config.prompt import Prompt
-from bench.identity.mixtures import describe_mixed_scores, describe_mixed_videos
-from bench.identity.plugin import Identity
-from bench.planning.grid import Grid, first_chunk_class, identify_generator, resolve_start_settings, video_keys
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+from bench._system.console import abbreviate, count_noun, escape_text, join_words
+from bench._system.containers import group_by
+from bench._system.portability import join_arguments
+from bench.config.catalog import FIRST_CHUNK, Catalog, is_from_plugin_file, strip_file_hash
+from bench.config.settings import matches_settings, score_settings
+from bench.errors import Remedies
+from bench.identity.comparison import Fingerprints
+from bench.identity.plugin import WEIGHTS_DIR, Identity
+from bench.planning.grid import Grid, first_chunk_class
+from bench.planning.reuse.finished_table import conflict, count_videos, list_kept_records
 from bench.planning.reuse.moved_project import relocate_fingerprints
-from bench.store.records import Record
+from bench.planning.task import find_pending_work, is_regenerated_as_broken
+from bench.store.findings.hidden_videos import list_shown_records
+from bench.store.records import OUTDATED_DEFAULTS, Record
 from bench.store.store import Store
-from generators.api import MethodInfo
 
 
-def describe_unused_plugins(grid: Grid) -> list[str]:
-    """Return a warning for each plugin file that is not used."""
-    return [
-        f"{escape_text(file)} is not used, because another plugin file is a copy of it. To compare the two, give their "
-        "methods different names."
-        for file in grid.plugins
-        if file not in grid.plugin_hashes
-    ]
+class Change(NamedTuple):
+    """A stored video, score or first chunk whose files have changed.
 
-
-def describe_changed_files(grid: Grid, catalog: Catalog, store: Store) -> dict[str, str]:
-    """Return a warning for each method, and for `FIRST_CHUNK`, whose stored videos come from other files."""
-    generated = [cell for cell in grid.cells if cell.external is None]
-    methods = dict.fromkeys(cell.method for cell in generated)
-    warnings = {method: _check_method(method, grid, catalog, store) for method in methods}
-    if start_keys := sorted({cell.start_key for cell in generated if cell.start_key}):
-        warnings[FIRST_CHUNK] = _check_first_chunks(start_keys, grid, catalog, store)
-    return {name: warning for name, warning in warnings.items() if warning}
-
-
-def _check_method(method: str, grid: Grid, catalog: Catalog, store: Store) -> str:
-    identity = Identity(catalog.methods[method].cls, grid.methods[method])
-    if not identity.may_have_files:
-        return ""
-    keys = {cell.key for cell in grid.cells if cell.method == method}
-    earlier_paths = grid.earlier_paths.get(method, {})
-    changes = []
-    for record in store.records_without_series():
-        if record.key in keys and record.status == "ok":
-            stored = record.fingerprints and relocate_fingerprints(record.fingerprints, earlier_paths)
-            change = identity.list_changes(stored or {})
-            changes.append(change or identity.list_newer_files(store.video_path(record), stored))
-    names = sorted({name for change in changes for name in change})
-    if not names:
-        return ""
-    videos = count_noun(sum(map(bool, changes)), "video")
-    return escape_text(
-        f"{abbreviate(names)} changed after {grid.titles[method]} generated {videos}. "
-        "The old videos are kept, and the table shows their scores."
-    )
-
-
-def _check_first_chunks(keys: Sequence[str], grid: Grid, catalog: Catalog, store: Store) -> str:
-    identity = Identity(first_chunk_class(catalog, grid.profile), grid.first_chunk)
-    if not identity.may_have_files:
-        return ""
-    earlier_paths = grid.earlier_paths.get(FIRST_CHUNK, {})
-    stored = [relocate_fingerprints(store.load_start_fingerprints(key), earlier_paths) for key in keys]
-    names = sorted({name for fingerprints in stored for name in identity.list_changes(fingerprints)})
-    if not names:
-        return ""
-    return escape_text(
-        f"{abbreviate(names)} changed after the shared first chunks were generated. They are kept, because every "
-        "model continues them. For new first chunks, choose another folder with --out."
-    )
-
-
-def ignore_new_folders(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, Catalog]:
-    """Keep the keys of a package in `baselines/` that has only gained folders which it does not import.
-
-    Loggers copy the code into such folders. `OUTPUT_FOLDERS` has the usual names, and this function covers all others.
+    Attributes:
+        key: The key of the video or first chunk.
+        files: The changed files, apart from the plugin's own source.
+        source_files: The changed files of that source.
+        accepted: The result's fingerprints if the change is accepted.
     """
-    for name in (name for name in grid.methods if catalog.methods[name].is_discovered):
-        for earlier, record in _list_earlier_packages(grid, catalog.methods[name], store):
-            _, start = resolve_start_settings(catalog, grid.profile)
-            compute_keys = partial(
-                video_keys, grid.profile, start, name, identify_generator(earlier, grid.methods[name])
-            )
-            if compute_keys(record.prompt, record.seed)[0] != record.key:
-                continue
-            cells = [
-                replace(cell, key=compute_keys(cell.prompt, cell.seed)[0]) if cell.method == name else cell
-                for cell in grid.cells
-            ]
-            version, _ = compute_keys(Prompt("", ""), 0)
-            sources = {**grid.sources, name: locate_method(earlier)}
-            grid = replace(grid, cells=tuple(cells), versions={**grid.versions, name: version}, sources=sources)
-            catalog = replace(catalog, methods={**catalog.methods, name: earlier})
-            break
-    return grid, catalog
+
+    key: str
+    files: Sequence[str]
+    source_files: Sequence[str]
+    accepted: Fingerprints
 
 
-def _list_earlier_packages(
-    grid: Grid, plugin: Plugin[MethodInfo], store: Store
-) -> Iterator[tuple[Plugin[MethodInfo], Record]]:
-    """Yield a method as it is without its new folders, for each set of files that its stored videos have recorded."""
-    name = plugin.info.name
-    package = Path(grid.sources[name].location)
-    on_disk = {f"{plugin.origin}/{file.relative_to(package).as_posix()}": file for file in list_python_files(package)}
-    finished = [record for record in store.records_without_series() if record.method == name and record.status == "ok"]
-    records = {
-        tuple(on_disk[key] for key in on_disk if key in (record.fingerprints or ())): record for record in finished
-    }
-    for files, record in records.items():
-        added = set(plugin.files) - set(files)
-        known_folders = {folder for file in files for folder in file.parents}
-        if not files or files == plugin.files or any(file.parent in known_folders for file in added):
-            continue
-        if added.isdisjoint(Identity(plugin.cls, grid.methods[name]).list_imported_files()):
-            yield replace(plugin, digest=UserModule(package, files).digest, files=files), record
+class StoredResults:
+    """The finished videos of a results folder that a command plans, or leaves in its table.
 
-
-def note_changed_packages(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
-    """Yield a note for each package in `baselines/` whose videos are about to be replaced because its code changed."""
-    planned = {cell.key for cell in grid.cells}
-    for method, settings in grid.methods.items():
-        plugin = catalog.methods[method]
-        if not plugin.is_discovered:
-            continue
-        finished = [record for record in store.records_without_series() if record.status == "ok"]
-        replaced = [record for record in finished if record.method == method and record.key not in planned]
-        if not replaced:
-            continue
-        identity = Identity(plugin.cls, settings)
-        if names := identity.list_package_changes(store.video_path(replaced[-1]), replaced[-1].fingerprints or {}):
-            yield escape_text(
-                f"{abbreviate(names)} changed, so {grid.titles[method]} generates its videos again. Every Python file "
-                f"in {plugin.origin} counts as its code. To keep the old videos, undo the change"
-            )
-
-
-def describe_unverified_scores(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
-    """Yield a warning for each plugin metric whose files are newer than scores that have no fingerprints.
-
-    Call this before any record is written, because the time of the record stands for the time of its scores.
+    Attributes:
+        planned: The keys of the command's own videos.
     """
-    for metric, settings in grid.metrics.items() if grid.redo != "all" else ():
-        plugin = catalog.metrics[metric]
+
+    def __init__(self, grid: Grid, catalog: Catalog, store: Store) -> None:
+        self._grid = grid
+        self._catalog = catalog
+        self._store = store
+        self.planned = {cell.key for cell in grid.cells}
+
+    @cached_property
+    def records(self) -> dict[str, Record]:
+        """The videos by key."""
+        store = self._store
+        stored = [*store.list_earlier_records(store.info()), *store.records_without_series()]
+        records = [*(record for record in stored if record.key in self.planned), *list_kept_records(self._grid, store)]
+        return {record.key: record for record in records if record.status == "ok"}
+
+    def is_kept(self, key: str) -> bool:
+        """Return whether the command neither generates a video again, nor computes all of its scores again."""
+        grid, record = self._grid, self.records[key]
+        if key not in self.planned:
+            return True
+        is_redone = grid.redo == "all" or key in grid.wrong_starts or is_regenerated_as_broken(record, grid.redo)
+        return not is_redone and bool(record.source or not self._store.describe_size_mismatch(record))
+
+    def list_row(self, method: str) -> list[Record]:
+        """Return the videos of one model."""
+        return [record for record in self.records.values() if record.method == method]
+
+    def find_changed_videos(self, method: str) -> list[Change]:
+        """Return the changes behind the videos of a method's row."""
+        identity = Identity(self._catalog.methods[method].cls, self._grid.methods[method])
+        earlier_paths = self._grid.earlier_paths.get(method, {})
+        stored = {}
+        for record in self.list_row(method) if identity.may_have_files else ():
+            stored[record.key] = relocate_fingerprints(record.fingerprints or {}, earlier_paths)
+            if WEIGHTS_DIR in record.unkeyed_settings:
+                earlier_dir = record.unkeyed_settings[WEIGHTS_DIR]
+                stored[record.key] = identity.follow_weights_dir(stored[record.key], earlier_dir)
+        return list(_compare(identity, stored.items()))
+
+    def find_changed_first_chunks(self) -> list[Change]:
+        """Return the changes behind the first chunks that the command's methods have continued, or will continue."""
+        grid, chunks = self._grid, self._store.first_chunks
+        keys = {cell.start_key for cell in grid.cells if cell.start_key}
+        if not keys:
+            return []
+        identity = Identity(first_chunk_class(self._catalog, grid.profile), grid.first_chunk)
+        if not identity.may_have_files:
+            return []
+        digests = {record.start for method in grid.methods for record in self.list_row(method)}
+        keys |= {key for key in chunks.list_keys() if chunks.read_metadata(key).get("sha256") in digests}
+        paths = grid.earlier_paths.get(FIRST_CHUNK, {})
+        stored = [(key, relocate_fingerprints(self._store.load_start_fingerprints(key), paths)) for key in sorted(keys)]
+        return list(_compare(identity, stored))
+
+    def find_changed_scores(self, metric: str) -> list[Change]:
+        """Return the changes behind the listed scores that have a metric's planned settings and declared version."""
+        plugin, settings = self._catalog.metrics[metric], self._grid.metrics[metric]
         identity = Identity(plugin.cls, settings)
-        if plugin.is_built_in or not identity.files:
-            continue
-        names = set()
-        for record in store.records_without_series():
+        if not identity.may_have_files:
+            return []
+        wanted = score_settings(plugin, settings)
+        stored = []
+        for record in (record for record in list_shown_records(self._store) if record.key in self.records):
             score = record.scores.get(metric)
-            if score and score.status == "ok" and score.version == plugin.info.version and not score.fingerprints:
-                names.update(identity.list_newer_files(store.record_path(record), None))
-        if names:
-            yield escape_text(
-                f"{abbreviate(sorted(names))} changed after an earlier release computed {metric}. The old scores are "
-                "kept. To compute them again, raise the metric's `version`."
-            )
+            has_version = score is not None and strip_file_hash(score.version) == strip_file_hash(plugin.info.version)
+            if score and has_version and score.status == "ok" and matches_settings(score.settings, wanted):
+                stored.append((record.key, score.fingerprints))
+        return list(_compare(identity, stored))
 
 
-def describe_mixed_files(store: Store, outdated_methods: Collection[str]) -> tuple[str, ...]:
-    """Return a warning for each model and metric of a folder that mixes versions. Outdated methods have their own."""
-    records = list(store.records_without_series())
-    others = [record for record in records if record.method not in outdated_methods]
-    return (*describe_mixed_videos(others), *describe_mixed_scores(records))
+def _compare(identity: Identity, stored: Iterable[tuple[str, Fingerprints]]) -> Iterator[Change]:
+    for results in group_by(stored, lambda result: frozenset(result[1].items())).values():
+        _, fingerprints = results[0]
+        files, source_files = identity.list_changes(fingerprints), identity.list_source_changes(fingerprints)
+        if files or source_files:
+            accepted = identity.accept_changes(fingerprints)
+            yield from (Change(key, files, source_files, accepted) for key, _ in results)
+
+
+def refuse_changed_files(grid: Grid, catalog: Catalog, store: Store) -> None:
+    """Raise ConflictError if a command would show or extend the results of files that have changed since.
+
+    `score` without videos is never refused, because it computes whole columns again.
+    """
+    if grid.is_stored or store.info_or_none() is None:
+        return
+    stored = StoredResults(grid, catalog, store)
+    _refuse_earlier_weights(grid, catalog, store, stored)
+    if grid.accepts_changes:
+        return
+    chunks = stored.find_changed_first_chunks()
+    videos = {method: changes for method in grid.versions if (changes := _select_videos(method, stored))}
+    scores = {metric: changes for metric in grid.metrics if (changes := _select_scores(metric, stored))}
+    findings = [_describe(changes, "video", f"of {grid.titles[name]}") for name, changes in videos.items()]
+    findings += [_describe(changes, "score", f"of {name}") for name, changes in scores.items()]
+    findings += [_describe(chunks, "first chunk", "that all models share")] if chunks else []
+    if not findings:
+        return
+    remedies: Remedies = {}
+    if scores:
+        remedies[f"To score only {join_words(list(scores))} again"] = _format_score_command(scores, catalog, store)
+    if videos and not chunks:  # The new videos would continue the old first chunks.
+        remedies |= _advise_generating(videos, grid, store, stored)
+    remedies["If the change affects no result"] = {"--accept-changes": True}
+    raise conflict(store, f"has {', and '.join(findings)}. A table cannot mix two versions", remedies)
+
+
+def _select_videos(method: str, stored: StoredResults) -> list[Change]:
+    return [change for change in stored.find_changed_videos(method) if change.files and stored.is_kept(change.key)]
+
+
+def _select_scores(metric: str, stored: StoredResults) -> list[Change]:
+    """Return the changed scores that the command keeps. After an edit of the plugin file, it replaces its own."""
+    kept = [change for change in stored.find_changed_scores(metric) if stored.is_kept(change.key)]
+    return [change for change in kept if change.files or change.key not in stored.planned]
+
+
+def _refuse_earlier_weights(grid: Grid, catalog: Catalog, store: Store, stored: StoredResults) -> None:
+    """Raise ConflictError if a command would add videos to a row whose toy weights have since been retrained."""
+    videos = [record for method in grid.versions for record in stored.list_row(method)]
+    earlier = [record for record in videos if record.earlier_weights or OUTDATED_DEFAULTS in record.outdated]
+    kept = [record for record in earlier if stored.is_kept(record.key)]
+    tasks = find_pending_work(grid, catalog, store).tasks if kept else []
+    extended = {task.cell.method for task in tasks if task.kind == "video"}
+    if records := [record for record in kept if record.method in extended]:
+        remedies = _advise_generating(dict.fromkeys(record.method for record in records), grid, store, stored)
+        finding = f"has {count_videos(records)} from earlier toy weights, which new videos cannot join"
+        raise conflict(store, finding, remedies)
+
+
+def _describe(changes: Sequence[Change], noun: str, owner: str) -> str:
+    names = sorted({name for change in changes for name in (*change.files, *change.source_files)})
+    return f"{count_noun(len(changes), noun)} {owner} from before {abbreviate(names)} changed"
+
+
+def _advise_generating(methods: Collection[str], grid: Grid, store: Store, stored: StoredResults) -> Remedies:
+    """Return the options that generate the whole rows of some methods again."""
+    options = {"--methods": ",".join(methods), "--out": str(store), "--redo": "all"}
+    records = [record for method in methods for record in stored.list_row(method)]
+    if not {record.seed for record in records} <= set(grid.seeds):
+        options["--seeds"] = ",".join(map(str, sorted({*grid.seeds, *(record.seed for record in records)})))
+    if not {record.prompt.text_hash for record in records} <= {prompt.text_hash for prompt in grid.prompts}:
+        options["--prompts"] = f"{store}/run.json"
+    if grid.reference and grid.reference not in methods:
+        options["--reference"] = ""
+    titles = join_words([grid.titles[name] for name in methods])
+    return {escape_text(f"To generate only {titles} again"): options}
+
+
+def _format_score_command(metrics: Collection[str], catalog: Catalog, store: Store) -> str:
+    words = ["python", "-m", "bench", "score", "--out", str(store), "--metrics", ",".join(metrics)]
+    plugins = [catalog.metrics[name] for name in metrics]
+    for file in dict.fromkeys(plugin.origin for plugin in plugins if is_from_plugin_file(plugin.info)):
+        words += ["--plugin", file]
+    return join_arguments(words)

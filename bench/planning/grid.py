@@ -96,6 +96,8 @@ class Grid:
         named_metrics: The metrics that the command requests by name rather than through a group or the profile.
         reference: The name of the model that the others are compared with, or "".
         redo: Which videos to process again: "failed", "all", "mixed" or "".
+        accepts_changes: Whether stored results stay valid although their plugin or its files have changed.
+        edited_methods: The methods whose videos that option keeps although their own source was edited.
         keeps_methods_loaded: Whether workers keep the built-in methods loaded and proceed prompt by prompt.
         profile_named: Whether a `score` command names its profile.
         folders: The folder of each model that is named after it.
@@ -134,6 +136,8 @@ class Grid:
     named_metrics: tuple[str, ...] = ()
     reference: str = ""
     redo: str = ""
+    accepts_changes: bool = False
+    edited_methods: tuple[str, ...] = ()
     keeps_methods_loaded: bool = False
     profile_named: bool = False
     folders: Mapping[str, str] = field(default_factory=dict)

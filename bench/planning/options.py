@@ -27,6 +27,7 @@ class RunOptions:
     switch_every: str = ""
     score_prompt: str | Sequence[str] = ""
     redo: str = ""
+    accept_changes: bool = False
     shard: str = ""
     reference: str = ""
 
@@ -66,6 +67,7 @@ class ScoreOptions:
     flow_weights: str = ""
     cache: bool = True
     redo: str = ""
+    accept_changes: bool = False
     shard: str = ""
     reference: str = ""
 

@@ -37,11 +37,7 @@ from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.prompt_languages import describe_unreadable_prompts
 from bench.inputs.reference_paths import select_reference_videos
-from bench.planning.changed_files import (
-    describe_unused_plugins,
-    describe_unverified_scores,
-    note_changed_packages,
-)
+from bench.planning.changed_files import refuse_changed_files
 from bench.planning.devices import (
     SCORE_ON_CPU,
     apply_worker_options,
@@ -67,6 +63,7 @@ from bench.planning.reuse.earlier_keys.presets import (
     list_earlier_groups,
     plan_with_inheritance,
 )
+from bench.planning.reuse.edited_plugins import describe_unused_plugins, keep_accepted_videos, note_edited_plugins
 from bench.planning.reuse.finished_table import check_run
 from bench.planning.reuse.neighbors import advise_joining_table, advise_matching_folder, note_reusable_run
 from bench.planning.reuse.repair import Repair
@@ -174,6 +171,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 
     # 3. Adopt the keys of stored videos that are still valid, although a limit, a path or the release has changed.
     grid, catalog, release_notes = adopt_stored_videos(grid, catalog, store)
+    grid = keep_accepted_videos(replace(grid, accepts_changes=options.accept_changes), catalog, store)
     if repair is not None:
         grid = repair.select_cells(grid)
     unkeyed = {name: select_unkeyed_settings(catalog.methods[name].cls, grid.methods[name]) for name in grid.methods}
@@ -186,7 +184,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     if repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
         refuse_ignored_run_settings(options, grid)
         check_run(grid, catalog, store)
-    notes += note_changed_packages(grid, catalog, store)
+    refuse_changed_files(grid, catalog, store)
+    notes += note_edited_plugins(grid, catalog, store)
     notes += _note_missing_complete_model(selection, grid, store)
     table_advice = ""
     reuse_notes: tuple[str, ...] = ()
@@ -203,7 +202,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         log_message(f"warning: {warning}")
     for warning in (*describe_load_problems(grid.methods, grid), *describe_incomplete_programs(grid, catalog, options)):
         log_message(f"warning: {warning}")
-    _check_plugins(grid, catalog, store)
+    _check_plugins(grid, catalog)
     return PreparedWork(grid, catalog, store, shard, table_advice=table_advice)
 
 
@@ -287,7 +286,8 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     if grid.is_stored and not reference and needs_reference(catalog, grid.metrics) == grid.metrics:
         raise ConfigError(f"{NO_REFERENCE}. Available: {', '.join(grid.titles.values())}")
     grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(options.metrics))
-    _check_plugins(grid, catalog, store)
+    grid = replace(grid, accepts_changes=options.accept_changes)
+    _check_plugins(grid, catalog)
     return PreparedWork(grid, catalog, store, shard, scale_workers)
 
 
@@ -346,10 +346,10 @@ def _choose_scoring_profile(
     return settings, [*kept_conversion, *absent, *left_out]
 
 
-def _check_plugins(grid: Grid, catalog: Catalog, store: Store) -> None:
+def _check_plugins(grid: Grid, catalog: Catalog) -> None:
     for message in dict.fromkeys(_review_settings(grid, catalog)):
         log_message(message)
-    for warning in (*describe_unused_plugins(grid), *describe_unverified_scores(grid, catalog, store)):
+    for warning in describe_unused_plugins(grid):
         log_message(f"warning: {warning}")
     for warning in _predict_unreadable_prompts(grid, catalog):
         log_message(f"warning: {warning}")

@@ -4,6 +4,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 from bench._system.console import log_message, muted_messages
 from bench.config.profile import Profile, merge_overrides
@@ -12,6 +13,7 @@ from bench.config.protocol import get_requirements
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts
 from bench.planning.options import RunOptions
+from bench.store.store import Store
 
 
 def choose_prompts(
@@ -27,6 +29,7 @@ def choose_prompts(
     - "": the profile's default number of prompts from the profile's list.
     - A number, or "all": that many prompts from the profile's list.
     - The name of a packaged list, or a path: the whole list.
+    - The run.json of a results folder: the prompts of its table.
     - A sequence of strings: the prompts themselves.
     """
     video = profile.video
@@ -35,6 +38,8 @@ def choose_prompts(
     )
     if not isinstance(selection, str):
         return load(selection)
+    if Path(selection).name == "run.json" and (run := Store(Path(selection).parent).info_or_none()):
+        return PromptSet(run.prompt_set, run.prompts)
     is_number = re.fullmatch(r"-?\d+", selection, re.ASCII) is not None
     if selection not in ("", "all") and not is_number:
         return _select_protocol_prompts(load(selection), profile)

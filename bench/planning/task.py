@@ -15,7 +15,7 @@ from typing import Any, Literal
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.containers import group_by
 from bench._system.garbage_collection import gc_disabled
-from bench.config.catalog import FIRST_CHUNK, Catalog
+from bench.config.catalog import FIRST_CHUNK, Catalog, strip_file_hash
 from bench.config.prompt import serialize_prompt, serialize_switches
 from bench.config.sections import Settings
 from bench.config.settings import get_color_conversion, matches_settings, reads_frame_rate, score_settings
@@ -194,7 +194,9 @@ class TaskPlanner:
         *,
         wrong_starts: Mapping[str, str] | None = None,
         only_adds_scores: bool = False,
+        accepts_changes: bool = False,
     ) -> None:
+        self._accepts_changes = accepts_changes
         self._only_adds_scores = only_adds_scores
         self._redo = redo
         self._redone_ids = redone_ids
@@ -228,6 +230,7 @@ class TaskPlanner:
             grid.redone_ids,
             wrong_starts=grid.wrong_starts,
             only_adds_scores=grid.is_stored,
+            accepts_changes=grid.accepts_changes,
         )
 
     def task(self, cell: Cell, record: Record | None, *, retries_losses: bool = False) -> Task | None:
@@ -290,7 +293,7 @@ class TaskPlanner:
                 is_due = is_retried(failure, self._redo) or (retries_losses and is_loss(failure))
                 if is_due or not self.is_current(name, score):
                     reasons[name] = f"{name} {score.status} before"
-            elif score.version != info.version:
+            elif not self._has_version(name, score):
                 reasons[name] = f"{name} changed from version {score.version} to {info.version}"
             elif changes := self._list_changed_files(name, score):
                 reasons[name] = escape_text(f"{abbreviate(changes)} of {name} changed")
@@ -322,12 +325,20 @@ class TaskPlanner:
         revision = self._series_revisions.get(metric, 0)
         return bool(revision) and score.value is not None and int(score.parts.get(SERIES_REVISION) or 0) < revision
 
+    def _has_version(self, metric: str, score: StoredScore) -> bool:
+        version = self._infos[metric].version
+        if self._accepts_changes and score.status == "ok":
+            return strip_file_hash(score.version) == strip_file_hash(version)
+        return score.version == version
+
     def _list_changed_files(self, metric: str, score: StoredScore) -> list[str]:
-        return self._identities[metric].list_changes(score.fingerprints) if score.fingerprints else []
+        if not score.fingerprints or (self._accepts_changes and score.status == "ok"):
+            return []
+        return self._identities[metric].list_changes(score.fingerprints)
 
     def is_current(self, metric: str, score: StoredScore) -> bool:
         """Return whether a score was computed with the metric's current version, settings and files."""
-        if score.version != self._infos[metric].version or self._list_changed_files(metric, score):
+        if not self._has_version(metric, score) or self._list_changed_files(metric, score):
             return False
         return matches_settings(score.settings, self.settings[metric])
 

@@ -62,10 +62,24 @@ class FirstChunks:
         except CorruptFileError:  # The chunk is generated when it is needed.
             return {}
 
+    def update_metadata(self, key: str, details: Mapping[str, Any]) -> None:
+        """Replace some fields of a first chunk's JSON file."""
+        name, _, _ = _name_files(key)
+        path = self._files.path / name
+        self._files.update(name, lambda: write_bytes(path, encode_json({**read_json(path), **details})))
+
+    def discard(self, key: str) -> None:
+        """Remove a first chunk's JSON file, so that the chunk is generated again."""
+        metadata_name, _, _ = _name_files(key)
+        self._files.discard(metadata_name)
+
+    def list_keys(self) -> list[str]:
+        """Return the keys of the stored first chunks."""
+        return [path.stem for path in list_visible(self._files.path / "starts", "*.json")]
+
     def list_digests(self) -> list[str]:
         """Return the SHA-256 of each first chunk's frames, without reading the frames."""
-        paths = list_visible(self._files.path / "starts", "*.json")
-        digests = [self.read_metadata(path.stem).get("sha256") for path in paths]
+        digests = [self.read_metadata(key).get("sha256") for key in self.list_keys()]
         return [digest for digest in digests if isinstance(digest, str)]
 
     def load(self, key: str) -> tuple[InitialChunk, str]:

@@ -96,6 +96,23 @@ class UnusedSection:
 
 
 @dataclass(frozen=True)
+class AcceptedChange:
+    """An edit of which the user has stated, with `--accept-changes`, that it changes no result.
+
+    Attributes:
+        section: The profile's section of the plugin, such as "methods.ours".
+        files: The changed files, without the folders that are outside the project.
+        num_results: The number of videos, scores or first chunks that were kept.
+        time: The UTC time of the command, in ISO 8601.
+    """
+
+    section: str
+    files: tuple[str, ...]
+    num_results: int
+    time: str
+
+
+@dataclass(frozen=True)
 class RunInfo:
     """The content of run.json.
 
@@ -129,6 +146,7 @@ class RunInfo:
         locations: The absolute paths that a folder of external videos has had, the latest last.
         unused_sections: The profile's sections for the metrics that `settings` lacks. It is None up to 0.14.0.
         unkeyed_names: The settings that each method marks as unable to change a frame. It is empty up to 0.19.0.
+        accepted_changes: The edits after which stored results were kept, oldest first.
         training_runs: The training step of each model, by run, if a report or bundle combines several runs.
     """
 
@@ -164,6 +182,7 @@ class RunInfo:
     unused_sections: Mapping[str, UnusedSection] | None = None
     unkeyed_names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     training_runs: Mapping[str, Mapping[Name, int]] = field(default_factory=dict)
+    accepted_changes: tuple[AcceptedChange, ...] = ()
 
     @property
     def run_names(self) -> tuple[str, ...]:
@@ -298,6 +317,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo, kept: Sequence[Record] = (
     return replace(
         _merge_models(base, old, new),
         created=old.created,
+        accepted_changes=old.accepted_changes,
         latest=new.latest,
         plugins=tuple(dict.fromkeys((*old.plugins, *new.plugins))),
         release=new.release if new.methods else old.release,

@@ -209,18 +209,18 @@ class Store:
             self.redactor.add(secrets)
             for record in self.records_of_methods(folder.name for folder in list_visible(self.path / "cells")):
                 if self.redactor.redact(record) != record:
-                    self._rewrite_record(record)
+                    self.amend_record(record)
 
     def _save_moved_records(self) -> None:
         """Store the new paths of moved videos."""
         for record in self.records_without_series() if self.relocation.earlier else ():
             stored = self._index.find_without_series(self._files, _file_name(record, ".json"))
             if stored is not None and stored != self.relocation.update_record(stored):
-                self._rewrite_record(record)
+                self.amend_record(record)
 
-    def _rewrite_record(self, record: Record) -> None:
-        """Store a record again as it is read now, with its current path and without secrets."""
-        self._update_record(record, lambda: self.read_record(self.record_path(record)))
+    def amend_record(self, record: Record, change: Callable[[Record], Record] = lambda record: record) -> None:
+        """Store a record again as it is read now, with its current path, without secrets, and after a `change`."""
+        self._update_record(record, lambda: change(self.read_record(self.record_path(record))))
 
     @cached_property
     def relocation(self) -> Relocation:

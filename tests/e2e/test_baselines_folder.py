@@ -5,7 +5,6 @@ import re
 import shutil
 import subprocess
 import sys
-from dataclasses import replace
 from pathlib import Path
 
 import av
@@ -237,22 +236,17 @@ def test_a_dangling_link_in_a_package_is_skipped(folder):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("has_fingerprints", [True, False])
-def test_a_new_file_in_a_package_is_named_before_the_videos_are_replaced(folder, run_command, has_fingerprints):
+def test_a_new_file_in_a_package_is_named_before_the_videos_are_replaced(folder, run_command):
     def run(*options):
         return run_command(*RUN, "--executor", "serial", "--methods", "still,zoom", *options).err
 
     package = write_package(folder)
-    store = store_first_chunks()
+    store_first_chunks()
     assert "changed" not in run()
     assert "changed" not in run("--dry-run", "--seeds", "7")
-    if not has_fingerprints:
-        for record in Store(store.path).records():
-            store.save(replace(record, fingerprints=None))
     copy = package / "layers.py"
     copy.touch()
-    os.utime(copy, (2**32, 2**32))
-    assert re.search(r"baselines/zoom/layers.py( \(new\))? changed, so Zoom generates", run("--dry-run"))
+    assert "baselines/zoom/layers.py (new) changed, so Zoom generates" in run("--dry-run")
     copy.unlink()
     assert "Reused 4 of 4 videos." in run()
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from bench.errors import ConflictError
 from bench.identity.mixtures import describe_mixed_videos
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
@@ -61,6 +62,9 @@ def test_a_repeated_run_keeps_the_videos_of_the_earlier_weights(release, profile
     assert (repeated.store.path, repeated.grid.cells) == (Path(folder), cells)
     assert f"--methods {','.join(keys)} --out {folder} --redo all" in capsys.readouterr().err
     assert prepare_run(replace(options, redo="all")).grid.cells == fresh.grid.cells
+    with pytest.raises(ConflictError, match="from earlier toy weights") as refusal:
+        prepare_run(replace(options, prompts="2", out=folder, accept_changes=True))
+    assert {"--methods": ",".join(keys), "--out": folder, "--redo": "all"} in refusal.value.remedies.values()
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ def define_start(monkeypatch):
 
 def write_run(folder, grid, catalog, release):
     for cell in grid.cells:
-        record = empty_record(grid, cell, "ok", "")
+        record = replace(empty_record(grid, cell, "ok", ""), release=release, start=cell.start_key)
         record = replace(record, num_frames=2, height=8, width=8, fps=8.0, video_bytes=1, video_sha256="0" * 64)
         (folder / "cells" / cell.method).mkdir(parents=True)
         (folder / "cells" / cell.method / f"{record.key}.mkv").write_bytes(b"0")

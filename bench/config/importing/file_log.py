@@ -15,7 +15,7 @@ import traceback
 from collections.abc import Sequence
 from itertools import dropwhile
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from bench._system.file_state import read_state
 from bench.config.importing.file_events import READLINK_EVENT
@@ -41,14 +41,22 @@ FILE_EVENTS = frozenset({"exec", "open", READLINK_EVENT, *LISTING_EVENTS})
 LISTING_MODULES = ("glob", "os", "pathlib")
 """The modules that list folders for their callers."""
 
-IMPORT_SYSTEM = ("importlib", "_frozen_importlib", "pkgutil", "bench.")
-"""Prefixes of the modules that list folders in search of code."""
+IMPORT_SYSTEM = ("importlib", "_frozen_importlib", "pkgutil", "bench.", "generators.weights.")
+"""Prefixes of the modules that list folders in search of code, or to see whether a download is complete."""
 
 MAX_DATA_FILES = 256
 """The number of files other than code that are recorded. A model reads fewer; a dataset takes too long."""
 
 MAX_SEARCH_DEPTH = 3
 """The number of levels above a checkpoint at which a listed folder counts, as in runs/STEP/transformer/FILE."""
+
+
+class Search(NamedTuple):
+    """A folder that a plugin has listed to find a checkpoint, and the files there with the same extension."""
+
+    folder: Path
+    pattern: str
+    candidates: tuple[Path, ...]
 
 
 class FileLog:
@@ -59,7 +67,9 @@ class FileLog:
         used: The files that it has run or read.
         named: The files that its settings and import statements name, as they were when it was constructed.
         written: The files that it has written. They are outputs or caches, and no part of its identity.
-        searched: For each checkpoint that it has found by listing a folder, such as the newest one, that folder.
+        searched: For each checkpoint that it has found by listing a folder, such as the newest one, that search.
+        listed_folders: The folders that it has listed.
+        weights_folders: The forms of its `weights_dir`, whose files count like those of its project.
     """
 
     def __init__(self, source: Path | None) -> None:
@@ -67,8 +77,9 @@ class FileLog:
         self.used: dict[Path, FileVersion] = {}
         self.named: dict[Path, FileVersion] = {}
         self.written: set[Path] = set()
-        self.searched: dict[Path, Path] = {}
-        self._listed_folders: set[Path] = set()
+        self.searched: dict[Path, Search] = {}
+        self.weights_folders: list[Path] = []
+        self.listed_folders: set[Path] = set()
         self._link_targets: dict[Path, Path] = {}
         self._started_ns = time.time_ns()
         self._num_data_files = 0
@@ -78,7 +89,7 @@ class FileLog:
         self.used = dict(other.used)
         self.written = set(other.written)
         self.searched = dict(other.searched)
-        self._listed_folders = set(other._listed_folders)
+        self.listed_folders = set(other.listed_folders)
         self._link_targets = dict(other._link_targets)
 
     def inherit(self, other: FileLog) -> None:
@@ -113,13 +124,13 @@ class FileLog:
             self._link_targets[path] = path.resolve()
         elif event in LISTING_EVENTS:
             if not _is_called_by_import_system():
-                self._listed_folders.add(path)
+                self.listed_folders.add(path)
         else:
             open_flags = arguments[2]  # The event "open" has the path, the mode and the flags of `os.open`.
             if open_flags & (os.O_WRONLY | os.O_CREAT):
                 self.written.add(path)
             elif path.suffix != ".py" and path not in self.written:  # Tracebacks read the source of any caller.
-                self._add_data(path, folders)
+                self._add_data(path, [*self.weights_folders, *folders])
 
     def _add_data(self, path: Path, folders: Sequence[Path]) -> None:
         if path in self.used:
@@ -141,9 +152,11 @@ class FileLog:
             if checkpoint.is_relative_to(target):
                 through_link = link / checkpoint.relative_to(target)
                 self.used.setdefault(through_link, FileVersion(through_link))
-        listed = [folder for folder in checkpoint.parents[:MAX_SEARCH_DEPTH] if folder in self._listed_folders]
+        listed = [folder for folder in checkpoint.parents[:MAX_SEARCH_DEPTH] if folder in self.listed_folders]
         if listed:
-            self.searched[checkpoint] = listed[-1]
+            folder = listed[-1]
+            pattern = "*/" * checkpoint.parents.index(folder) + f"*{checkpoint.suffix}"
+            self.searched[checkpoint] = Search(folder, pattern, tuple(folder.glob(pattern)))
 
     def _is_input(self, path: Path) -> bool:
         """Return whether a file is local and not the plugin's own product, as a file from `torch.save` would be."""

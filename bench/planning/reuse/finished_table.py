@@ -10,15 +10,13 @@ from itertools import count
 from bench._system.console import abbreviate, count_noun, escape_text, join_words
 from bench.config.catalog import Catalog
 from bench.config.settings import matches_settings
-from bench.errors import ConflictError
+from bench.errors import ConflictError, Remedies
 from bench.planning.grid import Grid
 from bench.planning.task import TaskPlanner
 from bench.store.findings.hidden_videos import compare_formats, list_shown_records, read_format
 from bench.store.records import Record
 from bench.store.run_info import list_video_sets
 from bench.store.store import Store, open_store
-
-Remedies = dict[str, dict[str, str]]
 
 
 def list_kept_records(grid: Grid, store: Store) -> list[Record]:

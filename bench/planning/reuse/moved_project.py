@@ -118,7 +118,7 @@ def _has_same_files(
     """
     stored_paths = {path for path, _ in _pair_paths(video_set.settings, video_set.settings)}
     moves = {new: old for new in paths.keys() - stored_paths for old in paths[new] if old in stored_paths}
-    if not moves:  # From now on, a changed file gets a warning, as in a project that never moved.
+    if not moves:  # From now on, a changed file is refused, as in a project that never moved.
         return True
     for fingerprints in (relocate_fingerprints(own, paths) for own in stored):
         comparable = fingerprints.keys() & identity.files.keys()
@@ -127,7 +127,7 @@ def _has_same_files(
             or (_get_path(new) not in fingerprints.keys() - comparable and _moves_project(grid, old, new))
             for new, old in moves.items()
         )
-        if is_explained and not identity.list_content_changes(fingerprints):
+        if is_explained and not identity.list_changes(fingerprints):
             return True
     return False
 

@@ -56,10 +56,11 @@ RETRAININGS = (
 
 
 def add_earlier_weights(record: Record, run: StoredRun) -> Record:
-    """Set `earlier_weights` if a later release has retrained the toy weights that generated the video."""
+    """Set `earlier_weights` if a later release has retrained the toy weights that generated any of its frames."""
     for retraining in reversed(RETRAININGS):
         if record.status == "ok" and predates(record.release, retraining.release):
-            for section in run.list_sections("methods", record.method):
+            first_chunk = run.video_settings.get(record.key, {}).get("first_chunk", {}) if record.start else {}
+            for section in (*run.list_sections("methods", record.method), first_chunk):
                 locations = list_weight_locations({record.method: section}).values()
                 if replaced := sorted(retraining.earlier_hashes.keys() & locations):
                     return replace(record, earlier_weights=retraining.earlier_hashes[replaced[0]])

@@ -1,4 +1,4 @@
-"""`run` keeps finished videos if their checkpoint or code has changed, and says so."""
+"""`run` refuses to reuse finished videos if their checkpoint or code has changed."""
 
 import os
 import shlex
@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from bench.cli import cli
 from bench.config.importing import file_versions, local_imports
-from bench.identity.comparison import list_differences
+from bench.errors import ConfigError
 from bench.identity.named_files import find_program_files
 from bench.store.store import Store
 from generators.weights import resolve_weights
@@ -73,67 +73,98 @@ def run(command=f"{COMMAND} --out 'my run'"):
     return result.output
 
 
+def refuse(command=f"{COMMAND} --out 'my run'"):
+    """Return the message of a refused command, and the commands in it by purpose."""
+    with pytest.raises(ConfigError) as refusal:
+        run(command)
+    problem, *lines = str(refusal.value).splitlines()
+    return problem, dict(line.split(": python -m bench ") for line in lines)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("file", ["my_model/noise.py", "latest/unet/model.bin"])
-def test_a_changed_file_is_named_until_the_printed_command_is_run(file):
+def test_a_changed_file_is_refused_until_the_printed_command_is_run(file):
     assert "Reused 0 of 1 video." in run()
     Path(file).write_text("3")
-    for _ in range(2):
-        output = run()
-        assert "Reused 1 of 1 video." in output
-        assert f"{file} changed after Mine generated 1 video." in output
-    command = output.partition("again: python -m bench ")[2].splitlines()[0]
+    for option in ("", "--dry-run", "--seeds 1"):
+        problem, _ = refuse(f"{COMMAND} --out 'my run' {option}")
+        assert f"has 1 video of Mine from before {file} changed" in problem
+    assert "Reused 0 of 1 video." in run(refuse()[1]["To generate only Mine again"])
+    assert "Reused 1 of 1 video." in run()
+
+
+@pytest.mark.slow
+def test_the_printed_command_replaces_the_whole_row_and_no_other():
+    first = f"{COMMAND} --out 'my run' --set first_chunk.num_inference_steps=1"
+    run(first.replace("mine", "mine,still"))
+    others = [record for record in Store("my run").records() if record.method == "still"]
+    Path("last.ckpt").write_text("3")
+    command = f"{first} --seeds 1".replace("--prompts 1", "--prompts 'a kite'")
+    refuse(f"{command} --redo all")
+    assert "Reused 0 of 2 videos." in run(refuse(command)[1]["To generate only Mine again"])
     assert "Reused 0 of 1 video." in run(command)
-    assert "changed after" not in run()
+    assert [record for record in Store("my run").records() if record.method == "still"] == others
+
+
+def test_the_other_printed_commands_keep_the_stored_video():
+    run()
+    Path("last.ckpt").write_text("3")
+    _, commands = refuse()
+    assert "Reused 0 of 1 video." in run(commands["To use a new folder"])
+    run(commands["If the change affects no result"] + " --dry-run")
+    assert not Store("my run").info().accepted_changes
+    assert "Reused 1 of 1 video." in run(commands["If the change affects no result"])
+    assert "Reused 1 of 2 videos." in run(f"{COMMAND} --out 'my run' --seeds 0,1")
+    (change,) = Store("my run").info().accepted_changes
+    assert (change.section, change.files, change.num_results) == ("methods.mine", ("last.ckpt",), 1)
+    Path("last.ckpt").write_text("4")
+    refuse()
 
 
 def test_a_moved_link_is_a_change():
     run()
     Path("latest").unlink()
     Path("latest").symlink_to("step-2")
-    assert "latest changed after" in run()
+    assert "before latest changed" in refuse()[0]
 
 
-def test_touched_and_unrelated_files_are_no_change():
+def test_touched_deleted_and_unrelated_files_are_no_change():
+    Path("latest/notes.txt").write_text("2")
     run()
     os.utime("last.ckpt", (2**32, 2**32))
-    for name in ("unused.py", "latest/train.log", "latest/notes.txt"):
+    for name in ("unused.py", "latest/train.log", "latest/notes.txt", "latest/new.json"):
         Path(name).write_text("3")
-    assert "changed after" not in run()
+    assert "Reused 1 of 1 video." in run()
+    for name in ("last.ckpt", "latest/unet/model.bin"):
+        Path(name).unlink()
+    assert "Reused 1 of 1 video." in run()
 
 
-def test_a_large_file_is_compared_by_its_content(monkeypatch):
+@pytest.mark.parametrize("max_hashed_bytes", [2**37, 0], ids=["whole", "samples"])
+def test_a_large_file_is_compared_by_its_content(max_hashed_bytes, monkeypatch):
     monkeypatch.setattr(file_versions, "BLOCK_BYTES", 1)
+    monkeypatch.setattr("bench.identity.plugin.MAX_HASHED_BYTES", max_hashed_bytes)
     Path("last.ckpt").write_bytes(bytes(10_000))
     run()
     os.utime("last.ckpt", (2**32, 2**32))
-    assert "changed after" not in run()
-    Path("last.ckpt").write_bytes(b"\0\1" + bytes(9_998))
-    assert "warning: last.ckpt changed" in run()
-
-
-@pytest.mark.parametrize("rounded_ns", [10**18, 10**18 + 10**9, 10**18 + 2 * 10**9, 10**18 + 723_456_000])
-def test_samples_of_an_earlier_release_are_compared_with_a_rounded_time(rounded_ns):
-    stored = {"last.ckpt": f"samples/{10**18 + 723_456_789}"}
-
-    def list_changes(fingerprint):
-        return list_differences(stored, {"last.ckpt": fingerprint}, file_versions.is_unchanged)
-
-    assert list_changes(f"samples/{rounded_ns}/whole") == []
-    assert list_changes(f"samples/{rounded_ns + 5 * 10**9}/whole") == ["the modification time of last.ckpt"]
-    assert list_changes(f"others/{rounded_ns}/whole") == ["last.ckpt"]
+    assert "Reused 1 of 1 video." in run()
+    Path("last.ckpt").write_bytes((b"\0\1" if max_hashed_bytes else b"\1\0") + bytes(9_998))
+    assert "last.ckpt changed" in refuse()[0]
 
 
 @pytest.mark.slow
 def test_added_and_removed_checkpoints_in_a_folder_are_named():
     run()
     Path("latest/step_2000.pt").write_text("3")
-    assert "warning: latest/step_2000.pt (new) changed after" in run()
+    assert "latest/step_2000.pt (new) changed" in refuse()[0]
     Path("latest/step_2000.pt").unlink()
     Path("latest/unet/model.bin").rename("latest/unet/model.safetensors")
-    assert "latest/unet/model.bin (removed), latest/unet/model.safetensors (new) changed after" in run()
+    problem, commands = refuse()
+    assert "latest/unet/model.bin (removed), latest/unet/model.safetensors (new) changed" in problem
+    run(commands["If the change affects no result"])
+    assert "Reused 1 of 2 videos." in run(f"{COMMAND} --out 'my run' --seeds 0,1")
     shutil.rmtree("step-1")
-    assert "changed after" not in run(), "the folder may be on another machine"
+    assert "Reused 1 of 1 video." in run(), "the folder may be on another machine"
 
 
 PROGRAM = """
@@ -168,23 +199,27 @@ def write_program(argument, template=""):
 def test_a_checkpoint_that_a_configuration_names_is_watched(argument, template):
     Path("run.yaml").write_text("ckpt: last.ckpt")
     command = write_program(argument, template)
-    assert "changed after" not in run(command)
+    run(command)
     Path("last.ckpt").write_text("3")
-    assert "warning: last.ckpt changed after" in run(command)
+    assert "last.ckpt changed" in refuse(command)[0]
 
 
 @pytest.mark.slow
-def test_a_checkpoint_without_a_stored_fingerprint_is_compared_by_time():
-    Path("run.yaml").write_text("ckpt: last.ckpt")
-    command = write_program("run.yaml")
+def test_a_file_that_a_program_rewrites_is_no_change():
+    command = write_program("state.json")
+    Path("state.json").touch()
+    Path("program.py").write_text(PROGRAM + "open(sys.argv[3], 'a').write('1')")
     run(command)
-    store = Store("my run")
-    (record,) = store.records()
-    del record.fingerprints["last.ckpt"]
-    store.save(record)
-    assert "changed after" not in run(command)
-    os.utime("last.ckpt", (2**32, 2**32))
-    assert "the modification time of last.ckpt changed after" in run(command)
+    assert "Reused 1 of 2 videos." in run(f"{command} --seeds 0,1")
+
+
+@pytest.mark.slow
+def test_a_checkpoint_that_changes_between_two_videos_fails_the_command():
+    command = write_program("last.ckpt") + " --seeds 0,1"
+    Path("program.py").write_text(PROGRAM + "open(sys.argv[3], 'a').write('1')")
+    result = CliRunner().invoke(cli, shlex.split(command), catch_exceptions=False)
+    assert result.exit_code == 1
+    assert "different versions of last.ckpt" in result.output
 
 
 @pytest.mark.parametrize(
@@ -207,14 +242,12 @@ def test_the_files_that_a_configuration_names(name, text, expected):
     assert set(files) == {f"configs/{name}", *expected}
 
 
-@pytest.mark.slow
-def test_videos_of_earlier_releases_are_compared_by_time():
+def test_videos_without_fingerprints_are_reused():
     run()
     store = Store("my run")
     store.save(replace(store.records()[0], fingerprints=None))
-    assert "changed after" not in run()
-    os.utime("last.ckpt", (2**32, 2**32))
-    assert "last.ckpt changed after" in run()
+    Path("last.ckpt").write_text("3")
+    assert "Reused 1 of 1 video." in run()
 
 
 @pytest.mark.parametrize("script", [["my_model/sampler.py"], ["-m", "my_model.sampler"]])
@@ -241,11 +274,28 @@ def test_changed_weights_of_the_first_chunk_need_another_folder():
     shutil.copytree(resolve_weights("mini:text_to_video"), "first")
     command = (
         COMMAND.replace("--plugin my_method.py --methods mine", "--methods still")
-        + " --set first_chunk.weights=first --set first_chunk.num_inference_steps=1"
+        + " --out out --set first_chunk.weights=first --set first_chunk.num_inference_steps=1"
     )
-    assert "changed after" not in run(command)
+    run(command)
     with Path("first/unet/config.json").open("a") as file:
         file.write("\n")
-    output = run(command)
-    assert "first/unet/config.json changed after the shared first chunks" in output
-    assert "--redo" not in output
+    problem, commands = refuse(f"{command} --seeds 1")
+    assert "1 first chunk that all models share from before first/unet/config.json changed" in problem
+    assert list(commands) == ["To use a new folder", "If the change affects no result"]
+    run(f"{command} --accept-changes")
+    assert "Reused 1 of 1 video." in run(command)
+
+
+@pytest.mark.slow
+def test_the_weights_of_a_built_in_model_in_weights_dir_are_watched():
+    for folder in ("stock", "copy", "tuned"):
+        shutil.copytree(resolve_weights("mini:text_to_video"), f"{folder}/me/model")
+    with Path("tuned/me/model/unet/config.json").open("a") as file:
+        file.write("\n")
+    for name in ("copy/me/model/README.md", "copy/me/model/spare.pt", "copy/other.pt"):
+        Path(name).write_text("3")
+    command = COMMAND.replace("--plugin my_method.py --methods mine", "--methods still") + " --out out"
+    command += " --set first_chunk.weights=hub:me/model --set first_chunk.num_inference_steps=1 --weights-dir"
+    run(f"{command} stock")
+    assert "Reused 1 of 1 video." in run(f"{command} copy")
+    assert "hub:me/model/unet/config.json changed" in refuse(f"{command} tuned")[0]

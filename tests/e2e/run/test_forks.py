@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import baselines
-from bench.errors import PluginError
+from bench.errors import ConfigError, PluginError
 from tests.support.commands import call
 from tests.support.repositories import METHOD, define_method, define_metric, get_means, run, write
 from tests.support.tiny_grid import environment
@@ -72,10 +72,8 @@ def test_a_fork_runs_its_own_code_and_an_edit_takes_effect(layout, capsys):
     assert get_means(run("fork", PLUGINS[1], out="alone")) == {"fork": 200}  # Alone, it runs in this process.
     write_sampler(f"fork/{file}", 150)
     os.utime(f"fork/{file}", ns=(written.st_atime_ns, written.st_mtime_ns))  # The bytecode now looks current.
-    assert get_means(run("base,fork", *PLUGINS)) == LEVELS
-    messages = capsys.readouterr().err
-    assert "sampler.py changed after fork generated" in messages
-    assert "changed after base" not in messages
+    with pytest.raises(ConfigError, match=r"has 1 video of fork from before \S*sampler.py changed\."):
+        run("base,fork", *PLUGINS)
     assert get_means(run("fork", PLUGINS[1], redo="all")) == {"base": 100, "fork": 150}
     assert "warning" not in capsys.readouterr().err
 

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from bench.errors import ConfigError
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from bench.store.store import Store
@@ -83,8 +84,8 @@ def test_a_copy_watches_its_own_checkpoint_and_not_the_original(capsys):
     assert generate() == (100, 0)
     assert "warning" not in capsys.readouterr().err
     write({"weights/last.pt": 200})
-    assert generate() == (100, 0)
-    assert "last.pt changed after ours generated 2 videos" in capsys.readouterr().err
+    with pytest.raises(ConfigError, match=r"2 videos of ours from before .*last.pt changed"):
+        generate()
 
 
 @pytest.mark.parametrize(("folder", "is_same"), [("{}/cache", True), ("{}/other", False)])

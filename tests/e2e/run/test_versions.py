@@ -2,7 +2,7 @@
 
 import hashlib
 import os
-import re
+import shlex
 import shutil
 import sys
 import zipfile
@@ -17,6 +17,7 @@ import bench
 from bench.analysis.ranking.mismatches import find_other_settings
 from bench.analysis.records.sources import gather
 from bench.config.importing import file_versions
+from bench.errors import ConfigError
 from bench.store.store import Store
 from tests.support.commands import call
 from tests.support.repositories import define_method, define_metric, get_means, run, write
@@ -117,10 +118,12 @@ def test_a_bundle_keeps_the_versions_apart_without_local_paths(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_resumed_folder_that_mixes_checkpoints_says_so(capsys):
+def test_a_folder_that_mixes_checkpoints_says_so(capsys):
     generate("out", shard="1/2")
     train(200)
-    generate("out", shard="2/2")
+    with pytest.raises(ConfigError, match=r"last.ckpt changed"):
+        generate("out", shard="2/2")
+    generate("out", shard="2/2", redo="all")
     warning = "come from different versions of last.ckpt"
     assert warning in capsys.readouterr().err
     bench.load("out")
@@ -131,13 +134,98 @@ def test_a_resumed_folder_that_mixes_checkpoints_says_so(capsys):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("folder", [".", "../weights"])
-def test_a_checkpoint_that_the_code_names_is_watched(folder, monkeypatch, capsys):
+def test_a_checkpoint_that_the_code_names_is_watched(folder, monkeypatch):
     write({"project/model.py": define_method("ours", f"level = int((HERE / '{folder}/best.pt').read_text())")})
     monkeypatch.chdir("project")
-    for level in (100, 200):
-        train(level, f"{folder}/best.pt")
+    train(100, f"{folder}/best.pt")
+    generate("out")
+    train(200, f"{folder}/best.pt")
+    with pytest.raises(ConfigError, match=r"2 videos of ours from before .*best.pt changed"):
         generate("out")
-    assert "best.pt changed after ours generated 2 videos" in capsys.readouterr().err
+
+
+def test_an_edited_library_that_cannot_be_imported_again_generates_nothing(monkeypatch):
+    monkeypatch.setattr("bench.identity.plugin.Identity._list_outdated_code", lambda self: [Path("kernel.so")])
+    with pytest.raises(ConfigError, match=r"kernel.so changed.*Restart Python"):
+        generate("out")
+    assert not Store("out").records()
+
+
+WEIGHTS_DIR_MODEL = define_method(
+    "ours",
+    "level = int(Path(self.weights_dir or '../stock', 'net/level.dat').read_text())",
+    fields="weights_dir: str = ''",
+)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", ["../stock", "stock"])
+def test_only_the_loaded_files_in_weights_dir_count(first, monkeypatch):
+    write({"project/model.py": WEIGHTS_DIR_MODEL})
+    monkeypatch.chdir("project")
+    write({f"{first}/net/level.dat": 100, "../copy/net/level.dat": 100, "../tuned/net/level.dat": 200})
+    write({f"{first}/other.pt": 1, "../copy/other.pt": 2, "../copy/net/new.pt": 3})
+    generate("out", set={"run.weights_dir": first})
+    assert get_means(generate("out", set={"run.weights_dir": "../copy"}, seeds=[0, 1])) == {"ours": 100}
+    with pytest.raises(ConfigError, match=r"4 videos of ours from before ../tuned/net/level.dat changed"):
+        generate("out", set={"run.weights_dir": "../tuned"})
+    generate("new", set={"run.weights_dir": "../tuned"})
+    assert load_means("out", "new") == {"ours": 100, "ours_new": 200}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", ["", "stock"])
+def test_weights_that_were_stored_by_their_path_are_compared_with_the_new_weights_dir(first):
+    write({"model.py": WEIGHTS_DIR_MODEL.replace("../", ""), "stock/net/level.dat": 100, "tuned/net/level.dat": 200})
+    generate("out", set={"run.weights_dir": first})
+    stored = {"././stock/net/level.dat": file_versions.FileVersion(Path("stock/net/level.dat")).fingerprint}
+    rewrite_records("out", lambda record: replace(record, fingerprints=stored))
+    with pytest.raises(ConfigError, match=r"tuned/net/level.dat changed"):
+        generate("out", set={"run.weights_dir": "tuned"})
+
+
+@pytest.mark.slow
+def test_files_that_a_model_names_but_does_not_load_are_no_change():
+    body = "from used import OFFSET; level = OFFSET + int(Path(self.folder, 'a.pt').read_text())"
+    top = "def other_model():\n    import unused\n"
+    write({"model.py": define_method("ours", body, top, "folder: str = 'ckpts'"), "used.py": "OFFSET = 1"})
+    write({"ckpts/a.pt": 100, "ckpts/b.pt": 1, "unused.py": ""})
+    generate("out")
+    write({"ckpts/b.pt": 2, "ckpts/c.pt": 3, "unused.py": "EDITED = True"})
+    assert get_means(generate("out", seeds=[0, 1])) == {"ours": 101}
+    write({"ckpts/a.pt": 200, "used.py": "OFFSET = 2"})
+    with pytest.raises(ConfigError, match=r"from before ckpts/a.pt, used.py changed"):
+        generate("out")
+
+
+@pytest.mark.slow
+def test_an_edited_plugin_generates_again_unless_the_edit_is_accepted(capsys):
+    def edit(offset):
+        write({"model.py": MODEL.replace("level = ", f"level = {offset} + ")})
+
+    edit(0)
+    generate("out")
+    edit(1)
+    assert get_means(generate("out")) == {"ours": 101}
+    assert "model.py changed, so ours generates its videos again" in capsys.readouterr().err
+    for offset in (2, 3):  # The levels show that nothing is generated.
+        edit(offset)
+        assert get_means(generate("out", accept_changes=True)) == {"ours": 101}
+        assert get_means(generate("out")) == {"ours": 101}
+    assert get_means(generate("out", seeds=[0, 1])) == {"ours": 102}
+    assert "different versions" not in capsys.readouterr().err
+    assert [change.files for change in Store("out").info().accepted_changes] == [("model.py",)] * 2
+    assert get_means(generate("out", seeds=[0, 1], redo="all")) == {"ours": 103}
+    assert get_means(generate("out", seeds=[0, 1])) == {"ours": 103}
+
+
+@pytest.mark.slow
+def test_accepting_an_edit_keeps_no_video_of_other_settings():
+    generate("out")
+    write({"model.py": MODEL + "# edited", "other.ckpt": 200})
+    assert get_means(generate("out", accept_changes=True, set={"methods.ours.checkpoint": "other.ckpt"})) == {
+        "ours": 200
+    }
 
 
 @pytest.mark.slow
@@ -186,12 +274,15 @@ def test_a_checkpoint_that_only_the_running_code_reveals_is_watched(way, monkeyp
     generate("early")
     assert "warning" not in capsys.readouterr().err
     save_checkpoints(200)
-    generate("early")
-    assert re.search(f"{file}.* changed after ours generated 2 videos", capsys.readouterr().err)
+    with pytest.raises(ConfigError, match=f"2 videos of ours from before .*{file}"):
+        generate("early")
     generate("late")
     assert load_means("early", "late") == {"ours": 100, "ours_late": 200}
     capsys.readouterr()
     generate("early", redo="all")
+    for older in ("logs/step100.pt", "../runs/step100/model.pt"):
+        os.utime(older, (2**32, 2**32))
+    generate("early")
     assert "warning" not in capsys.readouterr().err
 
 
@@ -236,35 +327,57 @@ METRICS = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("file", METRICS)
-def test_a_changed_metric_scores_again_and_older_scores_are_not_compared(file, capsys):
+def test_a_changed_metric_is_refused_until_its_whole_column_is_scored_again(file):
     content, plugin = METRICS[file]
     write({"scoring/level.py": plugin, f"scoring/{file}": content.format(1)})
     write({"other.py": define_method("other", "level = 50")})
-    assert get_means(run("ours,other", "model.py", "other.py")) == {"ours": 101, "other": 51}
+    assert get_means(run("ours", "model.py")) == {"ours": 101}
     write({f"scoring/{file}": content.format(2)})
-    assert get_means(run("ours", "model.py")) == {"ours": 102, "other": 51}
-    assert f"The scores of level come from different versions of {file}" in capsys.readouterr().err
-    assert find_other_settings(gather([Store("out")]).records, "level") == {"other"}
+    for method, plugin_file in (("ours", "model.py"), ("other", "other.py")):
+        with pytest.raises(ConfigError, match=f"1 score of level from before {file} changed") as refusal:
+            run(method, plugin_file)
+    assert call(*shlex.split(refusal.value.remedies["To score only level again"])[3:]) == 0
     assert get_means(run("other", "other.py")) == {"ours": 102, "other": 52}
-    messages = capsys.readouterr().err
-    assert "Reused 1 of 1" in messages
-    assert "warning" not in messages
 
 
 @pytest.mark.slow
-def test_scores_of_an_earlier_release_are_kept_and_compared_by_time(capsys):
+@pytest.mark.parametrize("file", ["formula.py", "level.py"])
+def test_an_accepted_edit_of_a_metric_keeps_its_scores(file):
+    plugin = define_metric("levels += OFFSET + 1", "from formula import OFFSET")
+    write({"scoring/level.py": plugin, "scoring/formula.py": "OFFSET = 0 + 1"})
+    generate("out")
+    video = next(Path("out/cells/ours").glob("*.mkv"))
+    options = {"metrics": "level", "plugins": "scoring/level.py", "out": "scores", "executor": "serial"}
+    bench.score(video, method="first", **options)
+    Path("scoring", file).write_text(Path("scoring", file).read_text().replace("+ 1", "+ 11"))
+    with pytest.raises(ConfigError, match=f"{file} changed.*accept_changes=True"):
+        bench.score(video, method="second", **options)
+    assert get_means(bench.score(video, method="first", accept_changes=True, **options)) == {"first": 102}
+    assert get_means(bench.score(video, method="second", **options)) == {"first": 102, "second": 112}
+    assert not find_other_settings(gather([Store("scores")]).records, "level")
+    assert [change.section for change in Store("scores").info().accepted_changes] == ["metrics.level"]
+    Path("scoring", file).write_text(Path("scoring", file).read_text() + "  # edited again")
+    with pytest.raises(ConfigError, match=r"scores? of level"):
+        bench.score(video, method="third", **options)
+
+
+@pytest.mark.slow
+def test_an_edited_metric_file_scores_the_command_s_videos_again():
+    generate("out")
+    write({"scoring/level.py": define_metric("levels += 1")})
+    assert get_means(generate("out")) == {"ours": 101}
+
+
+@pytest.mark.slow
+def test_scores_without_fingerprints_are_kept():
     content, plugin = "OFFSET = {}", define_metric("levels += OFFSET", "from formula import OFFSET")
     write({"scoring/level.py": plugin, "scoring/formula.py": content.format(1)})
     generate("out")
     rewrite_records(
         "out", lambda record: replace(record, scores={"level": replace(record.scores["level"], fingerprints={})})
     )
-    generate("out")
-    assert "warning" not in capsys.readouterr().err
     write({"scoring/formula.py": content.format(2)})
-    os.utime("scoring/formula.py", (2**32, 2**32))
     assert get_means(generate("out")) == {"ours": 101}
-    assert "formula.py changed after an earlier release computed level" in capsys.readouterr().err
 
 
 @pytest.mark.slow
@@ -287,8 +400,8 @@ def test_a_moved_project_is_unchanged_and_still_watched(tmp_path, monkeypatch, c
     generate("out")
     assert "warning" not in capsys.readouterr().err
     write({"src/sampler.py": "LEVEL = 200"})
-    generate("out")
-    assert "sampler.py changed after" in capsys.readouterr().err
+    with pytest.raises(ConfigError, match=r"sampler.py changed"):
+        generate("out")
 
 
 FEATURE_METRIC = """
@@ -321,5 +434,5 @@ def test_cached_features_of_a_changed_metric_are_not_used():
     (video,) = Path("out/cells/ours").glob("*.mkv")
     for value in (1, 2):
         write({"formula.py": f"VALUE = {value}"})
-        scores = bench.score(video, method="ours", metrics="level", plugins=["feature.py"], out="scores")
+        scores = bench.score(video, method="ours", metrics="level", plugins=["feature.py"], out=f"scores{value}")
         assert get_means(scores) == {"ours": value}

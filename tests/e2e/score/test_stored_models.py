@@ -14,6 +14,7 @@ import pytest
 import bench
 from bench.analysis.records.sources import gather
 from bench.analysis.regression.runs import open_versions
+from bench.errors import ConfigError
 from bench.store.renaming import Rename, rename_models
 from bench.store.run_info import list_aliases
 from bench.store.store import Store
@@ -234,16 +235,19 @@ class Lab:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
-def test_every_number_is_that_of_a_fresh_run_or_the_changed_file_is_named(seed, capsys, monkeypatch):
+def test_every_number_is_that_of_a_fresh_run_or_the_command_is_refused(seed, monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path])
     lab = Lab(seed)
+    refusals = []
     for _ in range(10):
-        means = lab.step()
-        messages = capsys.readouterr().err
-        for method, mean in means.items():
-            is_fresh = mean == sum(lab.numbers[file] for file in lab.list_files(method))
-            is_named = any(f"{name} changed after {method}" in messages for name in ("utils.py", f"{method}.ckpt"))
-            assert is_fresh != is_named, messages
+        try:
+            means = lab.step()
+        except ConfigError as refusal:
+            refusals.append(str(refusal))
+            continue
+        assert means == {method: sum(lab.numbers[file] for file in lab.list_files(method)) for method in means}
+    assert 0 < len(refusals) < 9
+    assert all(" changed" in refusal or "other settings or code" in refusal for refusal in refusals)
 
 
 @pytest.mark.usefixtures("here")

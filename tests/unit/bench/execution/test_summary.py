@@ -1,8 +1,6 @@
 """The closing line of `run` and `score`, and their exit code. Other tests parse this line with `read_closing_line`."""
 
-import shlex
 from dataclasses import replace
-from pathlib import Path
 from types import SimpleNamespace
 
 import numpy as np
@@ -112,11 +110,8 @@ def test_a_black_continuation_of_an_earlier_release_is_broken(model, run_command
 
 def test_the_advice_also_repairs_a_broken_first_chunk(model, run_command):
     model.has_black_start = True
-    output = run_command(TRIAL)
-    assert "delete the files named above" in read_closing_line(output.out).advice
-    (file,) = shlex.split(output.err.partition("reused until you delete: ")[2].splitlines()[0])
+    assert "--redo failed" in read_closing_line(run_command(TRIAL).out).advice
     model.has_black_start = False
-    Path(file).unlink()
     assert read_counts(run_command(f"{TRIAL} --redo failed").out) == {"ok": 2}
     assert model.generated == [0, 1, 1]
 

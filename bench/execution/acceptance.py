@@ -1,0 +1,62 @@
+"""Carry out `--accept-changes`: note the changes in run.json, and give the stored results the current fingerprints."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from bench._system.console import abbreviate, escape_text, log_message
+from bench.config.catalog import FIRST_CHUNK, Catalog
+from bench.identity.comparison import Fingerprints, shorten_outside_path
+from bench.planning.changed_files import Change, StoredResults
+from bench.planning.grid import Grid
+from bench.store.records import Record
+from bench.store.run_info import AcceptedChange
+from bench.store.store import Store
+
+
+def accept_changes(grid: Grid, catalog: Catalog, store: Store) -> None:
+    """Accept the changed files of a registered command's methods and metrics. Repeating it finishes the work."""
+    stored = StoredResults(grid, catalog, store)
+    chunks = stored.find_changed_first_chunks()
+    videos = {method: stored.find_changed_videos(method) for method in grid.versions}
+    for method in grid.edited_methods:
+        source = [Path(grid.sources[method].location).name]
+        videos[method][:0] = [
+            Change(video.key, (), source, video.fingerprints or {}) for video in stored.list_row(method)
+        ]
+    scores = {metric: stored.find_changed_scores(metric) for metric in grid.metrics}
+    sections = {f"methods.{name}": changes for name, changes in videos.items()}
+    sections |= {f"metrics.{name}": changes for name, changes in scores.items()}
+    _note_changes({FIRST_CHUNK: chunks, **sections}, store)
+
+    for change in chunks:
+        store.first_chunks.update_metadata(change.key, {"fingerprints": change.accepted})
+    for changes in videos.values():
+        for change in changes:
+            store.amend_record(stored.records[change.key], partial(replace, fingerprints=change.accepted))
+    for metric, changes in scores.items():
+        version = catalog.metrics[metric].info.version
+        for change in changes:
+            store.amend_record(stored.records[change.key], partial(_with_score, metric, version, change.accepted))
+
+
+def _note_changes(sections: Mapping[str, Sequence[Change]], store: Store) -> None:
+    info = store.info()
+    entries = []
+    for section, changes in sections.items():
+        if files := {name for change in changes for name in (*change.files, *change.source_files)}:
+            names = tuple(sorted(map(shorten_outside_path, files)))
+            entries.append(AcceptedChange(section, names, len({change.key for change in changes}), info.latest))
+            log_message(escape_text(f"note: accepted the change of {abbreviate(names)} for {section}"))
+    if entries:
+        store.update_info(
+            lambda now: replace(now or info, accepted_changes=(*(now or info).accepted_changes, *entries))
+        )
+
+
+def _with_score(metric: str, version: str, fingerprints: Fingerprints, record: Record) -> Record:
+    score = replace(record.scores[metric], version=version, fingerprints=fingerprints)
+    return replace(record, scores={**record.scores, metric: score})
