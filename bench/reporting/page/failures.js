@@ -1,6 +1,8 @@
 // Play a video from a list or a table. No video is loaded before its link is clicked, and only one plays at a time.
 "use strict";
-const videoDialog = document.getElementById("video-dialog");
+const videoDialog = createElement("dialog", { id: "video-dialog", "aria-label": "Video" });
+videoDialog.append(createElement("form", { method: "dialog" }, createElement("button", {}, "Close")));
+document.getElementById("details").append(videoDialog);
 
 // Unlike `decodeURIComponent`, this accepts a file name that is not UTF-8.
 const decodePath = (path) => new URLSearchParams(`path=${path.replace(/[+&]/g, encodeURIComponent)}`).get("path");

@@ -143,7 +143,7 @@ def test_the_report_links_breaks_and_summarizes_them(tmp_path: Path) -> None:
     rows = (page.parent / "breaks.csv").read_text("utf-8").splitlines()
     assert rows[1].startswith("ours,fox,0,30,3.75,cut,")
     assert rows[1].endswith(f".mkv,{PROMPTS[0].text},jump")  # the user's own file name and prompt
-    assert len(rows) == 4
+    assert [row.split(",")[5] for row in rows[1:]] == ["cut", "model_event"] * 3
 
 
 @pytest.mark.slow
