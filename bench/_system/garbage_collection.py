@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import ctypes
 import gc
 import sys
@@ -24,6 +25,14 @@ M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
 def collect_less_often() -> None:
     """Raise the collector's threshold. Only the benchmark's own processes call this, never its Python interface."""
     gc.set_threshold(NEW_OBJECTS_PER_COLLECTION)
+
+
+def skip_final_collection() -> None:
+    """Leave reference cycles to the operating system at exit. Freeing those of pandas and PyTorch takes over a second.
+
+    Do not call this after a user's code has run. It may rely on that collection to flush a file that it left open.
+    """
+    atexit.register(gc.freeze)
 
 
 def keep_freed_memory() -> None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from bench._system.console import log_message, print_output, split_commas
+from bench._system.garbage_collection import skip_final_collection
 from bench.cli.advice import after_redo, format_command, format_retry_command
 from bench.cli.help import Command
 from bench.cli.options import (
@@ -247,6 +248,9 @@ def score(
     work, summary = score_videos(
         score_options, display, is_command_line=is_command_line, prints_table=True, format_command=_format_with_paths
     )
+    is_built_in = all(work.catalog.metrics[name].is_built_in for name in work.grid.metrics)
+    if is_command_line and is_built_in and not score_options.plugins:
+        skip_final_collection()
     if summary is not None:
         from bench.config.typed_names import find_metric_names
 

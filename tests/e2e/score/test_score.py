@@ -432,3 +432,14 @@ def test_timings_at_another_resolution_predict_nothing(here: Path, run_command) 
     run_command(line, "a.mkv")
     assert "no timings yet" not in run_command(line, "a.mkv", "--redo", "all", "--dry-run").out
     assert "no timings yet for: brightness" in run_command(f"{line} a.mkv --size 20x20 --redo all --dry-run").out
+
+
+@pytest.mark.usefixtures("here")
+@pytest.mark.parametrize(
+    ("options", "skips"), [("--metrics scuts", True), ("--metrics brightness --plugin plugin.py", False)]
+)
+def test_the_final_garbage_collection_is_kept_for_the_code_of_users(run_command, monkeypatch, options, skips):
+    calls = []
+    monkeypatch.setattr(sys.modules["bench.cli.score"], "skip_final_collection", lambda: calls.append(True))
+    run_command(f"score a.mkv --no-cache {options}")
+    assert bool(calls) == skips
