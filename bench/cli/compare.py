@@ -94,6 +94,7 @@ def compare(
     from bench.analysis.regression.gate import CompareOptions, compare_versions, parse_margins
     from bench.analysis.regression.power import analyze_power
     from bench.analysis.regression.runs import open_versions
+    from bench.reporting.renderers.text import to_text
     from bench.reporting.tables import comparison as comparison_tables
     from bench.reporting.terminal.comparison import format_comparison_text
     from bench.reporting.terminal.screen import detect_screen
@@ -115,7 +116,7 @@ def compare(
         version = open_versions(old, all_runs=all_runs)
         for note in version.hidden_notes:
             log_message(f"note: {note}")
-        print_output(comparison_tables.format_power_table(old, analyze_power(version, options), screen))
+        print_output(to_text([comparison_tables.build_power_table(old, analyze_power(version, options))], screen))
         return
     is_gate = fail_if_worse or reference or bool(margins)
     files = (

@@ -59,7 +59,7 @@ details_option = grouped_option(
     OUTPUT,
     "--details",
     is_flag=True,
-    help="Also print the wide tables, all findings and all notes. A pipe or a file always gets the notes.",
+    help="Also print the further tables, all findings and all notes.",
 )
 import_option = grouped_option(
     SETTINGS,

@@ -31,16 +31,13 @@ def log_too_few_prompts(work: PreparedWork) -> None:
     num_tested_pairs = sum(map(bool, shared_counts))
     if not num_tested_pairs:
         return
-    required = fewest_prompts(tests=num_tested_pairs)  # As in the report, whose correction covers all pairs.
-    if max(shared_counts) >= required:
-        return
-    note = (
-        f"note: {count_noun(max(shared_counts), 'prompt is', 'prompts are')} too few to rank models. "
-        f"Use at least {required} to test the differences between {len(prompts)} models."
-    )
     if _expects_table_1(grid, records):
-        note += f" Table 1 can name a clear winner by mean rank from {MIN_MEAN_RANK_PROMPTS} prompts."
-    log_message(note)
+        required, purpose = MIN_MEAN_RANK_PROMPTS, "for a clear winner in Table 1"
+    else:  # As in the report, whose correction covers all pairs.
+        required, purpose = fewest_prompts(num_tested_pairs), f"to test the differences between {len(prompts)} models"
+    if max(shared_counts) < required:
+        subject = count_noun(max(shared_counts), "prompt is", "prompts are")
+        log_message(f"note: {subject} too few to rank models. Use at least {required} {purpose}.")
 
 
 def _expects_table_1(grid: Grid, records: Sequence[Record]) -> bool:

@@ -43,12 +43,12 @@ def predict_warnings(work: PreparedWork) -> Iterator[str]:
 
     if any(row.is_toy and row.ok for row in rows):
         yield describe_toy_weights(rows, planned.metrics, scoring.attempted)
-    yield from write_warnings(rows, planned.metrics, results.records, scoring, advise=True)
+    yield from (note.text for note in write_warnings(rows, planned.metrics, results.records, scoring))
     yield from predict_joined_clips(work.grid, work.catalog)
     rows = [replace(row, flags=tuple(flag for flag in row.flags if flag.kind in METHOD_FLAGS)) for row in rows]
     # The note of a baseline or of the ground truth only explains its row in the table.
     flagged = [row for row in rows if row.method in work.grid.methods and not row.reference_note]
-    yield from (note.text for note in explain_flags(flagged))
+    yield from explain_flags(flagged)
 
 
 def predict_joined_clips(grid: Grid, catalog: Catalog) -> Iterator[str]:

@@ -9,7 +9,6 @@ from bench._system.console import count_noun, escape_text, join_words, log_messa
 from bench._system.containers import group_by
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.protocol.values import get_import_scale
 from bench.analysis.leaderboard.result_file_lengths import build_length_blocks, merge_by_length, select_in_all_lengths
 from bench.analysis.records.result_file_runs import gather_result_files
@@ -28,8 +27,8 @@ from bench.reporting.export.csv_text import format_csv
 from bench.reporting.folder import ReportFolder, lock_report_folder
 from bench.reporting.html.page import render_protocol_page
 from bench.reporting.progress import SILENT, ReportProgress
-from bench.reporting.tables import protocol as tables
-from bench.reporting.write import log_rejected_characters
+from bench.reporting.tables.protocol import build_paper_protocol_table, tabulate_protocol
+from bench.reporting.write import format_table_files, log_rejected_characters
 
 SUPPORTED_OPTIONS = ("imports", "methods", "metrics", "sort", "title", "plugins", "seconds", "shorter_lengths")
 """The fields of `ReportOptions` that need no videos."""
@@ -78,7 +77,7 @@ def write_result_file_report(
         _check_columns(protocol, by_length[length])
     by_length = select_in_all_lengths(by_length, options.methods)
     report = build_length_blocks(by_length, options)
-    if build_protocol_lead(report) is None:
+    if not report.leads_with_protocol:
         raise ConfigError(
             f"--profile {profile.name}: the selected models and metrics have no value in its table. Remove --methods "
             f"and --metrics, or select among its columns: {', '.join(protocol.columns)}"
@@ -164,13 +163,10 @@ def _describe_samples(sources: Sources) -> str:
 
 
 def _format_files(report: Report, title: str) -> dict[str, str]:
-    layout = tables.lay_out_protocol(report)
-    assert layout is not None
     return {
-        "protocol.tex": tables.format_protocol_latex(layout, report),
-        "protocol.md": tables.format_protocol_markdown(layout),
-        "protocol.csv": format_csv(tables.tabulate_protocol(layout.table)),
+        **format_table_files(build_paper_protocol_table(report)),
+        "protocol.csv": format_csv(tabulate_protocol(report)),
         "scores.csv": format_csv(data_files.tabulate_mean_scores(report)),
         "comparisons.csv": format_csv(data_files.tabulate_comparisons(report)),
-        "index.html": render_protocol_page(report, layout, title),
+        "index.html": render_protocol_page(report, title),
     }

@@ -45,17 +45,22 @@ from bench.reporting.html.evidence import write_evidence
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews, write_previews
 from bench.reporting.html.review import ReviewSample, choose_review_sample, list_review_keys
-from bench.reporting.paper_files import list_empty_curves, list_paper_files
+from bench.reporting.paper_files import TABLE_1_FILE, list_empty_curves, list_paper_files
 from bench.reporting.progress import ReportProgress
+from bench.reporting.renderers.latex import to_latex
+from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.renderers.tex_characters import find_rejected_characters
 from bench.reporting.saved_options import encode_options
-from bench.reporting.tables import latex, protocol
-from bench.reporting.tables.display import arrange_for_display, arrange_for_figures
-from bench.reporting.tables.formatting import TABLE_1_FILE
-from bench.reporting.tables.paper_table import PAPER_TABLE_FILE, format_paper_table
-from bench.reporting.tables.table_1_files import build_table_1_files
-from bench.reporting.templates import format_drift_markdown, format_results_markdown
-from bench.reporting.terminal import summary as terminal
+from bench.reporting.tables.costs import build_cost_tables
+from bench.reporting.tables.display import arrange_for_display, arrange_for_figures, select_scored_columns
+from bench.reporting.tables.over_time import build_first_seconds_tables, format_drift_markdown
+from bench.reporting.tables.paper_table import build_paper_table
+from bench.reporting.tables.protocol import build_paper_protocol_table, tabulate_protocol
+from bench.reporting.tables.review import build_review_tables
+from bench.reporting.tables.scores import build_appendix_table, select_stability_columns
+from bench.reporting.tables.table import Table
+from bench.reporting.tables.table_1 import build_paper_table_1
+from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import describe_inaccessible
 from bench.store.files import path_exists
 from bench.store.findings.hidden_videos import describe_hidden_videos
@@ -252,7 +257,7 @@ def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.Dat
     if report.info.reference:
         tables["fidelity.csv"] = fidelity_table(results)
     if report.protocol is not None:
-        tables["protocol.csv"] = protocol.tabulate_protocol(report.protocol)
+        tables["protocol.csv"] = tabulate_protocol(report)
     if report.stability:
         tables["survival.csv"] = data_files.tabulate_survival(report)
     if report.training_curves:
@@ -261,24 +266,32 @@ def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.Dat
 
 
 def build_text_files(report: Report) -> dict[str, str]:
-    """Return the contents of the plain-text, Markdown and LaTeX files, and of Table 1 as CSV, by file name."""
+    """Return the contents of the plain-text, Markdown and LaTeX files, by file name."""
+    columns = select_scored_columns(arrange_for_display(report))
+    scores = build_appendix_table(report, columns, "scores")
     texts = {
-        "table1.md": format_results_markdown(report),
-        "table1.tex": latex.format_results_latex(report),
-        "scores.tex": latex.format_scores_latex(report),
-        PAPER_TABLE_FILE: format_paper_table(report),
-        "costs.tex": latex.format_costs_latex(report),
+        "table1.txt": format_summary(report),
+        "scores.tex": to_latex(
+            [scores, *build_first_seconds_tables(report), *build_review_tables(report, "scores-review")]
+        ),
+        "paper-table.tex": to_latex([build_paper_table(report)]),
         "drift.md": format_drift_markdown(report),
-        terminal.TERMINAL_TABLE_FILE: terminal.format_summary(report, all_columns=True),
     }
-    if report.table_1 is not None:
-        texts |= build_table_1_files(report.table_1, report)
+    if report.has_table_1:
+        texts |= format_table_files(build_paper_table_1(report))
+    if report.protocol is not None:
+        texts |= format_table_files(build_paper_protocol_table(report))
     if report.stability:
-        texts["stability.tex"] = latex.format_stability_latex(report)
-    if layout := protocol.lay_out_protocol(report):
-        texts["protocol.md"] = protocol.format_protocol_markdown(layout)
-        texts["protocol.tex"] = protocol.format_protocol_latex(layout, report)
+        stability = build_appendix_table(report, select_stability_columns(report.columns), "stability")
+        texts["stability.tex"] = to_latex([stability, *build_review_tables(report, "stability-review")])
+    if costs := build_cost_tables(report):
+        texts["costs.tex"] = to_latex(costs)
     return texts
+
+
+def format_table_files(table: Table) -> dict[str, str]:
+    """Return a table as LaTeX and as Markdown, by file name."""
+    return {f"{table.name}.tex": to_latex([table]), f"{table.name}.md": to_markdown(table)}
 
 
 def build_video_links(sources: Sources, folder: Path) -> dict[str, str]:

@@ -25,7 +25,9 @@ FILE_LIST = ".files.json"
 
 PENDING_FOLDER = ".files.pending"
 
-SUBFOLDERS = ("vbench", "videos", "strips")
+FIGURES_FOLDER = "figures"
+
+SUBFOLDERS = (FIGURES_FOLDER, "vbench", "videos", "strips")
 """The subfolders that a report writes to. Only early releases have `strips`."""
 
 MAX_NAME_BYTES = 255

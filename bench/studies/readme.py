@@ -1,8 +1,7 @@
 """Update the toy results in the manual and the README, or their scorecard, animation or pictures.
 
 Usage:
-    python -m bench report results/published/mini-50.zip --out page
-    python -m bench.studies.readme page
+    python -m bench.studies.readme results/published/mini-50.zip
     python -m bench.studies.readme --scorecard results/published/five-models.zip
     python -m bench.studies.readme --frames results/published/mini-50.zip
     python -m bench.studies.readme --terminal results/published/mini-50.zip
@@ -11,7 +10,7 @@ Usage:
 
 After a new run of the toy benchmark, update its bundle, the source of the README's table and curves, and then the rest:
     python -m bench.studies.publish results/mini-50 results/published/mini-50.zip --showcase mini-03
-    python -m bench.studies.readme results/mini-50
+    python -m bench.studies.readme results/published/mini-50.zip
     python -m bench.studies.paper_curves results/mini-50 --out docs/studies/toy-benchmark/curves.png
 """
 
@@ -19,14 +18,13 @@ from __future__ import annotations
 
 import argparse
 import os
-import re
 import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from io import StringIO
-from itertools import dropwhile, takewhile
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -35,18 +33,20 @@ from PIL import Image, ImageDraw
 from rich.console import Console
 from rich.text import Text
 
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.report import build_run_report
-from bench.analysis.leaderboard.table_1 import Table1
 from bench.analysis.loader import Selection, load_results
 from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.ranking.marks import Ranking
 from bench.analysis.ranking.rows import TableRow
 from bench.errors import ConfigError
 from bench.reporting.figures.table_1_curves import WINDOWS_FIGURE, draw_table_1_curves
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.display import arrange_for_figures
-from bench.reporting.tables.formatting import BLOCK_TITLES, format_counted_name, format_header, format_score
-from bench.reporting.tables.legend import explain_marks, explain_signs
-from bench.reporting.tables.scorecard import FINDING_HEADER, tabulate_scorecard
+from bench.reporting.renderers.markdown import to_markdown
+from bench.reporting.tables.display import arrange_for_figures, label_toy_models
+from bench.reporting.tables.scorecard import build_scorecard_table
+from bench.reporting.tables.scores import tabulate_means
+from bench.reporting.tables.table import MODEL_COLUMN, Cell, Column, Table
 from bench.store.bundles import open_records, open_runs
 from bench.store.store import Store
 from generators.api import Frames
@@ -56,7 +56,6 @@ from metrics.api import MetricInfo
 PAGE = Path("docs/studies/toy-benchmark.md")
 README = Path("README.md")
 VALIDATION_PAGE = Path("docs/reference/validation-status.md")
-TOY_BUNDLE = Path("results/published/mini-50.zip")
 CURVES = Path("docs/assets/curves.svg")
 ANIMATION = Path("docs/assets/toys.webp")
 TERMINAL = Path("docs/assets/terminal.svg")
@@ -84,11 +83,8 @@ BEGIN_MARK = "<!-- table: begin -->\n"
 TABLE_1_MARK = "<!-- table 1: begin -->\n"
 END_MARK = "<!-- end -->\n"
 
-COLUMNS = ("MAWE ↓", "MAWE (script) ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
-"""The metric columns that the page shows."""
-
-INTERVAL = re.compile(r" \[[^][]*, [^][]*\]")
-"""A confidence interval after a mean."""
+TOY_METRICS = ("mawe", "mawe_script", "scuts", "clip", "seams")
+"""The metrics that the page on the toy benchmark shows."""
 
 RATINGS = {
     "reward_forcing": "3.75",
@@ -102,91 +98,48 @@ RATINGS = {
 README_BASELINES = ("pan", "still")
 """The trivial baselines in the README's table. They show that its metrics can be gamed."""
 
-MARKS = {"best": "**{}**", "second": "<ins>{}</ins>"}
-
 
 def format_readme_scorecard(store: Store) -> str:
     """Return the scorecard of the five real models as Markdown, with people's ratings as a further column."""
-    scorecard = build_run_report(load_results([store])).scorecard
-    header, *body = tabulate_scorecard(scorecard)
-    table = [
-        [*map(str.capitalize, (*header, FINDING_HEADER)), "People's rating, 1 to 4"],
-        ["---", *["---:"] * len(header[1:]), "---", "---:"],
-    ]
-    for row, cells in zip(scorecard.rows, body, strict=True):
-        table.append([*cells, row.finding_text, RATINGS[row.model.method]])
-    lines = "".join(f"| {' | '.join(cells)} |\n" for cells in table)
-    return f"**{scorecard.verdict}**\n\n{lines}\n{scorecard.legend}\n"
+    table = build_scorecard_table(build_run_report(load_results([store])))
+    ratings = {method: Cell(rating) for method, rating in RATINGS.items()}
+    return _format_with_bold_answer(table.add_column(Column("People's rating, 1 to 4"), ratings))
 
 
-def format_readme_table_1(table: Table1) -> str:
+def format_readme_table_1(report: Report) -> str:
     """Return the paper's models and two baselines as Markdown: the three ranked means, and the published ones."""
-    rows = [row for row in table.models if row.published or row.method in README_BASELINES]
-    columns = table.columns
-    measured, published = [], []
-    for column in columns:
-        measured.append([f"Toy {format_header(column)}", "---:", *(_format_mean(row, column) for row in rows)])
-        published.append(
-            [f"Paper's {column.title}", "---:", *(_format_published_mean(row, column, rows) for row in rows)]
-        )
-    names = ["Model", "---", *map(_format_name, rows)]
-    lines = "".join(f"| {' | '.join(cells)} |\n" for cells in zip(names, *measured, *published, strict=True))
-    marks = explain_marks([row for row in rows if row.is_model], columns, best=MARKS["best"], second=MARKS["second"])
-    legend = " ".join([marks, "*Italic*: trivial baselines, which do not compete.", *explain_signs(rows, columns)])
-    return f"**{table.answer}**\n\n{lines}\n{legend}\n"
+    assert report.table_1 is not None
+    rows = tuple(row for row in report.rows if row.published or row.method in README_BASELINES)
+    table = tabulate_means(replace(report, rows=rows, original=report), report.table_1.columns, with_tests=False)
+    toy_columns = [replace(column, title=f"Toy {column.title}") for column in table.columns[1:]]
+    table = replace(table, columns=[MODEL_COLUMN, *toy_columns], answer=report.table_1.answer)
+    for column in report.table_1.columns:
+        table = table.add_column(Column(f"Paper's {column.title}"), _format_published_means(rows, column))
+    return _format_with_bold_answer(table)
 
 
-def _format_name(row: TableRow) -> str:
-    name = format_counted_name(row)
-    return name if row.is_model else f"*{name}*"
+def _format_with_bold_answer(table: Table) -> str:
+    return f"**{table.answer}**\n\n{to_markdown(replace(table, answer='', notes=()))}"
 
 
-def _format_mean(row: TableRow, column: MetricInfo) -> str:
-    """Return a mean with its mark, and with its median if a few videos dominate it."""
-    score = format_score(row, column)
-    text = MARKS.get(row.marks.get(column.name, ""), "{}").format(score.number)
-    return f"{text} (median {score.median})" if score.median else text
+def _format_published_means(rows: Sequence[TableRow], column: MetricInfo) -> dict[str, Cell]:
+    """Return the paper's means in a column with their marks, by method."""
+    means = {row.method: row.published[column.name] for row in rows if row.published}
+    order = sorted(means.items(), key=lambda pair: pair[1], reverse=column.better == "higher")
+    ranking = Ranking(column, order, best=[order[0][0]])
+    decimals = max(len(f"{mean:g}".partition(".")[2]) for mean in means.values())
+    return {method: Cell(f"{mean:.{decimals}f}", ranking.get_mark(method)) for method, mean in order}
 
 
-def _format_published_mean(row: TableRow, column: MetricInfo, rows: list[TableRow]) -> str:
-    """Return a model's mean in the paper, marked if it is the best or the second best of `rows`."""
-    if not row.published:
-        return "–"
-    means = sorted(
-        (other.published[column.name] for other in rows if other.published), reverse=column.better == "higher"
-    )
-    marks = dict(zip(means, MARKS.values(), strict=False))
-    mean = row.published[column.name]
-    decimals = max(len(f"{other:g}".partition(".")[2]) for other in means)
-    return marks.get(mean, "{}").format(f"{mean:.{decimals}f}")
+def format_toy_table(report: Report) -> str:
+    """Return the main metrics of the toy benchmark as Markdown."""
+    table = tabulate_means(label_toy_models(report), [report.by_name[name] for name in TOY_METRICS])
+    return to_markdown(replace(table, notes=()))
 
 
-def short_table(markdown: str) -> str:
-    """Return the page's table from `table1.md`: the main metrics without intervals, and "(toy)" after each model."""
-    lines = takewhile(bool, dropwhile(lambda line: not line.startswith("|"), markdown.splitlines()))
-    rows = [[cell.strip() for cell in line.strip("|").split(" | ")] for line in lines]
-    columns = [0, *(rows[0].index(name) for name in COLUMNS)]
-    header, alignment, *body = ([INTERVAL.sub("", row[column]) for column in columns] for row in rows)
-
-    blocks = {f"*{title}*": block for block, title in BLOCK_TITLES.items()}
-    block = "systems"
-    for row in body:
-        if row[0] in blocks:
-            block = blocks[row[0]]
-        elif block == "systems":
-            row[0] = _mark_as_toy(row[0])
-    return "".join(f"| {' | '.join(row)} |\n" for row in (header, alignment, *body))
-
-
-def _mark_as_toy(name: str) -> str:
-    """Append "(toy)" to a model's name, before its footnote mark."""
-    title, mark, rest = name.partition(" †")
-    return f"{title} (toy){mark}{rest}"
-
-
-def draw_curves(methods: list[str], path: Path) -> None:
+def draw_curves(run: Path, methods: list[str], path: Path) -> None:
     """Save the stability curves of some models of the toy benchmark as SVG."""
-    report = build_run_report(load_results([open_records(str(TOY_BUNDLE))], Selection(methods=",".join(methods))))
+    report = build_run_report(load_results([open_records(str(run))], Selection(methods=",".join(methods))))
     assert report.table_1 is not None
     with TemporaryDirectory() as name:
         folder = ReportFolder(Path(name))
@@ -294,7 +247,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         prog="python -m bench.studies.readme", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("run", type=Path, help="a report directory, or a results folder that contains report/")
+    parser.add_argument("run", type=Path, help="a bundle or a results folder; for --picture, a report's folder")
     parser.add_argument("--scorecard", action="store_true", help="update the scorecard of the five real models")
     parser.add_argument("--frames", action="store_true", help="update the animation from a bundle or a run")
     parser.add_argument("--terminal", action="store_true", help="update the guides' picture of the terminal")
@@ -314,13 +267,10 @@ def main() -> None:
         scorecard = format_readme_scorecard(open_records(str(options.run)))
         replace_table(VALIDATION_PAGE, scorecard)
         return
-    report = options.run / "report" if (options.run / "report").is_dir() else options.run
-    replace_table(PAGE, short_table((report / "table1.md").read_text(encoding="utf-8")))
-    if (report / CURVES.name).is_file():
-        toy_report = build_run_report(load_results([open_records(str(TOY_BUNDLE))]))
-        assert toy_report.table_1 is not None
-        replace_table(README, format_readme_table_1(toy_report.table_1), TABLE_1_MARK)
-        draw_curves([row.method for row in toy_report.rows if row.published], CURVES)
+    report = build_run_report(load_results([open_records(str(options.run))]))
+    replace_table(PAGE, format_toy_table(report))
+    replace_table(README, format_readme_table_1(report), TABLE_1_MARK)
+    draw_curves(options.run, [row.method for row in report.rows if row.published], CURVES)
 
 
 if __name__ == "__main__":

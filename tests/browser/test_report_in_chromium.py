@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 MORE_COLUMNS = """
     const cell = '<td>1234.5<span class="sign">≈</span></td>';
-    document.querySelector("#table-1 tbody tr").insertAdjacentHTML("beforeend", cell.repeat(20));
+    document.querySelector("table.scores tbody tr").insertAdjacentHTML("beforeend", cell.repeat(20));
 """
 
 READ_COLUMN = """
@@ -125,7 +125,7 @@ def test_nothing_is_wider_than_the_window(browser: Chrome, report: Path, width: 
     page.execute_script(LONG_TITLE)
     page.execute_script(MORE_COLUMNS)
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
-    end = "return document.querySelector('#table-1 tbody td').getBoundingClientRect().right"
+    end = "return document.querySelector('table.scores tbody td').getBoundingClientRect().right"
     assert page.execute_script(end) <= width, "the titles leave no room for the numbers"
 
 

@@ -92,11 +92,11 @@ def test_the_filmstrips_follow_the_prompt_selector(browser, index):
 
 def test_the_table_is_sorted_by_time_to_failure_and_explains_its_columns(browser, index):
     page = open_page(browser, index)
-    assert texts(page, "#table-1 tbody th") == ["Steady", "Garish", "Blurry"]
-    heads = page.find_elements("css selector", "#table-1 th[data-better]")
+    assert texts(page, "table.scores tbody th") == ["Steady", "Garish", "Blurry"]
+    heads = page.find_elements("css selector", "table.scores th[data-better]")
     assert heads[0].get_attribute("title").startswith("Seconds until")
     page.execute_script("arguments[0].querySelector('button').click()", heads[3])
-    assert texts(page, "#table-1 tbody th")[-1] == "Steady"
+    assert texts(page, "table.scores tbody th")[-1] == "Steady"
 
 
 def test_without_scripts_every_prompt_has_filmstrips_that_link_into_the_videos(browser, index):

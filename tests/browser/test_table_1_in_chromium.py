@@ -40,15 +40,13 @@ def page_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
 )
 def test_no_column_is_cut_off_and_the_curves_suit_the_width(browser, page_file, width, figure):
     page = open_page(browser, page_file, width=width)
-    table = page.execute_script("return document.querySelector('.table-1').getBoundingClientRect()")
+    table = page.execute_script("return document.querySelector('.table1').getBoundingClientRect()")
     answer = page.execute_script("return document.querySelector('#table-1 .answer').getBoundingClientRect()")
     assert answer["top"] < 200
     assert 0 <= table["top"] - answer["bottom"] < 20
-    assert "CLIP drift:" not in page.find_element("id", "table-1").text  # The legend is folded.
     assert table["right"] <= width
-    visible = page.find_element("css selector", ".table-1").text
-    assert "appendix" in visible
-    assert page.find_element("css selector", ".table-1 tbody th").size["width"] > 90
+    visible = page.find_element("css selector", ".table1").text
+    assert page.find_element("css selector", ".table1 tbody th").size["width"] > 90
     assert "median 0.11" in visible
     assert "1/3 videos" in visible
     source = page.execute_async_script(
@@ -90,14 +88,12 @@ def test_every_output_has_the_ranked_mawe_with_the_same_digits(browser, tmp_path
     page = open_page(browser, index, width=1400)
 
     assert find_row(format_run_summary(store, TERMINAL), "Ours").split()[1] == f"{number}*"
-    assert texts(page, ".table-1 [data-method=ours] .mean")[0] == number
+    assert texts(page, ".table1 [data-key=ours] .mean")[0] == number
     assert texts(page, ".player[data-method=ours] p") == [f"MAWE {number}"]
-    latex = (index.parent / "mawe-scuts-clip.tex").read_text(encoding="utf-8")
+    latex = (index.parent / "table1.tex").read_text(encoding="utf-8")
     assert find_row(latex, "Ours").startswith(rf"Ours & \textbf{{{number}}}")
     comparison = repr(compare(f"{store.path}:theirs", f"{store.path}:ours"))
-    assert re.findall(r"(?m)^MAWE \(appendix\) ↓ +50.00 +(\S+)", comparison) == [number, number]
-    headers = page.execute_script("return [...document.querySelectorAll('th, dt, option')].map((e) => e.textContent)")
-    assert not [header for header in headers if "MAWE" in header and not re.search("appendix|script", header)]
+    assert re.findall(r"(?m)^MAWE ↓ +50.00 +(\S+)", comparison) == [number]
 
 
 def test_the_videos_of_a_row_line_up_below_titles_of_any_length(browser, page_file):

@@ -206,7 +206,7 @@ def test_report_of_several_folders_needs_an_output_directory(workdir: Path, caps
     assert call("report", "out", "more", "--out", "both") == 0
     assert Path("both/index.html").is_file()
     assert not Path("out/report").exists()
-    text = Path("both/table1.md").read_text()
+    text = Path("both/table1.txt").read_text()
     assert "out and more do not have the same prompts" in text
     assert "was computed with 2 different settings" in text
 

@@ -18,6 +18,7 @@ from bench.studies.five_models.variants import compare_variants
 from bench.studies.readme import VALIDATION_PAGE, format_readme_scorecard
 from metrics.cards import load_cards
 from tests.conftest import REPOSITORY
+from tests.support.tables import read_notes, read_scorecard_notes, read_warnings
 
 BUNDLE = REPOSITORY / "results/published/five-models.zip"
 
@@ -51,14 +52,14 @@ def test_all_models_are_ranked_and_their_typical_failures_are_named(report):
     assert "Reward Forcing lasts significantly longest" in summary
     assert "LongLive resets at 50.1 s in 12 of 13 videos" in summary
     assert "CausVid flashes by 12% every 3.75 s (60 frames)" in summary
-    assert not any("CausVid" in note for note in report.scorecard.notes), "its row already shows the flashes"
-    assert "LongLive also resets at 32.8 s in 6 of 13 videos." in report.scorecard.notes
+    assert not any("CausVid" in note for note in read_warnings(report)), "its row already shows the flashes"
+    assert "LongLive also resets at 32.8 s in 6 of 13 videos." in read_scorecard_notes(report)
 
 
 @pytest.mark.slow
 def test_a_diagnostic_that_cannot_be_shortened_is_named_in_a_footnote_and_not_in_captions(report):
     assert report.duration_note.endswith("on the first 59.81 s.")
-    assert "Repetition covers the whole videos." in report.notes
+    assert "Repetition covers the whole videos." in read_notes(report)
 
 
 def test_all_but_two_models_differ_significantly(report):

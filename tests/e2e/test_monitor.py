@@ -70,10 +70,10 @@ def test_a_training_loop_logs_its_videos_and_reports_them_by_step(tmp_path: Path
     assert [(row["metric"], row["step"]) for row in rows] == [("flickering", "0"), ("flickering", "100")]
     assert [float(row["mean"]) for row in rows] == pytest.approx(curve)
     assert all(float(row["low"]) < float(row["mean"]) < float(row["high"]) for row in rows)
-    assert 'src="training.svg"' in page.read_text("utf-8")
-    table = (page.parent / "table1.md").read_text("utf-8")
-    assert table.index("| step 0 |") < table.index("| step 100 |")
-    assert "[" in table.split("| step 100 |")[1].split("|")[1]  # the mean has its interval
+    assert 'src="figures/training.svg"' in page.read_text("utf-8")
+    table = (page.parent / "scores.tex").read_text("utf-8")
+    assert table.index("step 0 &") < table.index("step 100 &")
+    assert "[" in table.split("step 100 &")[1].split("&")[0]  # the mean has its interval
 
 
 def log_noise(folder: str, noise_by_step: dict[int, float]) -> list[tuple[int, float]]:
@@ -121,7 +121,7 @@ def test_a_resumed_training_run_is_one_curve_with_the_names_of_its_folders() -> 
     start = log_noise("start", {100: 50, 200: 40})
     resumed = log_noise("resumed", {1000: 10})
     assert read_curves("resumed", "start", bundle="both.zip") == {"start + resumed": start + resumed}
-    assert "start + resumed" in Path("page/training.svg").read_text("utf-8")
+    assert "start + resumed" in Path("page/figures/training.svg").read_text("utf-8")
     assert read_curves("both.zip") == {"start + resumed": start + resumed}
     assert read_curves("both.zip", methods="step 100,step 200") == {"": start}
 

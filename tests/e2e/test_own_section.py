@@ -46,8 +46,8 @@ def test_tutorial_section_generates_videos_and_a_report(
     (record,) = (json.loads(file.read_text()) for file in Path("run/cells/mine").glob("*.json"))
     assert (record["title"], record["num_frames"], record["seams"]) == ("My Wan", 40, [16, 30])
     main(["report", "--out", "run"])
-    assert "My Wan" in Path("run/report/table1.md").read_text()
-    assert "first text only" not in Path("run/report/table1.md").read_text()  # Still ignores the switch
+    assert "My Wan" in Path("run/report/table1.txt").read_text()
+    assert "first text only" not in Path("run/report/table1.txt").read_text()  # Still ignores the switch
 
 
 def test_tutorial_program_can_be_constructed(tmp_path: Path) -> None:

@@ -7,7 +7,6 @@ from PIL import Image
 
 from bench.analysis.dataframes.comparisons import paired_values, significant_pairs
 from bench.analysis.leaderboard.main_columns import find_variants
-from bench.analysis.leaderboard.report import set_variants_apart
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.records.sources import gather
 from bench.analysis.stats.intervals import summarize_rows
@@ -17,9 +16,8 @@ from bench.planning.grid import plan
 from bench.planning.task import TaskPlanner
 from bench.reporting.html.filmstrips import build_filmstrips
 from bench.reporting.html.previews import Previews
-from bench.reporting.templates import format_results_markdown
 from bench.store.bundles import unpack
-from bench.studies.readme import ANIMATION, PAGE, README, draw_animation, format_readme_table_1, short_table
+from bench.studies.readme import ANIMATION, PAGE, README, draw_animation, format_readme_table_1, format_toy_table
 from metrics.failures.rules import RECURRING_JUMPS
 from tests.conftest import REPOSITORY
 from tests.support.reports import make_report
@@ -37,7 +35,7 @@ def sources(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def data(sources):
-    return set_variants_apart(make_report(sources.info, sources.records), find_variants(find_plugins()))
+    return make_report(sources.info, sources.records, variants=find_variants(find_plugins()))
 
 
 def test_the_published_table_has_every_score_and_the_videos_of_four_prompts(sources, data):
@@ -79,13 +77,13 @@ def test_the_nine_models_share_one_first_chunk_per_prompt(sources, data):
 
 
 def test_the_manual_shows_the_table(data):
-    table = short_table(format_results_markdown(data))
+    table = format_toy_table(data)
     assert table in (REPOSITORY / PAGE).read_text(encoding="utf-8")
 
 
 def test_the_readme_shows_table_1(data):
     text = (REPOSITORY / README).read_text(encoding="utf-8")
-    assert format_readme_table_1(data.table_1) in text
+    assert format_readme_table_1(data) in text
 
 
 def test_the_animation_loops_over_nine_whole_videos_and_stays_small(sources, tmp_path):

@@ -206,10 +206,10 @@ def test_a_report_keeps_the_users_objects_even_if_its_upload_fails(server, bench
     bench(format_run(server))
     bench(f"report {server.url}")
     clean = read_report()
-    own = {"table1.tex": b"edited", "table1.saved-1.tex": b"earlier", "tables.xlsx": b"mine", "notes.txt": b"notes"}
+    own = {"scores.tex": b"edited", "scores.saved-1.tex": b"earlier", "tables.xlsx": b"mine", "notes.txt": b"notes"}
     for name, content in own.items():
         server.files.pipe_file(f"{server.url}/report/{name}", content)
-    server.before = lambda method, path, _: "AccessDenied" if method == "PUT" and "/table1.md" in path else None
+    server.before = lambda method, path, _: "AccessDenied" if method == "PUT" and "/table1.txt" in path else None
     assert "/run/report is incomplete" in bench(f"report {server.url} --methods pan --xlsx", code=4)
     server.before = lambda *_: None
     server.requests.clear()
@@ -218,8 +218,8 @@ def test_a_report_keeps_the_users_objects_even_if_its_upload_fails(server, bench
     assert "warning" not in bench(f"report {server.url}")
     after = read_report()
     assert {name: after[name] for name in after.keys() - clean.keys()} == {
-        "table1.saved-1.tex": b"earlier",
-        "table1.saved-2.tex": b"edited",
+        "scores.saved-1.tex": b"earlier",
+        "scores.saved-2.tex": b"edited",
         "tables.saved-1.xlsx": b"mine",
         "notes.txt": b"notes",
     }

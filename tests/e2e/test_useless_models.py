@@ -18,14 +18,15 @@ from bench.analysis.temporal.breaks import drop_newer_series
 from bench.config.prompt import Prompt
 from bench.planning.scoring_settings import build_profile_metrics
 from bench.reporting.tables.comparison_text import list_comparison_notes, summarize_comparison
-from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
+from bench.reporting.terminal.summary import format_summary
 from bench.store.records import StoredScore
 from metrics.scoring import VideoScorer
 from tests.conftest import SHARED_DATA
 from tests.support import useless_videos as videos
 from tests.support.reports import make_sources
 from tests.support.stores import info, record
+from tests.support.tables import read_scorecard_notes
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("shared_image_features")]
 
@@ -113,7 +114,7 @@ def test_a_useless_version_fails_for_its_true_reason(origins, derive, gate_words
     comparison, report = evaluate(origins, derive)
     reasons = [f"{row.title}: {failure} {row.cause}" for row in comparison.rows for failure in row.failures]
     assert gate_words in " ".join(reasons).lower()
-    assert re.search(report_words, format_scorecard(report.scorecard, Screen(200, details=False)))
+    assert re.search(report_words, format_summary(report, Screen(details=False)))
 
 
 def test_frozen_videos_win_no_metric(origins):
@@ -127,7 +128,7 @@ def test_reencoding_passes_with_the_p_values_of_the_report(origins):
     summary = summarize_comparison(comparison, gate=True)
     assert summary.startswith("PASSES")
     assert "Prompt following was not checked" in " ".join(list_comparison_notes(comparison, gate=True))
-    assert " less " not in " ".join(report.scorecard.all_notes)
+    assert " less " not in " ".join(read_scorecard_notes(report))
 
     reported = report.comparisons.set_index("metric")["p_adjusted"]
     assert {"time_to_failure", "degradation"} <= set(reported.index)

@@ -67,9 +67,10 @@ def test_run_opens_with_its_original_numbers(sample: Path) -> None:
     assert set(over_time["metric"]) == set(scores)
     tables = tables_of(sample / "run/report")
     for name, *columns in map(str.split, (sample / "tables.txt").read_text().splitlines()):
-        assert [column for column in columns if column not in tables[name]] == [], name
-    pictures = {"curve-scuts.png", "curve-scuts.svg", "contact-drift.png", "contact-still.png", "together.png"}
-    assert pictures <= {path.name for path in (sample / "run/report").iterdir()}  # the first README lists them
+        if name not in ("table1.md", "table1.tex"):  # Up to 0.24.0, a report without Table 1 had them too.
+            assert [column for column in columns if column not in tables[name]] == [], name
+    pictures = {"curve-scuts.pdf", "contact-drift.png", "contact-still.png", "together.png"}
+    assert pictures <= {path.name for path in (sample / "run/report/figures").iterdir()}
 
 
 def test_repeating_the_command_generates_no_video(sample: Path) -> None:

@@ -17,7 +17,7 @@ from bench.reporting.paper_files import list_empty_curves
 from tests.support.curve_runs import METRICS, build_report, make_video
 from tests.support.table_1 import build_from_videos, find_row, make_scored_videos, write_formats
 
-PAPER_TABLES = ("mawe-scuts-clip.tex", "paper-table.tex", "scores.tex")
+PAPER_TABLES = ("table1.tex", "paper-table.tex", "scores.tex")
 
 
 def write_example(**options):
@@ -49,14 +49,6 @@ def test_the_tables_have_the_same_bold_means_and_cite_the_appendix(options):
     for name in PAPER_TABLES:
         assert find_row(formats[name], "Alpha").startswith(r"Alpha & \textbf{20.00}"), name
         assert formats[name].count("the StreamingT2V paper's appendix") == 1, name
-
-
-def test_an_unranked_model_has_a_sign_except_in_the_cells_that_programs_read():
-    formats = write_example()
-    assert find_row(formats["scores.tex"], "Gamma").startswith(r"Gamma \textdaggerdbl{} & 30.00 & 2.00")
-    assert r"\textdaggerdbl{} Not ranked: Gamma (all 2 videos loop" in formats["scores.tex"]
-    assert find_row(formats["table1.tex"], "Gamma").startswith("Gamma & 30.00")
-    assert ". Not ranked: Gamma (" in formats["table1.tex"]
 
 
 @pytest.mark.slow
@@ -116,7 +108,9 @@ def test_the_caption_of_the_curves_explains_the_ratio_of_means_and_a_logarithmic
     assert ("The axis of MAWE is logarithmic." in caption) == is_logarithmic
 
 
-@pytest.mark.parametrize(("cuts", "expected"), [((), ["curve-scuts.pdf", "window-scuts.pdf"]), ((100,), [])])
+@pytest.mark.parametrize(
+    ("cuts", "expected"), [((), ["figures/curve-scuts.pdf", "figures/window-scuts.pdf"]), ((100,), [])]
+)
 def test_a_curve_whose_values_are_all_zero_is_not_recommended(cuts, expected):
     report = build_report(make_video("a", cuts=cuts), make_video("b"))
     assert list_empty_curves(report, summarize_time_windows(report.results)) == expected

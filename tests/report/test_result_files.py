@@ -40,7 +40,7 @@ def test_one_command_writes_the_table_and_invents_no_length(run_command):
     assert read_test().p == 2 / 2**8
     assert "8 prompts with 1 sample each for base and ours" in output.err
     assert "warning" not in output.err
-    assert r"\caption{VBench-Long (8 prompts). All scores were computed with VBench-Long" in read("protocol.tex")
+    assert re.search(r"\\caption\{VBench-Long \(8 prompts\)\. .* computed with VBench-Long", read("protocol.tex"))
     for text in (output.text, read("protocol.tex"), read("protocol.md"), read("index.html")):
         assert text.count("were not checked") == 1
         assert "ours leads in Quality" in text
@@ -102,7 +102,7 @@ def test_files_of_vbench_and_vbench_long_are_not_compared(run_command):
     videos = [{"video_path": f"{name}.mp4", "video_results": 0.6} for name in NAMES]
     Path("eval/ours/short_eval_results.json").write_text(json.dumps({"aesthetic_quality": [0.6, videos]}))
     output = run_command(COMMAND)
-    assert output.out.startswith("No overall winner")
+    assert "No overall winner" in output.out
     assert "Some values of Aesthetic come from VBench and others from VBench-Long" in output.out
 
 
@@ -154,7 +154,7 @@ def test_a_missing_flickering_names_the_other_profile(run_command):
 def test_the_number_of_distinct_prompts_is_checked(profile, deviation):
     write_pair()
     bench.report(profile=profile, imports=IMPORTS, out="paper")
-    assert re.findall(r"% - (.* prompts, .*)", read("protocol.tex")) == ([deviation] if deviation else [])
+    assert re.findall(r"% Deviation: (.* prompts, .*)\.", read("protocol.tex")) == ([deviation] if deviation else [])
 
 
 def test_helios_ratings_need_no_videos():

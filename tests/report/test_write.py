@@ -19,21 +19,23 @@ from bench import load
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.protocol.table import ProtocolRow, ProtocolTable
 from bench.analysis.ranking.flags import Flag
-from bench.analysis.sentences.footnotes import Note, NoteKind, write_footnotes
+from bench.analysis.ranking.marks import Ranking
+from bench.analysis.sentences.footnotes import explain_flags
+from bench.analysis.sentences.notes import make_remarks
 from bench.analysis.stats.intervals import Summary
 from bench.config.protocol import packaged_protocols
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.data_files import tabulate_video_scores
 from bench.reporting.renderers.html import format_inline_code
+from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.tex_layout import TexTable
 from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
-from bench.reporting.tables import protocol
-from bench.reporting.tables.latex import format_costs_latex, format_results_latex, format_scores_latex
-from bench.reporting.templates import format_results_markdown
+from bench.reporting.tables.costs import build_cost_tables
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from tests.support.reports import make_report
 from tests.support.sample_run import NUM_FRAMES, PROMPTS, read_csv, record, row, run_info
+from tests.support.tables import format_paper_table, format_protocol_latex, format_scores_latex, format_scores_markdown
 
 
 def test_a_carriage_return_does_not_split_a_row_of_videos_csv() -> None:
@@ -70,30 +72,16 @@ def test_csv_holds_full_precision(report: Path, data: Report) -> None:
 
 
 @pytest.mark.slow
-def test_markdown_is_one_table_with_marks_counts_and_notes(data: Report, report: Path) -> None:
-    text = (report / "table1.md").read_text()
-    alpha = next(line for line in text.splitlines() if line.startswith("| Alpha"))
-    assert "(2 of 3)" in alpha
-    assert "| 28.00 [27.00, 29.00] |" in alpha  # Three prompts cannot give a significant winner.
-    leading = tuple(replace(row, leads=frozenset({"match"})) if row.method == "alpha" else row for row in data.rows)
-    assert re.findall(r"\*\*[\d.]+\*\*", format_results_markdown(replace(data, rows=leading))) == ["**28.00**"]
-    assert "0/3 (1 error, 1 skipped, 1 pending)" in text
-    heads = text.split("\n\n")[2].splitlines()
-    assert len({line.count("|") for line in heads}) == 1
-
-
-@pytest.mark.slow
-def test_latex_is_booktabs_with_everything_escaped(data: Report, report: Path) -> None:
+def test_latex_is_booktabs_with_everything_escaped(data: Report) -> None:
     info = replace(data.info, prompt_set="a_b & 50%")
     hostile = replace(
         make_report(info, data.results.records), rows=tuple(replace(r, title="X_1 & {y}") for r in data.rows)
     )
-    text = format_results_latex(hostile)
+    text = format_scores_latex(hostile)
     assert text.count(r"\toprule") == text.count(r"\bottomrule") == 1
     assert r"X\_1 \& \{y\}" in text
     assert r"a\_b \& 50\%" in text
     assert text.count("{") - text.count(r"\{") == text.count("}") - text.count(r"\}")
-    assert "& 28.00 " in (report / "table1.tex").read_text()
 
 
 DOCUMENT = r"""
@@ -122,21 +110,22 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
     score = Summary(6069.7, 6069.7, 1.0, 5123.4, 7123.4, 4, 0)
     flags = (Flag("frozen 12/50", "of its videos, some are frozen."), Flag("mixed lengths", "it has 24 and 48 frames."))
     rows = tuple(
-        replace(row, title=title, flags=flags, marks={"m1": "best", "m2": "second"}, leads=frozenset({"m1", "m2"}),
-                scores={c.name: score for c in columns}, cost=dict.fromkeys(row.cost, 12345.6))
+        replace(row, title=title, flags=flags, scores={c.name: score for c in columns},
+                cost=dict.fromkeys(row.cost, 12345.6))
         for row, title in zip(data.rows, TITLES, strict=True)
     )  # fmt: skip
-    wide = replace(data, columns=columns, rows=rows)
-    (tmp_path / "table1.tex").write_text(format_results_latex(wide))
+    rankings = {
+        c.name: Ranking(c, [(row.method, at) for at, row in enumerate(rows)], [rows[0].method]) for c in columns
+    }
+    wide = replace(data, columns=columns, rows=rows, rankings=rankings)
+    (tmp_path / "table1.tex").write_text(format_paper_table(wide))
     (tmp_path / "scores.tex").write_text(format_scores_latex(wide))
-    (tmp_path / "costs.tex").write_text(format_costs_latex(wide))
+    (tmp_path / "costs.tex").write_text(to_latex(build_cost_tables(wide)))
     vbench = packaged_protocols()["vbench"]
     ours = tuple(ProtocolRow(title, {"total": 81.2, "color": 90.1}, {}, ("color",)) for title in TITLES)
     table = ProtocolTable(vbench, vbench.columns, dict.fromkeys(vbench.columns, "higher"), ours, ("50 % of _it_",))
     with_protocol = replace(wide, protocol=table)
-    (tmp_path / "protocol.tex").write_text(
-        protocol.format_protocol_latex(protocol.lay_out_protocol(with_protocol), with_protocol)
-    )
+    (tmp_path / "protocol.tex").write_text(format_protocol_latex(with_protocol))
     (tmp_path / "all.tex").write_text(DOCUMENT % page)
     command = ["pdflatex", "-interaction=nonstopmode", "-halt-on-error", "-no-shell-escape", "-draftmode", "all.tex"]
     result = subprocess.run(
@@ -148,32 +137,32 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
     labels = re.findall(r"newlabel\{tab:(.+?)\}", (tmp_path / "all.aux").read_text())
     assert len(labels) == len({*labels})
     first_parts = [label for label in labels if not re.search(r"-\d$", label)]
-    assert first_parts == ["table1", "scores", "costs", "costs-playback", "protocol"]
+    assert first_parts == ["paper-table", "scores", "costs", "costs-playback", "protocol"]
 
 
 def test_latex_omits_a_metric_without_any_value(data: Report) -> None:
     empty = Summary(None, None, None, None, None, 0, 3)
     rows = tuple(replace(row, scores={**row.scores, "match": empty}) for row in data.rows)
-    text = format_results_latex(replace(data, rows=rows))
+    text = format_scores_latex(replace(data, rows=rows))
     assert "Wobble" in text
     assert r"& Match" not in text
 
 
 def test_latex_omits_intervals_to_fit_many_models_on_a_page(data: Report) -> None:
     rows = tuple(replace(data.rows[0], method=f"m{i}", title=f"M {i}") for i in range(40))
-    assert r"\tiny [" in format_results_latex(replace(data, rows=rows[:8]))
-    assert r"\tiny [" not in format_results_latex(replace(data, rows=rows))
+    assert r"\tiny {[}" in format_scores_latex(replace(data, rows=rows[:8]))
+    assert r"\tiny {[}" not in format_scores_latex(replace(data, rows=rows))
 
 
 def test_protocol_latex_has_arrows_and_marks_imported_values(data: Report) -> None:
     vbench = packaged_protocols()["vbench"]
     ours = ProtocolRow("Ours", {"total": 81.2, "color": 90.1}, {}, ("color",))
     report = replace(data, protocol=ProtocolTable(vbench, vbench.columns, {"total": "higher"}, (ours,), ("too few",)))
-    text = protocol.format_protocol_latex(protocol.lay_out_protocol(report), report)
+    text = format_protocol_latex(report)
     assert r"Total $\uparrow$" in text
-    assert r"90.10\textdaggerdbl{}" in text
+    assert r"90.10\rlap{\textsuperscript{i}}" in text
     assert text.index("LaVie") < text.index("This work") < text.index("\nOurs &")
-    assert "% - too few" in text
+    assert "% Deviation: too few." in text
 
 
 @pytest.mark.slow
@@ -189,14 +178,11 @@ def test_parquet_is_long_and_complete(report: Path) -> None:
 def test_untrusted_text_is_not_parsed_as_markdown(data: Report) -> None:
     title = "[Fast](javascript:alert(1)) b &lt;i&gt; \\*x_y `z`"
     rows = [replace(row, title=title, own_start=True) for row in data.rows]
-    found = [*write_footnotes(rows, data.columns, data.comparisons, data.results.records)]
-    notes = [note.text for note in found]
+    notes = list(explain_flags(rows))
     escaped = r"\[Fast\](javascript:alert(1)) b &amp;lt;i&amp;gt; \\\*x\_y"
     assert not any("`z`" in note for note in notes)
     assert all("<code>z" not in format_inline_code(note) for note in notes)
-    text = format_results_markdown(
-        replace(data, rows=tuple(rows), footnotes=(*found, Note(NoteKind.OTHER, "see `a_[b]` for x_y")))
-    )
+    text = format_scores_markdown(replace(data, rows=tuple(rows), notes=tuple(make_remarks("see `a_[b]` for x_y"))))
     assert f"| {escaped} \\`z\\` " in text
     assert f"{escaped} 'z'" in text
     assert "[Fast](" not in text.replace(r"\[Fast\](", "")
@@ -210,8 +196,8 @@ def test_a_note_of_several_lines_stays_a_comment_in_latex() -> None:
 
 def test_headers_are_escaped_in_markdown_and_csv(data: Report) -> None:
     columns = (replace(data.columns[0], title="A | [b](c)", unit="*"), *data.columns[1:])
-    text = format_results_markdown(replace(data, columns=columns))
-    assert r"| A \| \[b\](c) ↓ |" in text
+    text = format_scores_markdown(replace(data, columns=columns))
+    assert r"| A \| \[b\](c) ↓ (\*) |" in text
     assert format_csv(pd.DataFrame(columns=["=1+1", "a\x1b[31m"])) == "'=1+1,a\n"
     scores = pd.DataFrame({"extra.=1+1": [1], "=2": ["b"], "video": [""], "record": ["k"]})
     assert format_csv(tabulate_video_scores(scores, scores.assign(key="k"))) == "extra.=1+1,'=2,key\n1,b,k\n"

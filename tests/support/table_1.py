@@ -30,12 +30,12 @@ COLUMNS = (
 )
 TWO_MODELS = {"seine": (10, 10, 30, 5), "svd": (20, 20, 20, 5)}
 TRIVIAL_BASELINES = ("naive", "pan", "still")
-TERMINAL = Screen(80, details=False, height=24)
+TERMINAL = Screen(80, details=False)
 PROMPTS = tuple(Prompt(f"p{index}", f"Prompt {index}") for index in range(12))
 STEADY = [5.0 + index / 10 for index in range(12)]
 
 
-def build_report(means, num_prompts=12, **changes):
+def build_report(means, num_prompts=12, variants=(), **changes):
     """Return a report whose models have these means. Neighboring models deviate by 1 in opposite directions."""
     prompts = tuple(Prompt(f"p{index}", f"Prompt {index}") for index in range(num_prompts))
     records = []
@@ -49,7 +49,7 @@ def build_report(means, num_prompts=12, **changes):
     cells = tuple(f"{video.method}/{video.key}" for video in records)
     info = replace(run_info(tuple(means), Path()), metrics=COLUMNS, prompts=prompts, cells=cells, plugins=())
     baselines = {name: MethodInfo(name, name, "", "none", True, "floor") for name in TRIVIAL_BASELINES}
-    return make_report(replace(info, method_infos=baselines), records)
+    return make_report(replace(info, method_infos=baselines), records, variants=variants)
 
 
 def build_from_values(mawe, *, planned=None):
@@ -83,7 +83,7 @@ def make_scored_videos(model, values, numbers=range(12), **options):
     return [make_scored_video(model, number, values, **options) for number in numbers]
 
 
-def build_from_videos(videos):
+def build_from_videos(videos, **options):
     info = replace(
         run_info(tuple(dict.fromkeys(video.method for video in videos)), Path()),
         metrics=COLUMNS[:3],
@@ -92,7 +92,7 @@ def build_from_videos(videos):
         method_infos={name: MethodInfo(name, name, "", "none", True, "floor") for name in TRIVIAL_BASELINES},
         plugins=(),
     )
-    return make_report(info, videos)
+    return make_report(info, videos, **options)
 
 
 def build_checked_report(videos, mawe=None):
@@ -112,12 +112,11 @@ def write_formats(report):
     page = render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {})
     section = re.search(r'<section id="table-1">.*?</section>', page, re.DOTALL)[0]
     page_text = re.sub(r"<.*?>", " ", " ".join(section.split()).replace("</tr>", "\n"))
-    return files | {"page": page_text, "terminal": format_summary(report, TERMINAL), "pipe": format_summary(report)}
+    return files | {"page": page_text, "terminal": format_summary(report, TERMINAL), "details": format_summary(report)}
 
 
 def find_row(text, title):
-    lines = [line for line in text.splitlines() if "best mean rank" not in line]  # The answer may start with the title.
-    return next(line for line in lines if line.lstrip("| ").startswith(title))
+    return next(line for line in text.splitlines() if line.lstrip("| ").startswith(title) and "rank (" not in line)
 
 
 def save_run(path, videos, num_metrics=3):

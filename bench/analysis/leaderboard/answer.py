@@ -13,15 +13,16 @@ import numpy as np
 from bench._system.console import join_words, pluralize
 from bench._system.containers import group_by
 from bench.analysis.dataframes.comparisons import paired_values, prompt_codes
-from bench.analysis.leaderboard.places import Places, get_sign
 from bench.analysis.ranking.flags import detect_static
-from bench.analysis.ranking.marks import is_better_mean
+from bench.analysis.ranking.marks import Ranking, get_sign, is_better_mean
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import STATIC_CAUSES
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import ScorecardRow
 from bench.analysis.scorecard.motion import compare_flow, compare_with_others
+from bench.analysis.sentences.names import format_ordinal
 from bench.analysis.stats.mean_rank import average_ranks, survives_resampling
+from bench.analysis.titles import display_title
 from metrics.stability import STAGNATION
 
 FAR_LESS_MOTION = 0.5
@@ -40,7 +41,7 @@ ANSWERS = {
 """The answer for a single leader, by the result of `survives_resampling`."""
 
 
-def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Places], results: Results) -> str:
+def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Ranking], results: Results) -> str:
     """Say which model has the best mean rank in these columns and how far to trust that, or why none can be named.
 
     A model that lacks a score keeps its places in the other columns, but gets no mean rank.
@@ -52,30 +53,39 @@ def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Places], result
         fact = f"is nothing to compare {competitors[0].title} with" if competitors else "are no models to compare"
         return f"No best model: there {fact}{_format_uncounted(map(_name_excluded_group, models))}."
 
-    scored = [places for places in columns if any(model.scores[places.column.name].n for model in competitors)]
-    counted = [places for places in scored if places.losses]
+    scored = [ranking for ranking in columns if any(model.scores[ranking.column.name].n for model in competitors)]
+    counted = [ranking for ranking in scored if ranking.places]
     contenders = [model for model in competitors if not _list_gaps(model, scored)]
     if not counted or len(contenders) < 2:
         return "No best model: the models have too few comparable scores."
 
-    losses = [[places.losses.get(model.method, np.nan) for places in counted] for model in competitors]
+    losses = [[ranking.places.get(model.method, np.nan) for ranking in counted] for model in competitors]
     ranks = dict(zip([model.method for model in competitors], average_ranks(np.array(losses)), strict=True))
     best_rank = min(ranks[model.method] for model in contenders)
     leaders = [model for model in contenders if ranks[model.method] == best_rank]
 
     stronger = [model for model in models if any(_outscores(model, leader, counted) for leader in leaders)]
     uncounted = [_name_excluded_group(model) for model in stronger]
-    uncounted += [f"{places.column.title} (no comparable best mean)" for places in scored if not places.losses]
+    uncounted += [
+        f"{display_title(ranking.column)} (no comparable best mean)" for ranking in scored if not ranking.places
+    ]
     exceptions = _format_uncounted(uncounted)
     if len(leaders) == 1:
         (leader,) = leaders
-        own_places = ", ".join(places.format_place(leader.method) for places in counted)
+        own_places = ", ".join(_format_place(ranking, leader.method) for ranking in counted)
         template = ANSWERS[_test_lead(leader, competitors, counted, results)]
         answer = template.format(leader=leader.title, places=f"({own_places}){exceptions}")
     else:
         answer = f"No clear winner. {_describe_tie(leaders, counted, best_rank)}{exceptions}."
     caveats = [*qualify_leaders(leaders, contenders, rows, results), *_describe_gaps(competitors, scored)]
     return " ".join([answer, *caveats])
+
+
+def _format_place(ranking: Ranking, method: str) -> str:
+    """Return a phrase such as "joint 1st in SCuts"."""
+    place = ranking.places[method]
+    phrase = f"{format_ordinal(place)} in {display_title(ranking.column)}"
+    return f"joint {phrase}" if list(ranking.places.values()).count(place) > 1 else phrase
 
 
 def _name_excluded_group(model: TableRow) -> str:
@@ -90,27 +100,27 @@ def _format_uncounted(phrases: Iterable[str]) -> str:
     return f", not counting {' or '.join(distinct)}" if distinct else ""
 
 
-def _outscores(model: TableRow, leader: TableRow, columns: Sequence[Places]) -> bool:
+def _outscores(model: TableRow, leader: TableRow, columns: Sequence[Ranking]) -> bool:
     """Return whether a model is better than a leader in more columns than it is worse."""
     balance = 0
-    for column in (places.column for places in columns):
+    for column in (ranking.column for ranking in columns):
         mean, leading_mean = model.scores[column.name].mean, leader.scores[column.name].mean
         if mean is not None and leading_mean is not None:
             balance += is_better_mean(column, mean, leading_mean) - is_better_mean(column, leading_mean, mean)
     return balance > 0
 
 
-def _list_gaps(model: TableRow, columns: Sequence[Places]) -> list[str]:
+def _list_gaps(model: TableRow, columns: Sequence[Ranking]) -> list[str]:
     """Return the titles of the columns in which a model has no score, or in which only other models have places."""
     gaps = []
-    for places in columns:
-        is_left_out = bool(places.losses) and model.method not in places.losses
-        if is_left_out or not model.scores[places.column.name].n:
-            gaps.append(places.column.title)
+    for ranking in columns:
+        is_left_out = bool(ranking.places) and model.method not in ranking.places
+        if is_left_out or not model.scores[ranking.column.name].n:
+            gaps.append(display_title(ranking.column))
     return gaps
 
 
-def _describe_gaps(models: Sequence[TableRow], columns: Sequence[Places]) -> Iterator[str]:
+def _describe_gaps(models: Sequence[TableRow], columns: Sequence[Ranking]) -> Iterator[str]:
     """Yield a sentence on the models without a mean rank, for each set of columns in which they have no place."""
     for gaps, group in group_by(models, lambda model: tuple(_list_gaps(model, columns))).items():
         if gaps:
@@ -118,22 +128,22 @@ def _describe_gaps(models: Sequence[TableRow], columns: Sequence[Places]) -> Ite
             yield f"{subject} no mean rank: too few comparable scores for a place in {join_words(gaps, 'or')}."
 
 
-def _describe_tie(leaders: Sequence[TableRow], columns: Sequence[Places], mean_rank: float) -> str:
-    titles = join_words([places.column.title for places in columns])
+def _describe_tie(leaders: Sequence[TableRow], columns: Sequence[Ranking], mean_rank: float) -> str:
+    titles = join_words([display_title(ranking.column) for ranking in columns])
     names = join_words([leader.title for leader in leaders])
     return f"{names} share the best mean rank ({mean_rank:.3g}) in {titles}"
 
 
 def _test_lead(
-    leader: TableRow, models: Sequence[TableRow], columns: Sequence[Places], results: Results
+    leader: TableRow, models: Sequence[TableRow], columns: Sequence[Ranking], results: Results
 ) -> bool | None:
     """Apply `survives_resampling` to the scores of the models' videos, in the columns in which they have places."""
     methods = [model.method for model in models]
     scores = results.scores_with(())
     losses = []
-    for places in columns:
-        values = get_sign(places.column) * paired_values(scores, places.column.name, methods)
-        values[[method not in places.losses for method in methods]] = np.nan
+    for ranking in columns:
+        values = get_sign(ranking.column) * paired_values(scores, ranking.column.name, methods)
+        values[[method not in ranking.places for method in methods]] = np.nan
         losses.append(values)
     return survives_resampling(np.stack(losses, axis=1), prompt_codes(scores), methods.index(leader.method))
 

@@ -1,8 +1,8 @@
-"""The content of a report: the results table, its scorecard and its notes. Output formats only display it."""
+"""The content of a report: its rows, rankings and scorecard. `bench.reporting.tables` builds its tables."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -19,44 +19,35 @@ from bench.analysis.leaderboard.protocol.table import (
     ProtocolTable,
 )
 from bench.analysis.leaderboard.stability_curves import select_curve_rows
-from bench.analysis.leaderboard.table_1 import Table1, build_table_1
+from bench.analysis.leaderboard.table_1 import Table1Analysis, analyze_table_1
 from bench.analysis.metric_names import (
+    MAWE,
+    MAWE_SCRIPT,
     is_time_to_failure,
 )
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
 from bench.analysis.model_events.videos import collect_videos
-from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods
+from bench.analysis.ranking.marks import Ranking
+from bench.analysis.ranking.rows import BLOCKS, TableRow, has_any_mean, ranked_methods
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.records.imported_lengths import mention_imports
-from bench.analysis.records.time_to_failure import list_limiting_scores
 from bench.analysis.records.training_runs import group_consecutive_runs, list_training_runs
 from bench.analysis.results import Results
 from bench.analysis.scorecard.build import build_scorecard
 from bench.analysis.scorecard.card import Scorecard
 from bench.analysis.scorecard.review import ReviewSummary
-from bench.analysis.sentences.caveats import warn_about_scores, write_caveats
 from bench.analysis.sentences.detector import (
     describe_accuracy_by_length,
     describe_checks,
     describe_detector,
     find_detector_accuracies,
 )
-from bench.analysis.sentences.footnotes import (
-    Note,
-    NoteKind,
-    explain_excused_degradation,
-    name_encoding_cuts,
-    select_notes,
-)
-from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.sentences.model_events import describe_model_events
-from bench.analysis.sentences.names import format_metric_list
+from bench.analysis.sentences.notes import Note
 from bench.analysis.sentences.scope import describe_shortening
 from bench.analysis.sentences.unfinished import qualify_if_unfinished
-from bench.analysis.temporal.derived_scores import describe_context
-from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
+from bench.analysis.temporal.windows import VIDEO, column_name
 from bench.config.profile import DEFAULT_PROFILE
-from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_methods
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
@@ -76,7 +67,8 @@ class Report:
         columns: The columns, from left to right.
         rows: One row per model, grouped by block.
         comparisons: The paired tests of the ranked models. See `bench.analysis.dataframes.comparisons`.
-        footnotes: The notes under the table.
+        rankings: The ranking of each column, by name.
+        notes: The notes on the run. `bench.analysis.leaderboard.notes` adds those that follow from a table's columns.
         protocol: The published table with the measured models added, if the run follows a protocol.
         stability: How long each model lasts, the longest-lasting first. Empty if that was not scored.
         has_row_order: Whether the user chose the order of the rows, or the rows are steps of a training run.
@@ -84,10 +76,9 @@ class Report:
         title: The heading of the page. Empty for the name of the run.
         highlight: The method that the figures emphasize, or empty.
         duration_note: The caveat that the videos were cut to their common duration, or empty.
-        warnings: The caveats on identical videos, settings, the protocol and outdated scores, also in the scorecard.
         uncut_results: The results before that cut, or None if there was no cut.
         review: The result of the blind review, or None if there are no answers.
-        variants: The built-in variants of the paper's models. See `set_variants_apart`.
+        variants: The built-in variants of the paper's models.
         length: The title of this report's block if there are several lengths, such as "60 s". Otherwise empty.
         shorter: The reports of the shorter lengths, in ascending order. See `bench.analysis.leaderboard.lengths`.
         length_note: The sentence for a caption that names the length, if there are shorter ones.
@@ -102,7 +93,8 @@ class Report:
     columns: tuple[MetricInfo, ...]
     rows: tuple[TableRow, ...]
     comparisons: pd.DataFrame
-    footnotes: tuple[Note, ...]
+    rankings: Mapping[str, Ranking]
+    notes: tuple[Note, ...] = ()
     protocol: ProtocolTable | None = None
     stability: tuple[ModelStability, ...] = ()
     has_row_order: bool = False
@@ -110,7 +102,6 @@ class Report:
     title: str = ""
     highlight: str = ""
     duration_note: str = ""
-    warnings: tuple[str, ...] = ()
     uncut_results: Results | None = None
     review: ReviewSummary | None = None
     variants: frozenset[str] = frozenset()
@@ -137,10 +128,6 @@ class Report:
         """This table with the results of the whole videos, from which the files on single videos are written."""
         return self if self.uncut_results is None else replace(self, results=self.uncut_results)
 
-    def has_winner(self, column: str) -> bool:
-        """Return whether some models have a significant lead in a column."""
-        return any(column in row.leads for row in self.rows)
-
     @cached_property
     def leads_with_stability(self) -> bool:
         """True if the report opens with how long the models last, rather than with a paper's table."""
@@ -150,18 +137,17 @@ class Report:
     @cached_property
     def has_table_1(self) -> bool:
         """True if the report opens with StreamingT2V's Table 1: MAWE, SCuts and CLIP."""
-        columns = find_table_1_columns(self.results, self.columns)
-        return any(row.scores[column.name].mean is not None for row in self.rows for column in columns)
+        return any(has_any_mean(self.rows, column) for column in find_table_1_columns(self.results, self.columns))
 
     @cached_property
-    def table_1(self) -> Table1 | None:
-        """The finished Table 1, which every format prints. None unless `has_table_1`."""
+    def table_1(self) -> Table1Analysis | None:
+        """The answer and the curves of Table 1. None unless `has_table_1`."""
         if self.original is not None:
             return self.original.table_1
         if not self.has_table_1:
             return None
-        columns = find_table_1_columns(self.results, self.columns)
-        return build_table_1(self.results, self.scorecard, columns, self.comparisons, self.highlight)
+        rankings = [self.rankings[column.name] for column in find_table_1_columns(self.results, self.columns)]
+        return analyze_table_1(self.results, self.scorecard.rows, rankings, self.highlight)
 
     @property
     def ordered_rows(self) -> tuple[TableRow, ...]:
@@ -185,86 +171,60 @@ class Report:
     def shortening_note(self) -> str:
         """The sentence for a caption if videos were shortened, whether by an option or to their common duration."""
         records = self.results.records
-        shortening = self.duration_note or mention_imports(describe_shortening(self.rows, records), records)
-        return f"{shortening} {self.length_note}".strip()
+        return self.duration_note or mention_imports(describe_shortening(self.rows, records), records)
+
+    @cached_property
+    def leads_with_protocol(self) -> bool:
+        """True if the report opens with its protocol's table. Options that ask for another table prevent that."""
+        table = self.protocol
+        if table is None or table.ranking is None or self.has_table_1 or self.info.reference:
+            return False
+        has_values = any(name in row.values for row in table.rows for name in table.columns)
+        names_other_metrics = self.has_column_order and not table.has_chosen_columns
+        return has_values and self.reading == VIDEO and not names_other_metrics
 
     @cached_property
     def scorecard(self) -> Scorecard:
-        """The answer of the report: one sentence, one row per model, and a few notes."""
+        """Each model's failures. Without Table 1 or a protocol's table, it is the answer of the report."""
         if self.original is not None:
             return self.original.scorecard
-        scorecard = self.build_scorecard(self._choose_scorecard_columns())
-        if self.has_table_1:  # Its own answer says whether it is unfinished.
-            return scorecard
-        return replace(scorecard, verdict=qualify_if_unfinished(scorecard.verdict, self.rows, self.results))
-
-    def build_scorecard(self, main_columns: Sequence[MetricInfo]) -> Scorecard:
-        """Return the scorecard of some columns. Without columns, it shows the time to failure."""
         scorecard = build_scorecard(
             self.results,
             table=self.ordered_rows,
-            main_columns=main_columns,
+            columns=self._choose_scorecard_columns(),
+            rankings=self.rankings,
             comparisons=self.comparisons,
             events=self.model_events,
-            warnings=(*self.warnings, *fidelity.warn_of_uncompared(self.results)),
-            remarks=(self.duration_note, *self._list_column_remarks(main_columns)),
             review=self.review,
+            with_verdict=not self.has_table_1,
         )
-        return replace(scorecard, verdict=fidelity.describe_fidelity(self.results) or scorecard.verdict)
+        if self.has_table_1 or self.leads_with_protocol:  # Their own answers say whether the run is unfinished.
+            return scorecard
+        verdict = fidelity.describe_fidelity(self.results) or scorecard.verdict
+        return replace(scorecard, verdict=qualify_if_unfinished(verdict, self.rows, self.results))
 
     def _choose_scorecard_columns(self) -> Sequence[MetricInfo]:
-        if self.leads_with_stability and any(map(is_time_to_failure, self.columns)):
+        has_failure_times = any(map(is_time_to_failure, self.columns))
+        if self.has_table_1 or (has_failure_times and (self.leads_with_stability or self.leads_with_protocol)):
             return ()
         scored = [column for column in self.columns if any(row.scores[column.name].n for row in self.rows)]
         if scored and self.has_column_order:
             return scored
-        table_1 = [column for column in find_table_1_columns(self.results, self.columns) if column in scored]
-        return table_1 or omit_diagnostics(scored or self.columns)[:MAX_SCORECARD_COLUMNS]
-
-    @property
-    def caveats(self) -> tuple[str, ...]:
-        """The warnings on the table of all columns."""
-        return self.list_caveats(self.columns)
-
-    def list_caveats(self, columns: Sequence[MetricInfo]) -> tuple[str, ...]:
-        """Return the warnings on a table that shows these columns."""
-        records = self.results.records
-        caveats = [*self.warnings, *write_caveats(self.rows, columns, records), self.duration_note]
-        if any(map(is_time_to_failure, columns)):
-            caveats += list_limiting_scores(self.results.sources)
-        return tuple(filter(None, caveats))
-
-    def list_column_notes(self, columns: Sequence[MetricInfo]) -> list[str]:
-        """Return what a table of these columns adds to the scorecard's notes, and why some metrics have no column."""
-        further_columns = [column for column in columns if not self.scorecard.shows_all([column.name])]
-        notes = [
-            *warn_about_scores(self.rows, further_columns, self.results.records),
-            *self._list_column_remarks(further_columns),
-            *self.describe_unscored(self.columns),
-            *explain_excused_degradation(self.rows, columns),
-            explain_formulas(columns, self.results.records),
-            *name_encoding_cuts(self.rows, columns),
-        ]
-        return [note for note in dict.fromkeys(notes) if note and note not in self.scorecard.all_notes]
-
-    def _list_column_remarks(self, columns: Sequence[MetricInfo]) -> list[str]:
-        metrics = [column_metric(column.name) for column in columns]
-        context = describe_context(self.results.records, metrics)
-        return [*self.describe_unscored(columns), *self.describe_uncut(columns), *context]
-
-    def describe_uncut(self, columns: Sequence[MetricInfo]) -> list[str]:
-        """Return a sentence for each of these columns that covers more than the common duration."""
-        return [note.text for note in select_notes(self.footnotes, columns) if note.kind is NoteKind.WHOLE_VIDEOS]
-
-    @property
-    def notes(self) -> tuple[str, ...]:
-        """The text of every note under the table."""
-        return (*(note.full_text for note in self.footnotes), *self.results.series_errors)
+        if any(column.name == MAWE for column in scored):
+            scored = [column for column in scored if column.name != MAWE_SCRIPT]
+        return omit_diagnostics(scored or self.columns)[:MAX_SCORECARD_COLUMNS]
 
     @property
     def detector(self) -> str:
         """The variant and accuracy of the degradation metric, and what the checks for failures left out."""
-        return describe_detection(self.results, self.stability)
+        records = self.results.records
+        sentences = []
+        if self.stability:
+            rows = [model.row for model in self.stability]
+            sentences += [describe_detector(records), *describe_accuracy_by_length(records, rows)]
+        if self.stability or any(map(is_time_to_failure, self.info.metrics)):
+            sentences.append(describe_checks(records))
+        return " ".join(filter(None, sentences))
 
     @property
     def accuracies(self) -> dict[str, DetectorAccuracy | None]:
@@ -284,19 +244,6 @@ class Report:
     def event_sentences(self) -> tuple[str, ...]:
         """`model_events` in words, the most widespread first."""
         return tuple(describe_model_events(self.model_events, {row.method: row.title for row in self.rows}))
-
-    def describe_unscored(self, columns: Sequence[MetricInfo]) -> list[str]:
-        """Return a sentence on the columns in which no model has a value, for each reason that their scores give."""
-        columns_by_reason: dict[str, list[MetricInfo]] = {}
-        for column in columns:
-            if not any(row.scores[column.name].n for row in self.rows):
-                reason = _find_common_reason(self.results.records, column.name)
-                columns_by_reason.setdefault(reason, []).append(column)
-        notes = []
-        for reason, unscored in columns_by_reason.items():
-            note = f"No model in this table has a score for {format_metric_list(unscored)}"
-            notes.append(f"{note}: {reason}." if reason else f"{note}.")
-        return notes
 
     @property
     def info(self) -> RunInfo:
@@ -378,24 +325,3 @@ class Report:
         metrics = [metric for metric in self.by_name.values() if metric.name in names]
         drifts = [replace(metric, name=column_name(metric.name, drift)) for metric in metrics for drift in DRIFTS]
         return compare_pairs(ranked_methods(self.rows, drifts), drifts, self.results.scores, over_metrics=False)
-
-
-def _find_common_reason(records: Sequence[Record], metric: str) -> str:
-    """Return why a metric has no value, if all of its scores give the same reason, and otherwise ""."""
-    reasons = set()
-    for record in records:
-        score = record.scores.get(metric)
-        if score is not None and score.status == "ok":
-            reasons.add(score.reason)
-    return reasons.pop() if len(reasons) == 1 else ""
-
-
-def describe_detection(results: Results, stability: Sequence[ModelStability]) -> str:
-    """Return the sentences on the detector of degradation, and on what the checks for failures left out."""
-    sentences = []
-    if stability:
-        rows = [model.row for model in stability]
-        sentences += [describe_detector(results.records), *describe_accuracy_by_length(results.records, rows)]
-    if stability or any(map(is_time_to_failure, results.info.metrics)):
-        sentences.append(describe_checks(results.records))
-    return " ".join(filter(None, sentences))

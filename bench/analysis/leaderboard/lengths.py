@@ -16,6 +16,7 @@ from bench.analysis.records.imported_lengths import is_nearly_whole
 from bench.analysis.records.selection import select_models
 from bench.analysis.records.sources import Sources
 from bench.analysis.sentences.names import format_model_list, format_range
+from bench.analysis.sentences.notes import Note, make_warnings
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 
@@ -33,7 +34,9 @@ def add_shorter_lengths(report: Report, loaded: LoadedResults, options: ReportOp
     tables = "The protocol's table and paper-table.tex have" if report.protocol else "paper-table.tex has"
     note = f"Scores and figures without a stated length describe the longest one, {longest}."
     warning = f"{tables} a block per length. {note} So do all CSV files."
-    report = replace(report, length=longest, shorter=shorter, length_note=note, warnings=(*report.warnings, warning))
+    report = replace(
+        report, length=longest, shorter=shorter, length_note=note, notes=(*report.notes, *make_warnings(warning))
+    )
     if report.protocol is None:
         return report
     return _add_protocol_blocks(report, loaded, [*block_options, options], warning)
@@ -132,4 +135,14 @@ def merge_sentences(by_length: Mapping[str, Sequence[str]]) -> list[str]:
     for sentence in dict.fromkeys(sentence for sentences in by_length.values() for sentence in sentences if sentence):
         lengths = [length for length, sentences in by_length.items() if sentence in sentences]
         merged.append(sentence if len(lengths) == len(by_length) else f"{join_words(lengths)}: {sentence}")
+    return merged
+
+
+def merge_notes(by_length: Mapping[str, Sequence[Note]]) -> list[Note]:
+    """Like `merge_sentences`, for notes."""
+    merged = []
+    for note in dict.fromkeys(note for notes in by_length.values() for note in notes):
+        lengths = [length for length, notes in by_length.items() if note in notes]
+        prefix = "" if len(lengths) == len(by_length) else f"{join_words(lengths)}: "
+        merged.append(replace(note, text=prefix + note.text, caption=note.caption and prefix + note.caption))
     return merged

@@ -8,7 +8,7 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 import pandas as pd
@@ -16,8 +16,9 @@ import pandas as pd
 from bench._system.console import log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.breaks import describe_detector_agreement, describe_encoding_cuts
-from bench.analysis.leaderboard.content import Report, describe_detection
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.main_columns import (
+    find_table_1_columns,
     find_variants,
 )
 from bench.analysis.leaderboard.options import (
@@ -25,7 +26,6 @@ from bench.analysis.leaderboard.options import (
     find_sort_column,
     find_sort_name,
 )
-from bench.analysis.leaderboard.printed_marks import match_marks_and_digits
 from bench.analysis.leaderboard.protocol.table import (
     ProtocolTable,
     find_protocol,
@@ -36,28 +36,23 @@ from bench.analysis.leaderboard.protocol.table import (
 )
 from bench.analysis.leaderboard.selection_notes import list_selection_notes
 from bench.analysis.loader import LoadedResults
-from bench.analysis.metric_names import HEADLINE_METRICS, STABILITY_METRICS
+from bench.analysis.metric_names import HEADLINE_METRICS
 from bench.analysis.ranking.columns import table_columns
-from bench.analysis.ranking.marks import mark_best, sort_rows
+from bench.analysis.ranking.marks import rank_columns, separate_marks, sort_rows
 from bench.analysis.ranking.model_tests import compare_models
-from bench.analysis.ranking.rows import BLOCKS, table_rows
-from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
+from bench.analysis.ranking.rows import BLOCKS, TableRow, has_any_mean, table_rows
+from bench.analysis.ranking.stability import ModelStability, summarize_stability
 from bench.analysis.records.common_duration import describe_uncut
 from bench.analysis.records.plugins import describe_changed_directions
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.results import Results
 from bench.analysis.scorecard.review import summarize_review
 from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
-from bench.analysis.sentences.footnotes import (
-    Note,
-    NoteKind,
-    describe_outdated_scores,
-    select_notes,
-    write_footnotes,
-)
+from bench.analysis.sentences.footnotes import describe_outdated_scores
 from bench.analysis.sentences.identical_videos import describe_identical_models
 from bench.analysis.sentences.inherited_settings import describe_inherited_settings
 from bench.analysis.sentences.joined_clips import describe_joined_clips
+from bench.analysis.sentences.notes import Note, make_remarks, make_warnings, pair_warnings
 from bench.analysis.temporal.windows import VIDEO, column_metric
 from bench.config.training_steps import parse_step_name
 from metrics.api import MetricInfo
@@ -74,14 +69,16 @@ def build_short_report(
     sort: str = "",
     *,
     all_results: Results | None = None,
+    variants: Collection[str] = (),
 ) -> Report:
-    """Build the table with its marks and tests. `build_full_report` adds the content that only the page and files need.
+    """Build the rows, rankings and tests. `build_full_report` adds the content that only the page and files need.
 
     Args:
         results: The results of the run.
         reading: "video" for plain scores, "vbench" for VBench's final scale, or a key of `DRIFTS`.
         sort: The metric by which to sort the rows within each block. Empty keeps the order of the published table.
         all_results: The results with every metric, if `results` has only those chosen for display.
+        variants: The methods that do not compete in Table 1. The tests still cover them.
 
     Raises:
         ConfigError: `sort` is not a column of the table, or the run has no values for `reading`.
@@ -94,53 +91,35 @@ def build_short_report(
         comparisons = compare_models(results, rows, columns)
     else:
         comparisons = _compare_on_all_columns(all_results, reading, shown=columns)
-    rows = mark_best(rows, columns, comparisons)
+    table_1_columns = find_table_1_columns(results, columns)
+    if any(has_any_mean(rows, column) for column in table_1_columns):
+        rows = _set_variants_apart(rows, variants)
     models = summarize_stability(results, rows)
-    rows = withhold_unearned_leads(rows, models)
+    rankings = rank_columns(rows, columns, comparisons, models, as_printed=table_1_columns)
     stability = models if reading == VIDEO and _shows_stability(results) else ()
     if sort in (TIME_TO_FAILURE.name, STABLE_TIME):  # A model that never fails comes first, however short it is.
         flawless = {model.row.method for model in stability if _never_fails(model, sort)}
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))
 
-    detector = describe_detection(results, stability)
-    footnotes = (
-        *write_footnotes(rows, columns, comparisons, results.records),
-        *_as_notes([detector], STABILITY_METRICS),
-        *_as_notes(results.notes),
-    )
     num_checkpoints = sum(parse_step_name(row.method) is not None for row in rows)
-    report = Report(
+    return Report(
         results=results,
         reading=reading,
         columns=columns,
-        rows=tuple(rows),
+        rows=separate_marks(rows, rankings),
         comparisons=comparisons,
-        footnotes=footnotes,
+        rankings=rankings,
+        notes=tuple(make_remarks(*results.notes)),
         stability=stability,
         has_row_order=bool(sort) or num_checkpoints > 1,
     )
-    rows = [replace(row, is_in_table_1=report.has_table_1) for row in rows]
-    return replace(report, rows=match_marks_and_digits(rows, report.columns, comparisons))
 
 
-def set_variants_apart(report: Report, variants: frozenset[str], *, are_chosen: bool = False) -> Report:
-    """Move the variants below the rule of Table 1, and give their marks to the models above it.
-
-    They stay in place if the models `are_chosen` by the user, or if fewer than two ranked models would be left, as in
-    an ablation. The tests in `comparisons` still cover all ranked models.
-    """
-    report = replace(report, variants=variants)
-    others = [row for row in report.rows if row.method not in variants]
-    num_contenders = sum(row.ranked and row.ok > 0 for row in others)
-    if not report.has_table_1 or are_chosen or num_contenders < 2 or len(others) == len(report.rows):
-        return report
-    marked = mark_best(others, report.columns, report.comparisons)
-    marked = withhold_unearned_leads(marked, summarize_stability(report.results, marked))
-    marks = {row.method: row.marks for row in marked}
-    rows = []
-    for row in report.rows:
-        rows.append(replace(row, marks=marks.get(row.method, {}), is_variant_below_rule=row.method in variants))
-    return replace(report, rows=match_marks_and_digits(rows, report.columns, report.comparisons))
+def _set_variants_apart(rows: Sequence[TableRow], variants: Collection[str]) -> list[TableRow]:
+    """Move variants below the rule of Table 1, unless fewer than two ranked models would be left, as in an ablation."""
+    if sum(row.ranked and row.ok > 0 for row in rows if row.method not in variants) < 2:
+        return list(rows)
+    return [replace(row, is_variant_below_rule=row.method in variants) for row in rows]
 
 
 def _shows_stability(results: Results) -> bool:
@@ -164,10 +143,6 @@ def _never_fails(model: ModelStability, column: str) -> bool:
     if column == STABLE_TIME:
         return all(video.degradation_onset is None for video in model.videos.values())
     return not model.onsets
-
-
-def _as_notes(sentences: Sequence[str], metrics: tuple[str, ...] = ()) -> tuple[Note, ...]:
-    return tuple(Note(NoteKind.OTHER, sentence, metrics=metrics) for sentence in sentences if sentence)
 
 
 def build_run_report(loaded: LoadedResults) -> Report:
@@ -200,33 +175,31 @@ def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Seq
     reading = options.drift or options.scale or VIDEO
     sort_column = find_protocol_column(protocol, all_results.info, options.sort)
     sort = "" if sort_column else find_sort_name(options.sort, results, reading)
-    report = build_short_report(results, reading, sort, all_results=all_results)
-    report = _apply_user_order(report, options)
-    report = set_variants_apart(report, find_variants(catalog), are_chosen=bool(options.methods))
+    variants = () if options.methods else find_variants(catalog)  # The variants that the user chooses compete.
+    report = build_short_report(results, reading, sort, all_results=all_results, variants=variants)
+    report = _apply_user_order(replace(report, variants=find_variants(catalog)), options)
     if common.note:
         uncut_results = loaded.tabulate(replace(whole_results.sources, info=results.info))
         report = replace(report, duration_note=common.note, uncut_results=uncut_results)
 
-    outdated = tuple(describe_outdated_scores(results.records))
-    warnings = tuple(note.full_text for note in outdated)
-    warnings = (*describe_clip_gaps(find_clip_gaps(sources, protocol)), *warnings)
+    notes = make_warnings(*describe_identical_models(sources), *describe_inherited_settings(sources))
+    notes += make_warnings(*describe_joined_clips(common.sources), in_caption=True)
+    notes += make_warnings(*sources.hidden_notes)
     if protocol is not None:
         table = protocol_table(protocol, whole_results, report.rows, column_titles, all_results)
         table = keep_named_totals(table, column_titles) if options.metrics else table
         report = _sort_by_column(report, table, sort_column) if sort_column else replace(report, protocol=table)
-        warnings = (*table.caveats, *warnings)
-    setting_notes = (*describe_inherited_settings(sources), *describe_joined_clips(common.sources))
-    warnings = (*describe_identical_models(sources), *setting_notes, *sources.hidden_notes, *warnings)
-    remarks = [
-        *_as_notes([*common.sources.notes, *missing]),
-        *_as_notes(describe_detector_agreement(results.records), CUT_DETECTORS),
-        *_as_notes(describe_encoding_cuts(results.records), ("scuts",)),
-    ]
+        notes += make_warnings(*table.caveats, in_caption=True)
+    gaps = find_clip_gaps(sources, protocol)
+    notes += pair_warnings(describe_clip_gaps(gaps), describe_clip_gaps(gaps, advise=False))
+    notes += describe_outdated_scores(results.records)
     for metric in common.uncut_metrics:
-        remarks.append(Note(NoteKind.WHOLE_VIDEOS, describe_uncut([metric]), metrics=(metric.name,)))
-    footnotes = (*report.footnotes, *outdated, *select_notes(remarks, report.columns))
-    review = summarize_review(results, report.rows)
-    return replace(report, footnotes=footnotes, warnings=warnings, review=review)
+        sentence = describe_uncut([metric])
+        notes.append(Note(sentence, is_warning=True, caption=sentence, metrics=(metric.name,)))
+    notes += make_remarks(*common.sources.notes, *missing)
+    notes += make_remarks(*describe_detector_agreement(results.records), metrics=CUT_DETECTORS)
+    notes += make_remarks(*describe_encoding_cuts(results.records), metrics=("scuts",))
+    return replace(report, notes=(*notes, *report.notes), review=summarize_review(results, report.rows))
 
 
 def _sort_by_column(report: Report, table: ProtocolTable, column: str) -> Report:

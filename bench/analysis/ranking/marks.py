@@ -1,28 +1,28 @@
-"""Rank the models on each metric, and mark the leaders. Models that cannot be told apart share the lead."""
+"""Rank the models once per column. Every mark, sentence and data file reads that `Ranking`."""
 
 import math
-from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from itertools import combinations, product
+from typing import Literal
 
 import pandas as pd
 
 from bench.analysis.dataframes.comparisons import count_fewest_prompts, significant_pairs
-from bench.analysis.metric_names import GUARD_METRICS, is_survival_time
-from bench.analysis.ranking.precision import is_same_mean
+from bench.analysis.metric_names import GUARD_METRICS, HEADLINE_METRICS, is_survival_time
+from bench.analysis.ranking.precision import is_same_mean, round_value, widen_decimals
 from bench.analysis.ranking.rows import BLOCKS, TableRow
+from bench.analysis.ranking.stability import ModelStability
 from metrics.api import MetricInfo
-
-MAX_TIED_FRACTION = 0.5
-"""If a larger fraction of the ranked models shares the best mean, none is marked as best."""
 
 
 @dataclass(frozen=True)
 class Ranking:
-    """The ranking of the models on one metric.
+    """The ranking of the models in one column.
 
     Attributes:
+        column: The column.
         order: (method, mean) pairs, best first.
         best: The methods that share the best mean. Empty if that mean could be due to easier prompts: the best model
             must share enough prompts with every other model, and be at least as good on them.
@@ -30,33 +30,39 @@ class Ranking:
         left_out: The models that have videos, but are not in `order`. No sentence may claim a win over them.
         untested: Those of `left_out` that share too few prompts with every other model for a test. If that is true of
             all models, they stay in `order`, and none beats another.
+        barred: The methods that cannot win. If one of them has the best mean, no model is marked or leads.
     """
 
-    order: Sequence[tuple[str, float]]
-    best: Sequence[str]
-    beats: Mapping[str, Sequence[str]]
+    column: MetricInfo
+    order: Sequence[tuple[str, float]] = ()
+    best: Sequence[str] = ()
+    beats: Mapping[str, Sequence[str]] = field(default_factory=dict)
     left_out: Sequence[str] = ()
     untested: Sequence[str] = ()
+    barred: frozenset[str] = frozenset()
 
     @property
     def methods(self) -> list[str]:
         """The ranked methods, best first."""
         return [method for method, _ in self.order]
 
-    @property
-    def stands_out(self) -> bool:
-        """True if the best mean is shared by few enough models to name them."""
-        return 0 < len(self.best) <= MAX_TIED_FRACTION * len(self.order)
+    @cached_property
+    def places(self) -> dict[str, int]:
+        """One more than the number of better means, by method. Empty without a best mean."""
+        means = [mean for _, mean in self.order] if self.best else []
+        return {
+            method: 1 + sum(is_better_mean(self.column, other, mean) for other in means)
+            for method, mean in zip(self.methods, means, strict=False)
+        }
 
-    @property
-    def second_best(self) -> list[str]:
-        """The methods that share the second-best mean. A tie for the best mean leaves no second best."""
-        if len(self.best) != 1:
-            return []
-        _, second_mean = self.order[1]
-        return [method for method, mean in self.order[1:] if is_same_mean(mean, second_mean)]
+    def get_mark(self, method: str) -> Literal["best", "second", ""]:
+        """Return whether a model has the best or the second-best mean, significant or not. The last place has none."""
+        place = self.places.get(method)
+        if place == max(self.places.values(), default=0) or not self.barred.isdisjoint(self.best):
+            return ""
+        return "best" if place == 1 else "second" if place == 2 else ""
 
-    @property
+    @cached_property
     def top(self) -> list[str]:
         """The methods that cannot be told apart from the best one. Without a best one, those that no other beats."""
         rivals = self.best or self.methods
@@ -65,7 +71,17 @@ class Ranking:
     @property
     def leaders(self) -> list[str]:
         """The methods that share the lead. Empty unless the best method is significantly better than another one."""
-        return self.top if self.best and len(self.top) < len(self.order) else []
+        if not self.best or len(self.top) == len(self.order) or not self.barred.isdisjoint(self.best):
+            return []
+        return [method for method in self.top if method not in self.barred]
+
+    def shares_lead(self, method: str) -> bool:
+        """Return whether a model is among the leaders without having the best mean."""
+        return method in self.leaders and method not in self.best
+
+    def is_tied(self, method: str) -> bool:
+        """Return whether a model is not significantly worse than a marked best one, even if nobody leads."""
+        return method in self.top and method not in self.best and any(map(self.get_mark, self.best))
 
     def differ(self, first: str, second: str) -> bool:
         """Return whether the difference between two methods is significant."""
@@ -75,10 +91,36 @@ class Ranking:
         return {winner for winner, losers in self.beats.items() if method in losers}
 
 
-def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> Ranking:
-    """Rank the models on one column. The ranking is empty for a diagnostic metric, or one that the table lacks."""
-    if column.better == "neither" or not all(column.name in row.scores for row in rows):
-        return Ranking([], [], {})
+def rank_columns(
+    rows: Sequence[TableRow],
+    columns: Sequence[MetricInfo],
+    comparisons: pd.DataFrame,
+    stability: Sequence[ModelStability],
+    as_printed: Collection[MetricInfo] = (),
+) -> dict[str, Ranking]:
+    """Return the ranking of each column, by name. The variants below the rule of Table 1 do not compete.
+
+    Args:
+        rows: The rows of the table.
+        columns: Its columns.
+        comparisons: The paired tests.
+        stability: How long each model lasts. One that cannot win on that is barred from `HEADLINE_METRICS`.
+        as_printed: The columns in which means that look equal share their place. The others need `separate_marks`.
+    """
+    competitors = [round_as_printed(row, as_printed) for row in rows if not row.is_variant_below_rule]
+    barred = dict.fromkeys(HEADLINE_METRICS, frozenset(model.row.method for model in stability if not model.can_win))
+    barred |= dict.fromkeys(GUARD_METRICS, frozenset(row.method for row in rows))
+    return {
+        column.name: replace(rank_models(competitors, column, comparisons), barred=barred.get(column.name, frozenset()))
+        for column in columns
+    }
+
+
+def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame | None) -> Ranking:
+    """Rank the models in one column. Without `comparisons`, the means alone decide. A diagnostic has no order."""
+    if column.better == "neither":
+        return Ranking(column)
+
     order = []
     for row in rows:
         mean = row.scores[column.name].mean
@@ -86,21 +128,46 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
             order.append((row.method, mean))
     order.sort(key=lambda pair: pair[1], reverse=column.better == "higher")
 
-    tests = select_tests(comparisons[comparisons["metric"] == column.name], rows)
-    conclusive = tests[tests["prompts"] >= count_fewest_prompts(tests)]
+    tests = None if comparisons is None else select_tests(comparisons[comparisons["metric"] == column.name], rows)
     untested = []
-    if len(conclusive):  # A model must not lead because it has too few videos to lose.
-        tests = conclusive
+    if tests is not None and len(conclusive := tests[tests["prompts"] >= count_fewest_prompts(tests)]):
+        tests = conclusive  # A model must not lead because it has too few videos to lose.
         tested = {*tests["first"], *tests["second"]}
         untested = [method for method, _ in order if method not in tested]
         order = [(method, mean) for method, mean in order if method in tested]
 
     best = [method for method, mean in order if is_same_mean(mean, order[0][1])]
     others = [method for method, _ in order[len(best) :]]
-    if len(order) < 2 or not _leads_on_shared_prompts(best, others, column, tests):
+    if len(order) < 2 or (tests is not None and not _leads_on_shared_prompts(best, others, column, tests)):
         best = []
     left_out = [row.method for row in rows if row.is_model and row.ok and row.method not in dict(order)]
-    return Ranking(order, best, _list_wins(column, tests), left_out, untested)
+    return Ranking(column, order, best, {} if tests is None else _list_wins(column, tests), left_out, untested)
+
+
+def round_as_printed(row: TableRow, columns: Collection[MetricInfo]) -> TableRow:
+    """Return a row whose means in these columns have only their printed digits."""
+    scores = dict(row.scores)
+    for column in columns:
+        summary = scores[column.name]
+        if summary.mean is not None:
+            scores[column.name] = replace(summary, mean=round_value(summary.mean, row.decimals.get(column.name, 0)))
+    return replace(row, scores=scores)
+
+
+def separate_marks(rows: Sequence[TableRow], rankings: Mapping[str, Ranking]) -> tuple[TableRow, ...]:
+    """Return the rows with as many decimals as it takes for means with different marks to look different."""
+    decimals = dict(rows[0].decimals) if rows else {}
+    for name, ranking in rankings.items():
+        standings = [(mean, (ranking.get_mark(method), method in ranking.leaders)) for method, mean in ranking.order]
+        pairs = [(mean, other) for (mean, own), (other, theirs) in combinations(standings, 2) if own != theirs]
+        if pairs:
+            decimals[name] = widen_decimals(decimals[name], pairs)
+    return tuple(replace(row, decimals=decimals) for row in rows)
+
+
+def get_sign(column: MetricInfo) -> float:
+    """Return the factor that turns a score into a loss, for which lower is better."""
+    return -1.0 if column.better == "higher" else 1.0
 
 
 def select_tests(comparisons: pd.DataFrame, rows: Sequence[TableRow]) -> pd.DataFrame:
@@ -150,36 +217,11 @@ def _leads_on_shared_prompts(
     return all(margin >= 0 for margin in margins)
 
 
-def mark_best(rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> list[TableRow]:
-    """Return the rows with the columns in which they lead, and with their marks. See `TableRow`."""
-    leads: dict[str, set[str]] = defaultdict(set)
-    marks: dict[str, dict[str, str]] = defaultdict(dict)
-    tied: dict[str, set[str]] = defaultdict(set)
-    for column in columns:
-        ranking = rank_models(rows, column, comparisons)
-        if column.name not in GUARD_METRICS:
-            for method in ranking.leaders:
-                leads[method].add(column.name)
-        if not ranking.stands_out:
-            continue
-        for method in ranking.best:
-            marks[method][column.name] = "best"
-        for method in ranking.second_best:
-            marks[method][column.name] = "second"
-        for method in {*ranking.top} - {*ranking.best}:
-            tied[method].add(column.name)
-    return [
-        replace(row, leads=frozenset(leads[row.method]), marks=marks[row.method], tied=frozenset(tied[row.method]))
-        for row in rows
-    ]
-
-
 def sort_rows(rows: Sequence[TableRow], column: MetricInfo) -> list[TableRow]:
     """Sort the rows within each block by a column, best first. Rows without a comparable mean come last."""
-    sign = -1.0 if column.better == "higher" else 1.0
 
     def key(row: TableRow) -> tuple[int, bool, float]:
         mean = row.scores[column.name].mean if row.is_compared_on(column.name) else None
-        return BLOCKS.index(row.block), mean is None, sign * (mean or 0.0)
+        return BLOCKS.index(row.block), mean is None, get_sign(column) * (mean or 0.0)
 
     return sorted(rows, key=key)

@@ -37,7 +37,7 @@ TOY_WEIGHTS_PREFIX = "mini:"
 
 @dataclass(frozen=True)
 class TableRow:
-    """One model in the results table.
+    """The facts on one model in the results table. Its marks are in each column's `Ranking`.
 
     Attributes:
         method: The name used on the command line.
@@ -59,17 +59,12 @@ class TableRow:
         with_loading: True if the times of all its videos include loading the weights.
         is_toy: True if its videos come from our toy weights instead of the pretrained ones.
         broken: The kind of each broken video. See `metrics.content.KINDS`.
-        leads: Columns in which it has or shares a significant lead. A report without Table 1 prints these in bold.
-        marks: "best" or "second" by column, significant or not. A report with Table 1 prints the best in bold.
-        tied: Columns in which it does not have the best mean, but is not significantly worse.
         lower_bounds: Columns whose mean is only a lower bound, because some videos end before they fail.
         has_other_duration: True if its videos last longer or shorter than most models' videos of the same prompt.
         usual_count: The median number of finished videos among the models that have any.
         largest_count: The largest number of finished videos of any model.
         decimals: The fewest decimals to print, by column and by metric. See `bench.analysis.ranking.precision`.
-        first_places: Columns in which its printed mean has or shares the first place of Table 1.
-        is_in_table_1: True if the report opens with StreamingT2V's Table 1.
-        is_variant_below_rule: True for a variant that Table 1 shows below its horizontal rule. It has no `marks`.
+        is_variant_below_rule: True for a variant that Table 1 shows below its horizontal rule. It does not compete.
         has_encoding_cuts: True if most of the cuts that SCuts counts are keyframes or repeated frames.
         has_heavy_tailed_mawe: True if its MAWE varies so much between prompts that its interval is too narrow.
         has_toy_videos: True for a toy model, and for any other method that was run in the toy benchmark.
@@ -94,16 +89,11 @@ class TableRow:
     with_loading: bool
     is_toy: bool
     broken: tuple[str, ...] = ()
-    leads: frozenset[str] = frozenset()
-    marks: Mapping[str, str] = field(default_factory=dict)
-    tied: frozenset[str] = frozenset()
     lower_bounds: frozenset[str] = frozenset()
     has_other_duration: bool = False
     usual_count: int = 0
     largest_count: int = 0
     decimals: Mapping[str, int] = field(default_factory=dict)
-    first_places: frozenset[str] = frozenset()
-    is_in_table_1: bool = False
     is_variant_below_rule: bool = False
     has_encoding_cuts: bool = False
     has_heavy_tailed_mawe: bool = False

@@ -101,21 +101,3 @@ def _break_tie(model: ModelStability) -> tuple[bool, bool, float, float, float]:
     requested_cuts = model.row.scores.get(CUTS_MADE.name, NO_SUMMARY).mean or 0.0
     switch_response = model.row.scores.get(RESPONSE.name, NO_SUMMARY).mean or 0.0
     return not model.row.ranked, stagnates, -requested_cuts, -switch_response, model.mean_severity
-
-
-def withhold_unearned_leads(rows: Sequence[TableRow], models: Sequence[ModelStability]) -> list[TableRow]:
-    """Take the lead in `HEADLINE_METRICS` from the models that cannot win.
-
-    If such a model has the best mean in a column, no model leads there, because the others are not the best.
-    """
-    excluded = {model.row.method for model in models if not model.can_win}
-    undecided = set()  # The columns in which an excluded model has the best mean.
-    for row in rows:
-        if row.method in excluded:
-            undecided |= {name for name in HEADLINE_METRICS if row.marks.get(name) == "best"}
-    result = []
-    for row in rows:
-        lost_leads = {*HEADLINE_METRICS} if row.method in excluded else undecided
-        marks = {name: mark for name, mark in row.marks.items() if name not in undecided}
-        result.append(replace(row, leads=row.leads - lost_leads, marks=marks, tied=row.tied - undecided))
-    return result

@@ -113,11 +113,11 @@ def list_findings(
 def select_for_table_1(row: TableRow, model: ModelStability | None, findings: Sequence[Finding]) -> list[Finding]:
     """Return the findings that Table 1 shows: all missing and broken videos, and one fault of most videos.
 
-    A trivial baseline or the ground truth gets its label instead of a fault.
+    A trivial baseline or the ground truth gets no fault.
     """
     lacks = [finding for finding in findings if finding.is_lack]
     if not row.is_model:
-        return [Finding(REFERENCE_TITLES[row.block], REFERENCE_TITLES[row.block]), *lacks]
+        return lacks
     faults = [finding for finding in findings if finding.is_widespread]
     if len(faults) > 1:
         return [*lacks, faults[0]._replace(brief=faults[0].brief + OMISSION_SIGN)]
@@ -163,11 +163,6 @@ def name_main_cause(model: StabilityStatistics) -> str:
     if model.main_cause == DEGRADATION and model.main_kind:
         return KINDS.get(model.main_kind, model.main_kind)
     return FAILURE_KINDS[model.main_cause].noun
-
-
-def explain_main_cause(model: StabilityStatistics) -> str:
-    """Return the sentence of a legend on the word that `name_main_cause` returns."""
-    return f"{name_main_cause(model).capitalize()}: {_describe_failed_videos(model)}."
 
 
 def _describe_failed_videos(model: StabilityStatistics) -> str:

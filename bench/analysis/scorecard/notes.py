@@ -10,7 +10,8 @@ from bench.analysis.dataframes.breaks import merge_cuts
 from bench.analysis.dataframes.comparisons import count_fewest_prompts, has_too_few_prompts
 from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.ranking.flags import FlagKind
-from bench.analysis.ranking.marks import Ranking, is_better_mean, rank_models, select_tests
+from bench.analysis.ranking.marks import Ranking, is_better_mean, select_tests
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.time_to_failure import to_scored_video
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import ScorecardRow
@@ -27,17 +28,20 @@ MAX_CHECKED_TIES = 4
 
 
 def qualify_failures(
-    rows: Sequence[ScorecardRow], comparisons: pd.DataFrame, results: Results, failed_in_review: Collection[str]
+    rows: Sequence[ScorecardRow],
+    ranking: Ranking,
+    comparisons: pd.DataFrame,
+    results: Results,
+    failed_in_review: Collection[str],
 ) -> Iterator[str]:
     """Yield what the winner lacks and which other models tie or, without a winner, what would decide it."""
-    ranking = rank_models([row.model for row in rows], TIME_TO_FAILURE, comparisons)
     by_method = {row.model.method: row for row in rows}
     top = [by_method[method] for method in ranking.top]
     flawless = [row.model.title for row in top if row.stability and not row.stability.onsets]
     tests = comparisons[comparisons["metric"] == TIME_TO_FAILURE.name]
     flawed = set(failed_in_review)
     if len(top) == 1:
-        yield from describe_losses_of_winners(rows, [TIME_TO_FAILURE], comparisons, results)
+        yield from _describe_losses_of_winners(rows, [ranking], results)
         yield _describe_ties(ranking, by_method)
     else:
         for row in top[:MAX_CHECKED_TIES]:  # The verdict and a column already show their motion.
@@ -61,14 +65,19 @@ def qualify_failures(
         yield f"{names} {verb} too few prompts for a test: this table needs {count_fewest_prompts(tests)}."
 
 
-def describe_losses_of_winners(
-    rows: Sequence[ScorecardRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame, results: Results
+def qualify_winners(rows: Sequence[ScorecardRow], rankings: Sequence[Ranking], results: Results) -> list[str]:
+    """Return the sentences on the trivial baselines that beat every model, and on what the columns' leaders lack."""
+    baseline_wins = _find_baseline_wins([row.model for row in rows], rankings)
+    return [_describe_baseline_wins(baseline_wins), *_describe_losses_of_winners(rows, rankings, results)]
+
+
+def _describe_losses_of_winners(
+    rows: Sequence[ScorecardRow], rankings: Sequence[Ranking], results: Results
 ) -> Iterator[str]:
     """Yield what the sole leader of a column lacks. Slow, pale and blurry videos score well on many metrics."""
     by_method = {row.model.method: row for row in rows}
-    for column in columns:
-        ranking = rank_models([row.model for row in rows], column, comparisons)
-        if len(ranking.leaders) == 1:
+    for ranking in rankings:
+        if ranking.best and len(ranking.top) == 1:
             winner, *others = (by_method[method] for method in ranking.methods)
             yield _describe_loss(winner, others, results)
 
@@ -111,14 +120,11 @@ def _advise_on_prompts(first: ScorecardRow, second: ScorecardRow, tests: pd.Data
     return ""
 
 
-def find_baseline_wins(
-    rows: Sequence[ScorecardRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
-) -> dict[str, list[MetricInfo]]:
+def _find_baseline_wins(table: Sequence[TableRow], rankings: Sequence[Ranking]) -> dict[str, list[MetricInfo]]:
     """Return the columns in which a trivial baseline beats every model, by its title. These metrics can be gamed."""
-    table = [row.model for row in rows]
     won_columns: dict[str, list[MetricInfo]] = {}
-    for column in columns:
-        if column.name in GUARD_METRICS or not rank_models(table, column, comparisons).order:
+    for column in (ranking.column for ranking in rankings if ranking.order):
+        if column.name in GUARD_METRICS:
             continue
         means = [row.scores[column.name].mean for row in table if row.is_model]
         model_means = [mean for mean in means if mean is not None]
@@ -136,8 +142,8 @@ def find_baseline_wins(
     return wins
 
 
-def describe_baseline_wins(wins: Mapping[str, Sequence[MetricInfo]], *, brief: bool = False) -> str:
-    """Return a sentence on the result of `find_baseline_wins`, starting with the most wins. Empty without any."""
+def _describe_baseline_wins(wins: Mapping[str, Sequence[MetricInfo]]) -> str:
+    """Return a sentence on the result of `_find_baseline_wins`, starting with the most wins. Empty without any."""
     titles_by_metrics: dict[str, list[str]] = {}
     for title in sorted(wins, key=lambda title: (-len(wins[title]), title)):
         titles_by_metrics.setdefault(format_metric_list(wins[title]), []).append(title)
@@ -147,7 +153,7 @@ def describe_baseline_wins(wins: Mapping[str, Sequence[MetricInfo]], *, brief: b
         if clauses:
             clauses.append(f"{names} on {metrics}")
             continue
-        noun = pluralize(len(titles), "Baseline" if brief else "The trivial baseline")  # "Still" alone reads as "yet".
+        noun = pluralize(len(titles), "The trivial baseline")  # "Still" alone reads as "yet".
         clauses.append(f"{noun} {names} {pluralize(len(titles), 'beats', 'beat')} every model on {metrics}")
     return "; ".join(clauses) + "." if clauses else ""
 

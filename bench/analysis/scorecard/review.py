@@ -11,9 +11,9 @@ import pandas as pd
 from bench._system.console import count_noun, pluralize
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.dataframes.summary import index_summaries
-from bench.analysis.ranking.marks import mark_best
+from bench.analysis.ranking.marks import Ranking, rank_columns
 from bench.analysis.ranking.rows import TableRow, ranked_methods
-from bench.analysis.ranking.stability import ModelStability, summarize_stability, withhold_unearned_leads
+from bench.analysis.ranking.stability import ModelStability, summarize_stability
 from bench.analysis.records.reviews import (
     REVIEWED_METRIC,
     ReviewedVideo,
@@ -25,6 +25,7 @@ from bench.analysis.records.reviews import (
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.scorecard.verdict import judge_failures
+from bench.analysis.sentences.notes import make_warnings
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.temporal.stability import VideoStability, read_model_stability, read_record_stability
 from bench.analysis.temporal.windows import VIDEO
@@ -71,6 +72,7 @@ class ReviewSummary:
     Attributes:
         reviews: The answers.
         rows: The reviewed failures and time of each model, by method.
+        ranking: Their ranking on that time.
         claim: Which model lasts longest in the review, and whether that is significant.
         comparisons: The paired tests on the reviewed time. See `bench.analysis.dataframes.comparisons`.
         compared: The reviewed videos that also have an automatic time to failure.
@@ -78,6 +80,7 @@ class ReviewSummary:
 
     reviews: Reviews
     rows: Mapping[str, ScorecardRow] = field(default_factory=dict)
+    ranking: Ranking = field(default_factory=lambda: Ranking(TIME_TO_FAILURE))
     claim: str = ""
     comparisons: pd.DataFrame = field(default_factory=pd.DataFrame)
     compared: tuple[ComparedVideo, ...] = ()
@@ -101,7 +104,7 @@ class ReviewSummary:
             videos.setdefault(record.method, {})[record.key] = compared.automatic
         rows = {}
         for method, own_videos in videos.items():
-            row = replace(self.rows[method].model, leads=frozenset())
+            row = self.rows[method].model
             rows[method] = _build_scorecard_row(row, ModelStability(own_videos, row))
         return rows
 
@@ -142,20 +145,14 @@ class ReviewSummary:
         return notes
 
     def add_to(self, scorecard: Scorecard) -> Scorecard:
-        """Return a scorecard with the review beside its automatic values."""
-        notes = (*self.uncounted_notes, *scorecard.all_notes)
-        if not self.rows:
-            return replace(scorecard, all_notes=("No prompt of the blind review is finished yet.", *notes))
-        result = f"Blind review ({self.scope}): {self.claim}."
-        agreement = f"; agrees on {self._format_agreeing_videos()}" if self.compared else ""
-        return replace(
-            scorecard,
-            verdict=scorecard.verdict if scorecard.columns else f"Automatic checks: {scorecard.verdict}",
-            all_notes=notes,
-            reviewed_rows=self.rows,
-            review_sentences=(result, self.agreement) if self.compared else (result,),
-            brief_review=f"Blind review: {self.scope}{agreement}.",
-        )
+        """Return a scorecard with the notes on the review."""
+        result = "No prompt of the blind review is finished yet."
+        if self.rows:
+            result = f"Blind review ({self.scope}): {self.claim}."
+        if self.rows and scorecard.verdict and not scorecard.columns:
+            scorecard = replace(scorecard, verdict=f"Automatic checks: {scorecard.verdict}")
+        notes = make_warnings(result, self.agreement, *self.uncounted_notes)
+        return replace(scorecard, notes=(*notes, *scorecard.notes))
 
 
 def summarize_review(results: Results, table: Sequence[TableRow]) -> ReviewSummary | None:
@@ -169,13 +166,15 @@ def summarize_review(results: Results, table: Sequence[TableRow]) -> ReviewSumma
     reviewed_results = Results(build_reviewed_sources(results.sources, reviews.videos))
     models = _summarize_models(reviewed_results, summarize_stability(results, table), table)
     comparisons = _compare_models(models, reviewed_results)
-    reviewed_rows = _build_ranked_rows(models, comparisons)
+    reviewed_rows = {model.row.method: _build_scorecard_row(model.row, model) for model in models}
     # The claim must not extend to a model that has none of the finished prompts.
-    unreviewed_rows = _build_unreviewed_rows(table, reviewed_rows.keys())
+    rows = [*reviewed_rows.values(), *_build_unreviewed_rows(table, reviewed_rows.keys())]
+    (ranking,) = rank_columns([row.model for row in rows], [TIME_TO_FAILURE], comparisons, models).values()
     return ReviewSummary(
         reviews,
         rows=reviewed_rows,
-        claim=judge_failures([*reviewed_rows.values(), *unreviewed_rows], comparisons, reviewed_results),
+        ranking=ranking,
+        claim=judge_failures(rows, ranking, comparisons, reviewed_results),
         comparisons=comparisons.assign(metric=REVIEWED_METRIC),
         compared=_compare_verdicts(reviews.videos, models),
     )
@@ -187,16 +186,6 @@ def _compare_models(models: Sequence[ModelStability], reviewed: Results) -> pd.D
     return compare_pairs(methods, [TIME_TO_FAILURE], reviewed.scores_with([VIDEO]), durations=reviewed.durations)
 
 
-def _build_ranked_rows(models: Sequence[ModelStability], comparisons: pd.DataFrame) -> dict[str, ScorecardRow]:
-    """Return the scorecard's row of each reviewed model by method, with the marks for the best reviewed time."""
-    marked_rows = mark_best([model.row for model in models], [TIME_TO_FAILURE], comparisons)
-    marked_rows = withhold_unearned_leads(marked_rows, models)
-    return {
-        row.method: _build_scorecard_row(row, replace(model, row=row))
-        for row, model in zip(marked_rows, models, strict=True)
-    }
-
-
 def _build_unreviewed_rows(table: Sequence[TableRow], reviewed_methods: Collection[str]) -> list[ScorecardRow]:
     """Return a row without a time to failure for each compared model that has videos, but no reviewed one."""
     unreviewed = [row for row in table if row.is_model and row.ok and row.method not in reviewed_methods]
@@ -204,7 +193,7 @@ def _build_unreviewed_rows(table: Sequence[TableRow], reviewed_methods: Collecti
 
 
 def _build_scorecard_row(row: TableRow, stability: ModelStability | None) -> ScorecardRow:
-    return ScorecardRow(row, stability, motion=None, findings=(), brief_finding="")
+    return ScorecardRow(row, stability, motion=None, findings=())
 
 
 def _summarize_models(

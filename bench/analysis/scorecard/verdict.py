@@ -7,7 +7,7 @@ import pandas as pd
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.metric_names import GUARD_METRICS
-from bench.analysis.ranking.marks import Ranking, rank_models
+from bench.analysis.ranking.marks import Ranking
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import ScorecardRow
@@ -28,9 +28,13 @@ MAX_NAMED_WINNERS = 3
 
 
 def write_verdict(
-    rows: Sequence[ScorecardRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame, results: Results
+    rows: Sequence[ScorecardRow],
+    rankings: Sequence[Ranking],
+    failures: Ranking,
+    comparisons: pd.DataFrame,
+    results: Results,
 ) -> str:
-    """Return the verdict on some columns or, if there are none, on the time to failure."""
+    """Return the verdict on the rankings of some columns or, if there are none, on that of the time to failure."""
     models = [row for row in rows if row.model.is_model and row.model.ok]
     if not any(row.model.ok for row in rows):
         return "No model has a score yet."
@@ -42,10 +46,10 @@ def write_verdict(
         if only_model.onsets or not only_model.is_static:  # The sentence below says that a video is static.
             return describe_video(video, only_model.row.title)
     has_no_failure_scores = all(row.stability is None for row in models)
-    if has_no_failure_scores or (columns and only_model is None):
-        claim = _judge_metrics([row.model for row in models], columns, comparisons)
+    if has_no_failure_scores or (rankings and only_model is None):
+        claim = _judge_metrics([row.model for row in models], rankings, comparisons)
     else:
-        claim = judge_failures(models, comparisons, results)
+        claim = judge_failures(models, failures, comparisons, results)
     toys = "toy models, " if all(row.model.is_toy for row in models) else ""
     return f"{claim} ({toys}{describe_scope(results)})."
 
@@ -57,16 +61,17 @@ def describe_scope(results: Results) -> str:
     return f"{prompts}, {duration}" if duration else prompts
 
 
-def judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, results: Results) -> str:
+def judge_failures(
+    models: Sequence[ScorecardRow], ranking: Ranking, comparisons: pd.DataFrame, results: Results
+) -> str:
     """Return a clause on which model lasts longest, and whether that is significant."""
-    ranking = rank_models([row.model for row in models], TIME_TO_FAILURE, comparisons)
     if len(ranking.order) < 2:
         return _describe_without_ranking(models)
     top = [row for row in models if row.model.method in ranking.top]
     names = format_model_list([row.model.title for row in top])
     among = AMONG_RANKED if ranking.left_out else ""
 
-    if len(top) == 1 and top[0].leads:
+    if len(top) == 1 and ranking.leaders:
         return _describe_winner(ranking, {row.model.method: row.model.title for row in models})
     if len(top) == 1:
         return f"No clear winner: {_explain_lost_lead(top[0], among)}"
@@ -76,7 +81,7 @@ def judge_failures(models: Sequence[ScorecardRow], comparisons: pd.DataFrame, re
     looks = f"{format_model_list(favorites)} {pluralize(len(favorites), 'looks', 'look')}" if favorites else ""
     if not _count_failed(models):
         claim = _describe_no_failure(models)
-    elif all(row.leads for row in top):
+    elif ranking.leaders == ranking.top:
         claim = f"{join_words([row.model.title for row in top], most=MAX_NAMED_LEADERS)} tie for the lead{among}"
     elif not tests["prompts"].all():
         return f"{_describe_failed(models)}; the models have different prompts and cannot be ranked"
@@ -177,15 +182,10 @@ def _describe_motion(tied: Sequence[ScorecardRow], results: Results) -> str:
     return f"{fastest.model.title} moves {factor:.1f} times as much as {second.model.title}"
 
 
-def _find_sole_leader(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> TableRow | None:
-    """Return the model that has the best mark in a column and is significantly better than all its rivals, if any."""
-    leaders = rank_models(rows, column, comparisons).leaders
-    return next((row for row in rows if leaders == [row.method] and row.marks.get(column.name) == "best"), None)
-
-
-def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> str:
+def _judge_metrics(models: Sequence[TableRow], rankings: Sequence[Ranking], comparisons: pd.DataFrame) -> str:
     """Name the models that are significantly better than all others in a column."""
-    contests = [column for column in columns if column.better != "neither" and column.name not in GUARD_METRICS]
+    rankings = [own for own in rankings if own.column.better != "neither" and own.column.name not in GUARD_METRICS]
+    contests = [ranking.column for ranking in rankings]
     if len(models) == 1:
         return f"Scores of {models[0].title}"
     if not contests:
@@ -196,16 +196,17 @@ def _judge_metrics(models: Sequence[TableRow], columns: Sequence[MetricInfo], co
 
     won_columns: dict[str, list[MetricInfo]] = {}
     among = ""
-    for column in contests:
-        if leader := _find_sole_leader(models, column, comparisons):
-            won_columns.setdefault(leader.title, []).append(column)
-            if rank_models(models, column, comparisons).left_out:
+    titles = {row.method: row.title for row in models}
+    for ranking in rankings:
+        if len(ranking.top) == 1 and ranking.leaders:
+            won_columns.setdefault(titles[ranking.leaders[0]], []).append(ranking.column)
+            if ranking.left_out:
                 among = AMONG_RANKED
     if has_too_few_prompts(tests):
         return "Too few prompts to name a winner"
     if not won_columns:
         claim = f"No clear winner on {format_metric_list(contests, 'or')}"
-        best = [row for row in models if all(row.marks.get(column.name) == "best" for column in contests)]
+        best = [row for row in models if all(own.get_mark(row.method) == "best" for own in rankings)]
         return f"{claim}: {best[0].title} looks best, but not significantly" if len(best) == 1 else claim
     if len(won_columns) > MAX_NAMED_WINNERS:
         return "No model wins on every metric"

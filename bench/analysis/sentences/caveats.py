@@ -21,7 +21,8 @@ from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow, has_any_me
 from bench.analysis.records.first_frames import list_rates
 from bench.analysis.result_files.imports import is_measured
 from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list, format_range
-from bench.analysis.sentences.scope import describe_toys, uses_toy_network
+from bench.analysis.sentences.notes import Note, make_warnings, pair_warnings
+from bench.analysis.sentences.scope import uses_toy_network
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
 from bench.config.sections import Settings
@@ -87,30 +88,18 @@ class _Obstacle(NamedTuple):
     advice: list[str]
 
 
-def write_caveats(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool = True
-) -> Iterator[str]:
-    """Yield the warnings shown above the table: toy models, converted, broken or incomparable videos, and more.
-
-    With `advise=False`, the warnings leave out file names and commands, as the caption in a paper must.
-    """
-    if any(row.is_toy and row.ok for row in rows):
-        yield describe_toys(rows, columns, records)
-    yield from warn_about_scores(rows, columns, records, advise=advise)
-
-
 def warn_about_scores(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool = True
-) -> Iterator[str]:
-    """Yield the warnings of `write_caveats`, except the one on toy models."""
-    yield from write_warnings(rows, columns, records, _read_scoring(rows, columns, records), advise=advise)
-    yield from warn_of_unreadable_prompts(columns, records, advise=advise)
-    yield from warn_of_unknown_words(rows, columns, records, advise=advise)
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
+) -> Iterator[Note]:
+    """Yield the warnings on converted, broken or incomparable videos, skipped checks, and unsuitable networks."""
+    yield from write_warnings(rows, columns, records, _read_scoring(rows, columns, records))
+    yield from _warn_of_unreadable_prompts(columns, records)
+    yield from warn_of_unknown_words(rows, columns, records)
 
 
 def warn_of_unknown_words(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool
-) -> Iterator[str]:
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
+) -> Iterator[Note]:
     """Yield a warning if toy models, or the toy network of a column, have read words that they were not trained on."""
     toy_models = {row.method for row in rows if row.is_toy}
     with_toy_start = {row.method for row in rows if row.has_toy_videos}
@@ -124,16 +113,14 @@ def warn_of_unknown_words(
             prompts[record.prompt_key] = record.prompt
     unknown = find_unknown_words(prompts.values())
     if unknown.num_prompts:
-        examples = f" ({without_backticks(unknown.examples)})" if advise else ""  # pdfLaTeX rejects many scripts.
-        yield (
-            f"{count_noun(unknown.num_prompts, 'prompt has', 'prompts have')} words outside the vocabulary of the toy "
-            f"networks{examples}, which know only drawn shapes."
-        )
+        subject = count_noun(unknown.num_prompts, "prompt has", "prompts have")
+        start = f"{subject} words outside the vocabulary of the toy networks"
+        end = "which know only drawn shapes."
+        text = f"{start} ({without_backticks(unknown.examples)}), {end}"
+        yield Note(text, is_warning=True, caption=f"{start}, {end}")  # pdfLaTeX rejects many scripts.
 
 
-def warn_of_unreadable_prompts(
-    columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool
-) -> Iterator[str]:
+def _warn_of_unreadable_prompts(columns: Sequence[MetricInfo], records: Sequence[Record]) -> Iterator[Note]:
     """Yield a warning for each column in which an English model has scored prompts in another script."""
     for column in columns:
         metric = column_metric(column.name)
@@ -142,16 +129,19 @@ def warn_of_unreadable_prompts(
             score = record.scores.get(metric)
             if score is not None and is_measured(score) and reads_only_english(metric, score.settings):
                 prompts.append(record.prompt)
-        yield from describe_unreadable_prompts(without_backticks(column.title), prompts, advise=advise)
+        title = without_backticks(column.title)
+        yield from pair_warnings(
+            describe_unreadable_prompts(title, prompts), describe_unreadable_prompts(title, prompts, advise=False)
+        )
 
 
 def list_skipped_checks(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record], *, advise: bool = False
-) -> list[str]:
-    """Return only the warnings on static videos that may have gone unnoticed, for a short caption."""
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
+) -> list[Note]:
+    """Return only the warnings on static videos that may have gone unnoticed."""
     models, finished = _select_finished(rows, records)
     scoring = _read_scoring(rows, columns, records)
-    return list(_warn_of_skipped_checks(models, columns, finished, scoring, advise=advise))
+    return list(_warn_of_skipped_checks(models, columns, finished, scoring))
 
 
 def _select_finished(rows: Sequence[TableRow], records: Sequence[Record]) -> tuple[list[TableRow], list[Record]]:
@@ -182,20 +172,16 @@ def write_warnings(
     columns: Sequence[MetricInfo],
     records: Sequence[Record],
     scoring: Scoring,
-    *,
-    advise: bool,
-) -> Iterator[str]:
+) -> Iterator[Note]:
     """Yield the warnings of `warn_about_scores`. Given `scoring`, the rows and records need no scores."""
     models, finished = _select_finished(rows, records)
-    yield from map(without_backticks, describe_mixed_videos(records, advise=advise))
-    yield from map(without_backticks, describe_converted_videos(records))
-    yield from map(without_backticks, describe_stretched_videos(records, advise=advise))
-    broken_sentences = list(describe_broken_videos(records))
-    if broken_sentences:
-        yield " ".join(broken_sentences) if advise else HOW_BROKEN_VIDEOS_COUNT
-    suspect_sentences = list(describe_suspect_videos(records))
-    if suspect_sentences and advise:
-        yield " ".join(suspect_sentences)
+    for describe in (describe_mixed_videos, describe_stretched_videos):
+        yield from pair_warnings(map(without_backticks, describe(records)), describe(records, advise=False))
+    yield from make_warnings(*map(without_backticks, describe_converted_videos(records)), in_caption=True)
+
+    if broken := " ".join(describe_broken_videos(records)):
+        yield Note(broken, is_warning=True, caption=HOW_BROKEN_VIDEOS_COUNT)
+    yield from make_warnings(" ".join(describe_suspect_videos(records)))
 
     if len(models) > 1:
         obstacles = [
@@ -204,24 +190,24 @@ def write_warnings(
             *_describe_incomparable_metrics(models, columns, finished, scoring),
             *_describe_other_settings(models, columns, records),
         ]
-        yield from _format_obstacles(obstacles, advise=advise)
-    yield from _warn_of_skipped_checks(models, columns, finished, scoring, advise=advise)
+        yield from _format_obstacles(obstacles)
+    yield from _warn_of_skipped_checks(models, columns, finished, scoring)
 
     if not any(row.is_toy for row in models):
         for column in columns:
-            yield from _describe_substitute_models(column, scoring.computed[column.name])
+            yield from make_warnings(
+                *_describe_substitute_models(column, scoring.computed[column.name]), in_caption=True
+            )
 
 
-def _format_obstacles(obstacles: Sequence[_Obstacle], *, advise: bool) -> Iterator[str]:
+def _format_obstacles(obstacles: Sequence[_Obstacle]) -> Iterator[Note]:
     """Yield a sentence for each obstacle. Each piece of advice is given only once."""
     given: set[str] = set()
     for obstacle in obstacles:
         new_advice = [suggestion for suggestion in obstacle.advice if suggestion not in given]
         given.update(new_advice)
-        if advise and new_advice:
-            yield f"{obstacle.finding}; {', and '.join(new_advice)}."
-        else:
-            yield f"{obstacle.finding}."
+        advice = f"; {', and '.join(new_advice)}" if new_advice else ""
+        yield Note(f"{obstacle.finding}{advice}.", is_warning=True, caption=f"{obstacle.finding}.")
 
 
 def _warn_of_skipped_checks(
@@ -229,9 +215,7 @@ def _warn_of_skipped_checks(
     columns: Sequence[MetricInfo],
     finished: Sequence[Record],
     scoring: Scoring,
-    *,
-    advise: bool,
-) -> Iterator[str]:
+) -> Iterator[Note]:
     """Yield warnings if a static video could pass or win, because it is too short or lacks the score to expose it."""
     contests = columns if len(models) > 1 else ()
     ranks_mawe = any(scoring.methods[column.name] for column in contests if column.name in MAWE_COLUMNS)
@@ -239,17 +223,20 @@ def _warn_of_skipped_checks(
     if short and (ranks_mawe or scoring.with_stillness):
         seconds = max(count_required_frames(record.fps) / record.fps for record in short)
         owners = _name_owners(models, {record.method for record in short})
-        yield f"Videos{owners} under {seconds:.2g} s are too short to rule out moving stills and loops."
+        warning = f"Videos{owners} under {seconds:.2g} s are too short to rule out moving stills and loops."
+        yield from make_warnings(warning, in_caption=True)
 
-    advice = " Add `stillness` to `--metrics`." if advise else ""
     won_by_frozen = [column for column in contests if column.name in WON_BY_FROZEN_VIDEOS]
     shows_motion = any(scoring.methods.get(name) for name in MOTION_METRICS)
     unchecked = {row.method for row in models if row.method not in scoring.with_stillness}
     if won_by_frozen and not scoring.detects_static and not shows_motion:
         metrics = format_metric_list(won_by_frozen)
-        yield f"The videos were not checked for frozen frames, and a frozen video scores well on {metrics}.{advice}"
+        warning = f"The videos were not checked for frozen frames, and a frozen video scores well on {metrics}."
     elif ranks_mawe and unchecked and len(short) < len(finished):
-        yield f"Videos{_name_owners(models, unchecked)} were not checked for stills and loops.{advice}"
+        warning = f"Videos{_name_owners(models, unchecked)} were not checked for stills and loops."
+    else:
+        return
+    yield Note(f"{warning} Add `stillness` to `--metrics`.", is_warning=True, caption=warning)
 
 
 def _name_owners(models: Sequence[TableRow], methods: Collection[str]) -> str:

@@ -1,8 +1,6 @@
-"""The notes under the results table, which explain its marks and qualify its numbers."""
+"""The sentences on a table's intervals, tests, settings and flags."""
 
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from enum import Enum, auto
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pandas as pd
@@ -15,8 +13,8 @@ from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
-from bench.analysis.sentences.signs import LEGEND, LOWER_BOUND, NOT_COMPARED, OWN_START
-from bench.analysis.stats.intervals import ENOUGH_CLUSTERS, MIN_CLUSTERS
+from bench.analysis.sentences.notes import Note
+from bench.analysis.stats.intervals import ENOUGH_CLUSTERS
 from bench.analysis.temporal.windows import column_metric, column_reading
 from bench.analysis.titles import display_title
 from bench.store.external_videos import may_be_outdated, outdated_reason
@@ -26,55 +24,10 @@ from metrics.api import MetricInfo
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.stability import STABLE_TIME
 
-ENCODING_CUTS = "come from the encoding (keyframes or repeated frames)"
-
-OUTLIERS = "A few videos dominate the mean"
-"""The reason for a median. See `bench.analysis.stats.intervals.Summary.is_skewed`."""
-
-MEDIAN_NOTE = f"{OUTLIERS} where a median is shown."
-
 UNVERIFIED_CAUSE = (
     "an earlier release decoded held frames of animations and some uses of --rate differently, and the video files are "
     "not available to check"
 )
-
-
-class NoteKind(Enum):
-    """The subject of a note. Code tests the kind of a note, never its wording."""
-
-    OWN_START = auto()
-    INTERVALS = auto()
-    NO_INTERVALS = auto()
-    MEDIAN = auto()
-    LOWER_BOUND = auto()
-    NOT_COMPARED = auto()
-    TESTS = auto()
-    OUTDATED_FRAMES = auto()
-    FROZEN_WINNERS = auto()
-    WHOLE_VIDEOS = auto()
-    OTHER = auto()
-
-
-@dataclass(frozen=True)
-class Note:
-    """A sentence or two under the table. Text between backticks is code.
-
-    Attributes:
-        kind: The subject of the note.
-        text: The facts.
-        advice: Further details, or what the user can do. The caption of a LaTeX table leaves this out.
-        metrics: The metrics that it is about. A table that shows none of them omits it. Empty if it suits any table.
-    """
-
-    kind: NoteKind
-    text: str
-    advice: str = ""
-    metrics: tuple[str, ...] = ()
-
-    @property
-    def full_text(self) -> str:
-        """The facts, followed by the advice."""
-        return f"{self.text} {self.advice}".rstrip()
 
 
 def describe_intervals(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
@@ -100,65 +53,16 @@ def shows_heavy_tailed_mawe(rows: Sequence[TableRow], columns: Sequence[MetricIn
     return any(map(is_mawe, columns)) and any(row.ranked and row.has_heavy_tailed_mawe for row in rows)
 
 
-def explain_intervals(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> Note:
-    """Return the note on a table's confidence intervals, or on why it has none."""
-    if intervals := describe_intervals(rows, columns, records):
-        return Note(NoteKind.INTERVALS, f"Brackets: {intervals}.")
-    return Note(NoteKind.NO_INTERVALS, f"Confidence intervals need {MIN_CLUSTERS} prompts with different values.")
+def explain_intervals(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
+    """Return the sentence on a table's confidence intervals, or "" if it has none."""
+    intervals = describe_intervals(rows, columns, records)
+    return f"Brackets: {intervals}." if intervals else ""
 
 
-def write_footnotes(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame, records: Sequence[Record]
-) -> Iterator[Note]:
-    """Yield the notes under the table, in reading order."""
-    rows = [replace(row, title=without_backticks(row.title)) for row in rows]
-    scored = [column for column in columns if any(row.scores[column.name].n for row in rows)]
-    yield from _explain_marks(rows, columns, records)
-    if len(comparisons):
-        yield describe_tests(comparisons)
-    yield from _warn_of_frozen_winners(scored)
-    yield from _explain_settings(rows, columns, records)
-    yield from explain_flags(rows)
-
-
-def select_notes(notes: Iterable[Note], columns: Sequence[MetricInfo]) -> Iterator[Note]:
-    """Yield the notes for a table that shows only these columns."""
-    shown = {column_metric(column.name) for column in columns}
-    for note in notes:
-        if note.kind is NoteKind.FROZEN_WINNERS:
-            yield from _warn_of_frozen_winners(columns)
-        elif not note.metrics or shown.intersection(note.metrics):
-            yield note
-
-
-def _explain_marks(
+def explain_settings(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
-) -> Iterator[Note]:
-    if any(row.own_start for row in rows):
-        yield Note(NoteKind.OWN_START, LEGEND[OWN_START])
-
-    yield explain_intervals(rows, columns, records)
-
-    if any(score.is_skewed for row in rows for score in row.scores.values()):
-        advice = "The two then differ by more than half of the mean."
-        yield Note(NoteKind.MEDIAN, MEDIAN_NOTE, advice)
-
-    if any(row.lower_bounds for row in rows):
-        yield Note(NoteKind.LOWER_BOUND, LEGEND[LOWER_BOUND])
-
-    excluded = [row.title for row in rows if _has_incomparable_mean(row)]
-    if excluded:
-        advice = f"The prompts, video formats or settings of {join_words(excluded)} differ."
-        yield Note(NoteKind.NOT_COMPARED, LEGEND[NOT_COMPARED], advice)
-
-
-def _has_incomparable_mean(row: TableRow) -> bool:
-    return any(score.mean is not None and not row.is_compared_on(column) for column, score in row.scores.items())
-
-
-def _explain_settings(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
-) -> Iterator[Note]:
+) -> Iterator[str]:
+    """Yield a sentence on each column whose scores come from several settings."""
     for column in columns:
         metric = column_metric(column.name)
         labels = settings_labels(records, metric)
@@ -166,18 +70,18 @@ def _explain_settings(
             continue
         title = without_backticks(display_title(column))
         text = f"{title} was computed with {len(labels)} different settings ({' | '.join(labels)})"
-        excluded = [row.title for row in rows if metric in row.incomparable]
+        excluded = [without_backticks(row.title) for row in rows if metric in row.incomparable]
         if excluded:
             text += f"; on it, {join_words(excluded)} {pluralize(len(excluded), 'is', 'are')} not compared"
-        yield Note(NoteKind.OTHER, f"{text}.", metrics=(metric,))
+        yield f"{text}."
 
 
-def explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
+def explain_flags(rows: Sequence[TableRow]) -> Iterator[str]:
     """Yield one note for each distinct flag, with the models that have it."""
     flagged: dict[str, list[str]] = {}
     for row in rows:
         for flag in row.flags:
-            flagged.setdefault(flag.sentence, []).append(row.title)
+            flagged.setdefault(flag.sentence, []).append(without_backticks(row.title))
     for sentence, titles in flagged.items():
         if len(titles) == 1:
             subject = titles[0]
@@ -185,13 +89,12 @@ def explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
             subject = "Every model"
         else:
             subject = f"{join_words(titles)}, each"
-        yield Note(NoteKind.OTHER, f"{subject}: {sentence}")
+        yield f"{subject}: {sentence}"
 
 
-def describe_tests(comparisons: pd.DataFrame) -> Note:
+def describe_tests(comparisons: pd.DataFrame) -> str:
     """Return the note on the significance tests."""
-    text = f"Significance: {name_test(comparisons)}."
-    return Note(NoteKind.TESTS, text + _warn_of_few_prompts(comparisons))
+    return f"Significance: {name_test(comparisons)}.{_warn_of_few_prompts(comparisons)}"
 
 
 def _warn_of_few_prompts(comparisons: pd.DataFrame) -> str:
@@ -205,8 +108,8 @@ def _warn_of_few_prompts(comparisons: pd.DataFrame) -> str:
     return f" With {prompts}, no difference can be significant."
 
 
-def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[Note]:
-    """Yield a warning about the columns on which a frozen video scores well."""
+def describe_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[str]:
+    """Yield a sentence on the columns on which a frozen video scores well."""
     affected = []
     showing_motion = []
     for column in columns:
@@ -221,14 +124,7 @@ def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[Note]:
         return
     pronoun = pluralize(len(affected), "it", "them")
     motion = join_words(showing_motion) or "a measure of motion"
-    text = f"A frozen video scores well on {join_words(affected)}: read {pronoun} beside {motion}."
-    yield Note(NoteKind.FROZEN_WINNERS, text)
-
-
-def name_encoding_cuts(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:
-    """Return a sentence on the models that get `ENCODING_SIGN`, for a table whose cells have no signs."""
-    titles = [row.title for row in rows for column in columns if row.is_inflated_by_encoding(column.name)]
-    return [f"Most cuts of {without_backticks(join_words(titles))} {ENCODING_CUTS}."] if titles else []
+    yield f"A frozen video scores well on {join_words(affected)}: read {pronoun} beside {motion}."
 
 
 def explain_excused_degradation(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:
@@ -262,4 +158,4 @@ def describe_outdated_scores(records: Sequence[Record]) -> Iterator[Note]:
     for (verb, cause), titles in titles_by_finding.items():
         models = join_words(list(dict.fromkeys(titles)))
         text = f"The scores of {count_noun(len(titles), 'video')} of {models} {verb} outdated: {cause}."
-        yield Note(NoteKind.OUTDATED_FRAMES, text, "Run the same `score` command again to update them.")
+        yield Note(f"{text} Run the same `score` command again to update them.", is_warning=True, caption=text)

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from itertools import zip_longest
 
 
 @dataclass(frozen=True)
@@ -37,3 +38,10 @@ def order_notes(notes: Iterable[Note]) -> tuple[Note, ...]:
     for note in sorted(notes, key=lambda note: not note.is_warning):
         by_text.setdefault(note.text, note)
     return tuple(by_text.values())
+
+
+def pair_warnings(texts: Iterable[str], captions: Iterable[str]) -> list[Note]:
+    """Return warnings from their two wordings. Several warnings that differ only in their advice share one caption."""
+    return [
+        Note(text, is_warning=True, caption=caption) for text, caption in zip_longest(texts, captions, fillvalue="")
+    ]

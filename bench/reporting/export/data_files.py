@@ -18,6 +18,7 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.event_breaks import add_model_events
 from bench.analysis.metric_names import MAWE
 from bench.analysis.model_events.pooling import ModelEvent
+from bench.analysis.ranking.marks import Ranking
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.training_runs import list_training_runs, name_curve
@@ -87,6 +88,7 @@ STATUS_COLUMNS = ("own_start", "planned", "ok", "failed", "skipped", "pending", 
 def tabulate_results(report: Report) -> pd.DataFrame:
     """Return `table1.csv`: the results table at full precision, with one row per model.
 
+    `METRIC_mark` is the printed mark, and `METRIC_tied` is true if a mean is not significantly worse than the best.
     `METRIC_compared` is false if the score is not comparable with those of the other models. `METRIC_own_mean` is the
     mean without the shared first chunk, and `METRIC_own_n` is the number of videos in that mean.
     """
@@ -96,7 +98,7 @@ def tabulate_results(report: Report) -> pd.DataFrame:
         line = {name: getattr(row, name) for name in (*MODEL_COLUMNS, *STATUS_COLUMNS)}
         line["flags"] = "; ".join(flag.word for flag in row.flags)
         for column in report.columns:
-            line |= _describe_score(row, column.name, own_summaries)
+            line |= _describe_score(row, report.rankings[column.name], own_summaries)
         for key in COSTS:
             line[key] = row.cost[key]
         line["hardware"] = row.hardware
@@ -108,16 +110,17 @@ def tabulate_results(report: Report) -> pd.DataFrame:
 
 
 def _describe_score(
-    row: TableRow, column: str, own_summaries: Mapping[tuple[str, str, int], Summary]
+    row: TableRow, ranking: Ranking, own_summaries: Mapping[tuple[str, str, int], Summary]
 ) -> dict[str, object]:
     """Return the fields of `table1.csv` for one model and one column."""
+    column = ranking.column.name
     own_summary = own_summaries.get((column_name(column, "own"), row.method, 0), NO_SUMMARY)
     fields = {
         **dataclasses.asdict(row.scores[column]),
         "own_mean": own_summary.mean,
         "own_n": own_summary.n,
-        "mark": row.marks.get(column, ""),
-        "tied": column in row.tied,
+        "mark": ranking.get_mark(row.method),
+        "tied": ranking.is_tied(row.method),
         "compared": row.is_compared_on(column),
         "published": row.published.get(column),
     }
@@ -146,7 +149,7 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
     for row in report.rows:
         records = report.results.finished(row.method)
         model_fields = {"run": info.name, "profile": row.profile or info.profile, "prompt_set": info.prompt_set}
-        model_fields |= {name: getattr(row, name) for name in MODEL_COLUMNS}
+        model_fields |= {name: getattr(row, name) for name in (*MODEL_COLUMNS, "ranked")}
         for column in report.columns:
             fields = {
                 **model_fields,
@@ -162,7 +165,7 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
             if own_summary is not None:
                 lines.append({**fields, "frames": "own", **dataclasses.asdict(own_summary)})
         total_lines += [{**model_fields, **fields} for fields in _describe_totals(report, row.method)]
-    columns = [*SCORE_ID_COLUMNS, *STATISTIC_COLUMNS, "lower_bound"]
+    columns = [*SCORE_ID_COLUMNS, *STATISTIC_COLUMNS, "lower_bound", "ranked"]
     return pd.DataFrame([*lines, *total_lines], columns=columns, dtype=object)
 
 
@@ -175,7 +178,13 @@ def _describe_totals(report: Report, method: str) -> Iterator[dict[str, object]]
     for total in ranking.data_columns:
         fields = {"metric": total.name, "unit": total.unit, "better": total.better, "settings": "", "frames": "all"}
         summary = dataclasses.asdict(row.scores[total.name])
-        yield {**fields, "compared": row.is_compared_on(total.name), "lower_bound": False, **summary}
+        yield {
+            **fields,
+            "ranked": row.ranked,
+            "compared": row.is_compared_on(total.name),
+            "lower_bound": False,
+            **summary,
+        }
 
 
 def tabulate_comparisons(report: Report) -> pd.DataFrame:

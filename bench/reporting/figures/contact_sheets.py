@@ -15,9 +15,10 @@ from bench.reporting.figures.style import can_draw, create_figure, report_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import STRIP_HEIGHT, Preview, Previews
 from bench.store.records import Record
+from bench.store.report_list import FIGURES_FOLDER
 
-MODEL_SHEET_PREFIX = "contact-"
-COMBINED_SHEET = "together.png"
+MODEL_SHEET_PREFIX = f"{FIGURES_FOLDER}/contact-"
+COMBINED_SHEET = f"{FIGURES_FOLDER}/together.png"
 
 SHEET_VIDEOS = 5
 """Number of videos on a model's contact sheet."""

@@ -16,7 +16,7 @@ from bench.analysis.sentences.signs import LEGEND, OWN_START
 from bench.analysis.sentences.unfinished import describe_unfinished
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
 from bench.reporting.renderers.tex_source import escape_latex
-from bench.reporting.tables.legend import explain_unranked
+from bench.reporting.tables.formatting import explain_unranked
 from metrics.api import MetricInfo
 
 
@@ -76,7 +76,7 @@ def _describe_means(report: Report, metrics: Sequence[MetricInfo], windows: str)
 def _list_shared_sentences(report: Report, metrics: Sequence[MetricInfo], points: pd.DataFrame) -> list[str]:
     rows = report.curve_rows
     finished_videos = points["method"].astype(str).map({row.method: row.ok for row in rows})
-    sentences = [report.shortening_note, cite_formulas(metrics, report.results.records)]
+    sentences = [report.shortening_note, report.length_note, cite_formulas(metrics, report.results.records)]
     if (points["videos"] < finished_videos).any():
         sentences.append("Hollow markers: some videos have no value.")
     if any(row.broken for row in rows):
@@ -86,7 +86,7 @@ def _list_shared_sentences(report: Report, metrics: Sequence[MetricInfo], points
     sentences.append(explain_unranked(rows))
     sentences.append(describe_unfinished(report.rows, report.results))
     sentences.append(describe_toys(rows, _list_drawn_metrics(report, points), report.results.records))
-    sentences += warn_of_unknown_words(rows, metrics, report.results.records, advise=False)
+    sentences += (note.caption for note in warn_of_unknown_words(rows, metrics, report.results.records))
     return list(filter(None, sentences))
 
 

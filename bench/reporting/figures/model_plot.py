@@ -125,8 +125,8 @@ class ModelPlot:
         """Fit the automatic limits to the data, also if it is in another panel."""
         self.axes.autoscale(enable=None)  # type: ignore[arg-type]  # Matplotlib's stubs omit the documented None.
 
-    def save(self, stem: str, text: str, data: str, folder: ReportFolder) -> SavedFigure:
-        """Save the plot as SVG and PDF. See `save_figure` for the arguments."""
+    def save(self, stem: str, text: str, data: str, folder: ReportFolder, *, is_on_page: bool = True) -> SavedFigure:
+        """Save the plot. See `save_figure` for the arguments."""
         if self._grid is not None:
             self._grid.finish(self._lines)
-        return save_figure(self.figure, stem, text, data, folder)
+        return save_figure(self.figure, stem, text, data, folder, is_on_page=is_on_page)

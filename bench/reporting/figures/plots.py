@@ -68,14 +68,15 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
             plot = _draw_cumulative_curves(report, column, curves)
             stem = f"curve-{name}"
             text = f"{column.title} on the first n frames, with one line per model"
-            figures[stem] = plot.save(stem, text, "curves.csv", folder)
-            with folder.replacing(f"{stem}.png") as temporary:
-                plot.figure.savefig(temporary, format="png", dpi=300, metadata={"Software": None})
+            figures[stem] = plot.save(stem, text, "curves.csv", folder, is_on_page=not report.has_table_1)
 
         timelines = _select_timelines(report)
         if timelines:
             text = "Scores in sliding windows, with one row per model"
-            figures["breaks"] = save_figure(draw_timelines(report, timelines), "breaks", text, "timelines.csv", folder)
+            figure = draw_timelines(report, timelines)
+            figures["breaks"] = save_figure(
+                figure, "breaks", text, "timelines.csv", folder, is_on_page=not report.has_table_1
+            )
 
         for profiles in select_curves(report, "seam").values():
             text = "Contrast at each seam, with one line per model"

@@ -5,17 +5,21 @@ The same data always gives the same bytes: files contain no dates, and SVG ids u
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from bench.reporting.folder import ReportFolder
 from bench.reporting.renderers.tex_source import escape_latex
+from bench.store.report_list import FIGURES_FOLDER
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 PAGE_PIXELS_PER_INCH = 128
 """The page enlarges the figures by a third, so that their text is as large as its captions."""
+
+MAIN_FIGURES = ("curves", "curves-cumulative", "survival")
+"""The figures whose PDF files lie beside the tables for a paper. All other files are in `FIGURES_FOLDER`."""
 
 TRUETYPE = 42
 
@@ -25,10 +29,11 @@ OMITTED_METADATA = {".svg": ("Date", "Creator"), ".pdf": ("CreationDate", "Creat
 
 @dataclass(frozen=True)
 class SavedFigure:
-    """An SVG figure on the page. A PDF with the same name is available for papers.
+    """A figure in the report's folder.
 
     Attributes:
-        file: The name of the SVG file.
+        file: The path of the SVG file, or "" if the page does not show the figure.
+        pdf: The path of the PDF file, or "" if there is none.
         width: Width in pixels.
         height: Height in pixels.
         text: The alternative text for screen readers.
@@ -38,6 +43,7 @@ class SavedFigure:
     """
 
     file: str
+    pdf: str
     width: int
     height: int
     text: str
@@ -46,18 +52,15 @@ class SavedFigure:
     caption: str = ""
 
     @property
-    def pdf(self) -> str:
-        """The name of the PDF file."""
-        return self.file.replace(".svg", ".pdf")
-
-    @property
     def latex_caption(self) -> str:
         """The caption as LaTeX source."""
         return escape_latex(self.caption)
 
 
-def save_figure(figure: Figure, stem: str, text: str, data: str, folder: ReportFolder) -> SavedFigure:
-    """Save a figure as SVG and as PDF.
+def save_figure(
+    figure: Figure, stem: str, text: str, data: str, folder: ReportFolder, *, is_on_page: bool = True
+) -> SavedFigure:
+    """Save a figure as PDF and, if the page shows it, as SVG.
 
     Args:
         figure: A figure at its size in a paper.
@@ -65,21 +68,24 @@ def save_figure(figure: Figure, stem: str, text: str, data: str, folder: ReportF
         text: The alternative text for screen readers.
         data: The name of the CSV file with the plotted numbers, or "" if no file has them.
         folder: The report's folder.
+        is_on_page: Whether the page shows the figure.
     """
     if layout := figure.get_layout_engine():  # Otherwise, each file would repeat the slow layout.
         layout.execute(figure)
         figure.set_layout_engine(None)
-    saved = save_svg(figure, stem, text, data, folder)
-    save_pdf(figure, saved.pdf, folder)
-    return saved
+    saved = save_svg(figure, stem, text, data, folder) if is_on_page else SavedFigure("", "", 0, 0, text, data)
+    pdf = f"{stem}.pdf" if stem in MAIN_FIGURES else f"{FIGURES_FOLDER}/{stem}.pdf"
+    save_pdf(figure, pdf, folder)
+    return replace(saved, pdf=pdf)
 
 
 def save_svg(figure: Figure, stem: str, text: str, data: str, folder: ReportFolder) -> SavedFigure:
     """Save a figure as SVG at its own size. See `save_figure` for the arguments."""
-    with folder.replacing(f"{stem}.svg") as temporary:
+    file = f"{FIGURES_FOLDER}/{stem}.svg"
+    with folder.replacing(file) as temporary:
         figure.savefig(temporary, format="svg", metadata=dict.fromkeys(OMITTED_METADATA[".svg"]))
     width, height = (round(PAGE_PIXELS_PER_INCH * inches) for inches in figure.get_size_inches())
-    return SavedFigure(f"{stem}.svg", width, height, text, data)
+    return SavedFigure(file, "", width, height, text, data)
 
 
 def save_pdf(

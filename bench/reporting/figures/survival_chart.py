@@ -101,7 +101,7 @@ def _round_up_step(seconds: float) -> float:
 
 
 def draw_survival(report: Report, folder: ReportFolder) -> SavedFigure:
-    """Write `survival.svg` and `survival.pdf`. If the bands do not fit into one plot, each model gets a panel."""
+    """Write `survival.pdf`. If the bands do not fit into one plot, each model gets a panel."""
     labels = {model.row.method: find_row(report, model.row.method).title for model in report.stability}
     x_label = _label_time_axis(report)
     with paper_style():
@@ -111,7 +111,8 @@ def draw_survival(report: Report, folder: ReportFolder) -> SavedFigure:
         plot.axes.set_xlim(0, 1.02 * choose_survival_axis(report.stability))
         plot.axes.set_ylim(-0.04, 1.06)
         plot.axes.set_yticks([0, 0.5, 1], ["0%", "50%", "100%"])
-        return plot.save("survival", "Fraction of videos that have not yet failed, over time", "survival.csv", folder)
+        text = "Fraction of videos that have not yet failed, over time"
+        return plot.save("survival", text, "survival.csv", folder, is_on_page=False)
 
 
 def _plot_curve(plot: ModelPlot, model: ModelStability) -> None:

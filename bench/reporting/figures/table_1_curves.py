@@ -13,7 +13,7 @@ import pandas as pd
 from bench._system.console import join_words
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.stability_curves import CUT_METRIC, find_shared_seconds
-from bench.analysis.leaderboard.table_1 import Table1
+from bench.analysis.leaderboard.table_1 import Table1Analysis
 from bench.analysis.leaderboard.timelines import choose_axis_end, list_durations
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.ranking.precision import format_value
@@ -50,7 +50,7 @@ from bench.reporting.figures.style import (
 )
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.drift import MIN_SPAN
-from bench.reporting.tables.formatting import format_header, format_table_1_name
+from bench.reporting.tables.formatting import format_header, format_name
 from metrics.api import MetricInfo
 
 if TYPE_CHECKING:
@@ -117,7 +117,7 @@ class _YAxis:
     is_logarithmic: bool
 
 
-def draw_table_1_curves(report: Report, table: Table1, folder: ReportFolder) -> dict[str, SavedFigure]:
+def draw_table_1_curves(report: Report, table: Table1Analysis, folder: ReportFolder) -> dict[str, SavedFigure]:
     """Write the curves over time windows, and the paper's curves on the first n frames. Return them by name.
 
     Args:
@@ -144,7 +144,7 @@ def draw_table_1_curves(report: Report, table: Table1, folder: ReportFolder) -> 
     return figures
 
 
-def write_curves_caption(report: Report, table: Table1) -> str:
+def write_curves_caption(report: Report, table: Table1Analysis) -> str:
     """Return the caption of the curves over time windows. The arguments are those of `draw_table_1_curves`."""
     panels = _list_window_panels(report, table.curves.points, TABLE_1)
     return write_windows_caption(report, table.curves.points, _list_logarithmic(panels))
@@ -231,7 +231,8 @@ def _draw_figure(report: Report, panels: Sequence[_Panel], *, is_stacked: bool) 
     plot_height = STACKED_PLOT_HEIGHT if is_stacked else WIDE_PLOT_HEIGHT
     rows = report.curve_rows
     styles = {row.method: choose_line_style(report, row.method) for row in rows}
-    legend = Legend({row.method: format_table_1_name(row) for row in rows}, width, report.highlight)
+    names = {row.method: format_name(row) for row in rows}
+    legend = Legend({key: f"{name.text} {name.signs}".rstrip() for key, name in names.items()}, width, report.highlight)
 
     y_axes = [_fit_y_axis(panel) for panel in panels]
     notes = [_name_outliers(report, panel, y_axis, plot_width) for panel, y_axis in zip(panels, y_axes, strict=True)]

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.segments import find_common_switches
 from bench.analysis.leaderboard.timelines import list_durations
+from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.titles import display_unit
 from bench.reporting.figures.curves import (
     ModelCurves,
@@ -53,7 +54,7 @@ SEVERITY_LABELS = ("none", "slight", "clear", "collapse")
 
 
 def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder) -> dict[str, SavedFigure]:
-    """Write `window-METRIC.svg` and `.pdf` for every metric that has values over time, in the order of the table.
+    """Write the figure `window-METRIC` for every metric that has values over time, in the order of the table.
 
     Args:
         report: Gives the models and metrics.
@@ -71,11 +72,13 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
             metric = column
             stem = f"window-{name}"
             text = f"{metric.title} per time window, by model"
+            is_on_page = not (report.has_table_1 and name in TABLE_1)  # Table 1 has its own curves.
             if num_models <= MAX_LINES:
-                figures[stem] = _draw_lines(report, metric, curves).save(stem, text, DATA_FILE, folder)
+                plot = _draw_lines(report, metric, curves)
+                figures[stem] = plot.save(stem, text, DATA_FILE, folder, is_on_page=is_on_page)
             else:
                 heat_map = _draw_heat_map(report, metric, curves)
-                figures[stem] = save_figure(heat_map, stem, text, DATA_FILE, folder)
+                figures[stem] = save_figure(heat_map, stem, text, DATA_FILE, folder, is_on_page=is_on_page)
     return figures
 
 

@@ -1,8 +1,7 @@
 """Render the report's HTML page, a single file that opens from disk and links to the figures and previews beside it."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from datetime import datetime
-from functools import partial
 from importlib import resources
 from typing import Literal
 
@@ -15,12 +14,11 @@ from bench.analysis.human_eval.agreement import summarize_judgements
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.event_breaks import add_model_events
 from bench.analysis.leaderboard.problems import list_missing_results
-from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
-from bench.analysis.leaderboard.segments import build_segment_tables
 from bench.analysis.metric_names import is_time_to_failure
+from bench.analysis.ranking.precision import format_value
 from bench.analysis.result_files.imports import is_imported_column
-from bench.analysis.sentences.footnotes import describe_intervals
-from bench.analysis.sentences.outcomes import count_first_failures, name_first_failure
+from bench.analysis.sentences.names import format_p_value
+from bench.analysis.sentences.outcomes import name_first_failure
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.titles import display_unit
 from bench.reporting.figures.model_plot import has_small_multiples
@@ -34,14 +32,10 @@ from bench.reporting.html.previews import STRIP_FRAMES, Previews
 from bench.reporting.html.review import ReviewSample, describe_comparison_form, describe_review_form
 from bench.reporting.html.review_results import describe_review_results
 from bench.reporting.html.scorecard import describe_scorecard
-from bench.reporting.html.table_1 import describe_table_1, keep_failures, omit_repeated_figures
-from bench.reporting.renderers.html import format_inline_code, keep_together, to_html
-from bench.reporting.tables import formatting, protocol
+from bench.reporting.html.tables import build_page_tables
+from bench.reporting.renderers.html import create_environment, to_html
+from bench.reporting.tables import formatting
 from bench.reporting.tables.breaks import describe_evidence
-from bench.reporting.tables.display import find_shared_flags, split_columns
-from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
-from bench.reporting.tables.legend import explain_signs
-from bench.reporting.templates import create_environment
 from bench.store.records import describe_status
 from metrics.api import MetricInfo
 from metrics.cards import MetricCard, load_cards
@@ -68,19 +62,21 @@ HIDDEN_SETTINGS = ("table", "published")
 """The sections of a profile that the page does not list among the settings. They describe a protocol's table."""
 
 TEMPLATE_HELPERS: dict[str, object] = {
-    "count_first_failures": count_first_failures,
     "count_noun": count_noun,
     "describe_broken": describe_broken,
     "describe_evidence": describe_evidence,
     "describe_status": describe_status,
     "display_unit": display_unit,
-    "format_mean": formatting.format_mean,
+    "format_header": formatting.format_header,
+    "format_model_name": formatting.format_model_name,
+    "format_p_value": format_p_value,
+    "format_value": format_value,
+    "format_video_count": formatting.format_video_count,
     "is_missing": pd.isna,
     "is_time_to_failure": is_time_to_failure,
     "name_first_failure": name_first_failure,
     "pluralize": pluralize,
     "to_html": to_html,
-    "first_seconds_caption": FIRST_SECONDS_CAPTION,
     "kinds": KINDS,
     "max_lines": MAX_LINES,
     "max_listed_prompts": MAX_LISTED_PROMPTS,
@@ -115,20 +111,19 @@ def render_page(
     public_links = {record.key: url for record in report.results.records if (url := read_public_url(record))}
     links = {**public_links, **links}
     table_1_figures = {name: figures[name] for name in (WINDOWS_FIGURE, CUMULATIVE_FIGURE) if name in figures}
-    scorecard = report.scorecard
-    lead = build_protocol_lead(report)
-    if lead is not None and lead.failures is not None:
-        scorecard = lead.failures
-    if report.has_table_1:
-        scorecard = keep_failures(scorecard)
-        figures = omit_repeated_figures(figures)
+    figures = {name: figure for name, figure in figures.items() if name not in table_1_figures}
+    drawn = {row.method for row in report.curve_rows}
+    failures = collect_evidence(report, previews, links)
+    tables = build_page_tables(report, [method for method, entries in failures.items() if entries])
+
     variables = {
         "report": report,
         "info": report.info,
-        "lead": lead,
+        "tables": tables,
         "titles": {row.method: formatting.format_model_name(row) for row in report.rows},
         "figures": group_figures(figures),
         "table_1_figures": table_1_figures,
+        "undrawn_models": [row.title for row in report.rows if row.ok and row.is_model and row.method not in drawn],
         "has_small_multiples": has_small_multiples(report),
         "paper_files": paper_files or {},
         "css": _read_asset("page.css"),
@@ -136,7 +131,7 @@ def render_page(
         # The videos
         "previews": previews,
         "links": links,
-        "failures": collect_evidence(report, previews, links),
+        "failures": failures,
         "filmstrips": filmstrips,
         "first_filmstrips": max(filmstrips, key=lambda group: len(group.strips), default=None),
         "has_borderline_videos": any(strip.is_borderline for group in filmstrips for strip in group.strips),
@@ -147,9 +142,7 @@ def render_page(
         "viewer": to_script_json(build_viewer_data(report, previews)),
         # The other parts of the page
         **_describe_header(report),
-        **describe_table_1(report),
-        **describe_scorecard(scorecard),
-        **_describe_score_tables(report),
+        **describe_scorecard(report.scorecard, tables["scorecard"]),
         **_describe_details(report),
         **describe_review_form(report.results, review_sample, previews),
         **describe_comparison_form(report, previews),
@@ -158,23 +151,19 @@ def render_page(
     return _render("index.html.j2", variables)
 
 
-def render_protocol_page(report: Report, layout: protocol.ProtocolLayout, title: str) -> str:
+def render_protocol_page(report: Report, title: str) -> str:
     """Return the HTML of a page that has only a protocol's table. Without a `title`, it has the run's name."""
-    variables = {"lead": build_protocol_lead(report), "protocol": layout, "title": title or report.info.name}
+    variables = {"report": report, "tables": build_page_tables(report), "title": title or report.info.name}
     return _render("result_files.html.j2", {**variables, "css": _read_asset("page.css")})
 
 
 def _render(template: str, variables: Mapping[str, object]) -> str:
-    templates = create_environment(autoescape=True)
-    templates.filters["inline_code"] = format_inline_code
-    templates.filters["keep_together"] = keep_together
-    templates.filters["percent"] = "{:.0%}".format
-    return templates.get_template(template).render({**TEMPLATE_HELPERS, **variables})
+    return create_environment().get_template(template).render({**TEMPLATE_HELPERS, **variables})
 
 
 def render_study_page(study: Literal["review", "judge"], form: Mapping[str, object]) -> str:
     """Return the HTML of a page that has only the blind review or the blind comparison, given its form's variables."""
-    template = create_environment(autoescape=True).get_template("study.html.j2")
+    template = create_environment().get_template("study.html.j2")
     scripts = [_read_asset(script) for script in ("players.js", "storage.js", f"{study}.js")]
     return template.render(study=study, css=_read_asset("page.css"), scripts=scripts, review_sample=None, **form)
 
@@ -196,34 +185,6 @@ def _describe_header(report: Report) -> dict[str, object]:
     }
 
 
-def _describe_score_tables(report: Report) -> dict[str, object]:
-    """Return the variables of `table.html.j2` and `segments.html.j2`."""
-    main_columns, other_columns = split_columns(report)
-    return {
-        "main_columns": main_columns,
-        "other_columns": other_columns,
-        "shared_flags": find_shared_flags(report.rows),
-        "write_score_caption": partial(write_score_caption, report),
-        "first_seconds": build_first_seconds_table(report),
-        "segment_tables": build_segment_tables(report.results),
-    }
-
-
-def write_score_caption(report: Report, columns: Sequence[MetricInfo]) -> str:
-    """Return the caption of a score table, which explains the signs that occur in the table."""
-    intervals = describe_intervals(report.rows, columns, report.results.records)
-    sentences = [f"Means over videos [{intervals}]." if intervals else "Means over videos."]
-    cells = [formatting.format_score(row, column) for row in report.rows for column in columns]
-    has_bold = any(cell.mark == "best" for cell in cells)
-    if has_bold and report.has_table_1:
-        sentences.append(f"Bold: {formatting.explain_best_means(report.rows)}.")
-    elif has_bold:
-        sentences.append("Bold scores have or share a significant lead.")
-    elif not report.comparisons.empty and significant_pairs(report.comparisons).empty:
-        sentences.append("No difference is significant.")
-    return " ".join([*sentences, *explain_signs(report.rows, columns)])
-
-
 def _describe_details(report: Report) -> dict[str, object]:
     """Return the variables of `details.html.j2` and of the templates that it includes."""
     differences = significant_pairs(report.comparisons).sort_values("p_adjusted", kind="stable")
@@ -233,7 +194,6 @@ def _describe_details(report: Report) -> dict[str, object]:
         "break_summaries": list(summarize_break_kinds(breaks, report.results.records).itertuples()),
         "differences": list(differences.itertuples()),
         "problems": list(list_missing_results(report).items()),
-        "protocol": protocol.lay_out_protocol(report),
         "judged": summarize_judgements(report),
         "start_time": _format_timestamp(report.info.created),
         "settings": {name: value for name, value in report.info.settings.items() if name not in HIDDEN_SETTINGS},
@@ -243,18 +203,15 @@ def _describe_details(report: Report) -> dict[str, object]:
 def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFigure]]:
     """Return the figures by the part of the page that shows them.
 
-    Only the part "over time" is visible without a click.
-
-    Example:
-        >>> parts = group_figures({name: name for name in ("curve-mawe", "window-mawe", "seams", "live-1")})
-        >>> parts["over time"], parts["curve"], parts["live"], parts["more"]
-        (['window-mawe'], ['curve-mawe'], ['live-1'], ['seams'])
+    Only the part "over time" is visible without a click. Of the survival curves, the page has only the link.
     """
-    time_curves = [name for name in figures if name.startswith("window-")]
+    time_curves = [name for name, figure in figures.items() if name.startswith("window-") and figure.file]
     visible = ["training", *time_curves[:VISIBLE_CURVES]]
     sections: dict[str, list[SavedFigure]] = {name: [] for name in FIGURE_SECTIONS}
     for name, figure in figures.items():
         first_word = name.partition("-")[0]
+        if not figure.file and name != "survival":
+            continue
         if name in visible:
             sections["over time"].append(figure)
         elif first_word in sections:

@@ -1,4 +1,4 @@
-"""Lay out the result of a blind review for the page: a row per model, and the disagreements with the checks."""
+"""Lay out the result of a blind review for the page: its notes, and the disagreements with the checks."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -7,31 +7,11 @@ from bench._system.console import count_noun, to_one_line
 from bench.analysis.dataframes.comparisons import name_test, significant_pairs
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.failed_videos import CONTEXT_SECONDS
-from bench.analysis.scorecard.card import ScorecardRow
-from bench.analysis.scorecard.review import COMBINATION_RULE, ComparedVideo, ReviewSummary
+from bench.analysis.scorecard.review import ComparedVideo, ReviewSummary
 from bench.analysis.sentences.outcomes import name_cause
 from bench.reporting.html.previews import Preview, Previews
-from bench.reporting.tables.formatting import format_score
 from bench.store.records import Record
 from bench.store.reviews import REVIEW_KINDS
-from metrics.failures.time_to_failure import TIME_TO_FAILURE
-
-
-@dataclass(frozen=True)
-class ReviewRow:
-    """One model.
-
-    Attributes:
-        reviewed: Its reviewed failures and time.
-        automatic: Its automatic failures and time on the same videos, or None if they were not checked.
-        interval: The confidence interval of the reviewed time, or "".
-        kinds: The reviewed kinds of failure with their counts.
-    """
-
-    reviewed: ScorecardRow
-    automatic: ScorecardRow | None
-    interval: str
-    kinds: str
 
 
 @dataclass(frozen=True)
@@ -61,24 +41,11 @@ def describe_review_results(report: Report, previews: Previews, links: Mapping[s
     """Return the variables of `reviewed.html.j2`. `links` has the URLs of the full-size videos."""
     review = report.review
     if review is None or not review.rows:
-        return {"review_rows": []}
-    methods = [row.method for row in report.ordered_rows if row.method in review.rows]
+        return {}
     return {
-        "review_rows": [_build_row(review, method) for method in methods],
         "review_notes": _write_notes(review),
         "disagreements": [_describe_disagreement(video, previews, links) for video in review.disagreements],
     }
-
-
-def _build_row(review: ReviewSummary, method: str) -> ReviewRow:
-    row = review.rows[method]
-    causes = row.stability.causes if row.stability else {}
-    return ReviewRow(
-        reviewed=row,
-        automatic=review.automatic_rows.get(method),
-        interval=format_score(row.model, TIME_TO_FAILURE).interval,
-        kinds=", ".join(f"{REVIEW_KINDS[kind]}\N{NO-BREAK SPACE}({count})" for kind, count in causes.items()),
-    )
 
 
 def _write_notes(review: ReviewSummary) -> list[str]:
@@ -87,7 +54,7 @@ def _write_notes(review: ReviewSummary) -> list[str]:
     if shared:
         num_unanimous = sum(len(video.marks) in (0, len(video.answers)) for video in shared)
         notes.append(
-            f"{COMBINATION_RULE} The reviewers agree on whether it fails for {num_unanimous} of the "
+            f"The reviewers agree on whether a video fails for {num_unanimous} of the "
             f"{count_noun(len(shared), 'video')} that several of them saw."
         )
     if len(review.comparisons):

@@ -1,10 +1,12 @@
 """Lay out the scorecard for the page: the cells of each row, its color, and its survival curve."""
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
 from bench.analysis.scorecard.card import MAX_SHOWN_FINDINGS, Scorecard, ScorecardRow
 from bench.reporting.figures.survival_chart import SurvivalPaths, choose_survival_axis, choose_ticks, trace_survival
-from bench.reporting.tables.scorecard import Cell, list_cells
+from bench.reporting.tables.scorecard import REVIEW_COLUMN
+from bench.reporting.tables.table import Cell, Column, Row, Table
 
 
 @dataclass(frozen=True)
@@ -13,13 +15,17 @@ class Lane:
 
     Attributes:
         row: Its content.
-        cells: Its numbers.
+        name: The cell with its name.
+        cells: Its numbers, each with its column.
+        reviewed: Its result in a blind review, or None.
         curve: Its survival curve, or None if its videos were not checked for failures.
         continues_to: The length of its longest video in seconds if that exceeds the time axis, otherwise None.
     """
 
     row: ScorecardRow
-    cells: list[Cell]
+    name: Cell
+    cells: list[tuple[Column, Cell]]
+    reviewed: Cell | None
     curve: SurvivalPaths | None
     continues_to: float | None
 
@@ -42,20 +48,24 @@ class Lane:
         return (*self.row.findings[MAX_SHOWN_FINDINGS:], *self.row.other_events)
 
 
-def describe_scorecard(scorecard: Scorecard) -> dict[str, object]:
+def describe_scorecard(scorecard: Scorecard, tables: Sequence[Table]) -> dict[str, object]:
     """Return the variables of `scorecard.html.j2`. Each tick is a time and its position on the axis in percent."""
     checked = [row.stability for row in scorecard.rows if row.stability is not None]
     axis_seconds = choose_survival_axis(checked) if checked else 0.0
     ticks = []
     if checked:
         ticks = [(seconds, round(100 * seconds / axis_seconds, 2)) for seconds in choose_ticks(axis_seconds)]
-    lanes = [_build_lane(scorecard, row, axis_seconds) for row in scorecard.rows]
+    rows = {row.model.method: row for row in scorecard.rows}
+    lanes = [_build_lane(rows[line.key], table, line, axis_seconds) for table in tables for line in table.rows]
     return {"scorecard": scorecard, "lanes": lanes, "ticks": ticks}
 
 
-def _build_lane(scorecard: Scorecard, row: ScorecardRow, axis_seconds: float) -> Lane:
-    cells = list_cells(scorecard, row, str.capitalize)
+def _build_lane(row: ScorecardRow, table: Table, line: Row, axis_seconds: float) -> Lane:
+    cells = list(zip(table.columns, line.cells, strict=True))
+    numbers = [(column, cell) for column, cell in cells if not column.is_text and column != REVIEW_COLUMN]
+    lane = Lane(row, line.cells[0], numbers, dict(cells).get(REVIEW_COLUMN), curve=None, continues_to=None)
     if row.stability is None:
-        return Lane(row, cells, curve=None, continues_to=None)
+        return lane
     longest = max(row.stability.lengths)
-    return Lane(row, cells, trace_survival(row.stability, axis_seconds), longest if longest > axis_seconds else None)
+    continues_to = longest if longest > axis_seconds else None
+    return replace(lane, curve=trace_survival(row.stability, axis_seconds), continues_to=continues_to)

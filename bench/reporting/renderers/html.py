@@ -8,7 +8,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup, escape
 
 from bench.analysis.inline_code import split_code
-from bench.analysis.sentences.signs import LEGEND, LOWER_BOUND
+from bench.analysis.sentences.signs import LEGEND
 from bench.reporting.tables.table import Table
 
 CURVE_WIDTH, CURVE_HEIGHT = 64, 18
@@ -18,13 +18,13 @@ CURVE_WIDTH, CURVE_HEIGHT = 64, 18
 def to_html(table: Table, *, is_sortable: bool = True) -> Markup:
     """Return a table with its caption, legend and notes. The page places its title and its answer."""
     template = create_environment().get_template("any_table.html.j2")
-    source = template.render(table=table, is_sortable=is_sortable, list_points=_list_points, lower_bound=LOWER_BOUND)
+    source = template.render(table=table, is_sortable=is_sortable)
     return Markup(source)  # noqa: S704 (the template has escaped all text)
 
 
 @cache  # An environment caches its compiled templates.
 def create_environment() -> Environment:
-    """Return the Jinja environment of the templates in `page/`."""
+    """Return the Jinja environment of all templates in `page/`."""
     environment = Environment(
         autoescape=True,
         loader=PackageLoader("bench.reporting", "page"),
@@ -32,7 +32,12 @@ def create_environment() -> Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    environment.filters |= {"inline_code": format_inline_code, "keep_together": keep_together}
+    environment.filters |= {
+        "inline_code": format_inline_code,
+        "keep_together": keep_together,
+        "svg_points": _list_points,
+        "percent": "{:.0%}".format,
+    }
     return environment
 
 

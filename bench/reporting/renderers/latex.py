@@ -39,7 +39,6 @@ def _convert(table: Table) -> TexTable:
         notes=[note.text for note in table.notes if note.text != note.caption],
         label=table.name,
         units=[column.unit for column in columns] if any(column.unit for column in columns) else (),
-        is_plain=True,
         legend=f"{marks} {' '.join(map(_format_legend, table.legend))}".strip(),
         repeated_caption=_join_sentences([note.caption for note in table.notes if note.is_warning]),
         first_header=names.header,

@@ -2,7 +2,7 @@
 
 On a page that is 6.875 in wide, the means have a font of at least 6 pt, and the intervals in scores.tex at most 5 pt.
 At their own widths, the curves beside the tables have text of at least 7 pt. A table that is too wide is split into
-several tables in the same file. Only table1.tex is never split, because programs read it.
+several tables in the same file.
 """
 
 import math
@@ -62,11 +62,9 @@ class TexTable:
         notes: Sentences to write as comments above the table.
         label: The label for references, without the prefix `tab:`.
         units: A second row of headers, as plain text. If there is one, long headers and units are wrapped.
-        is_plain: Whether to set the table tightly, and in one column if it fits. Other tables span both columns.
+        spans_page: Whether the table spans both columns of a paper even if it fits into one.
         legend: The notes to print below the table, as LaTeX source.
-        repeats_last_column: Whether every part of a split table ends with the last column.
         repeated_caption: The sentences of the caption that every part of a split table needs, as LaTeX source.
-        keeps_layout: Whether the table is only scaled, because programs read it.
         first_header: The header of the first column, as plain text.
         alignments: "l" or "r" for each of `headers`. Empty if all are aligned right.
     """
@@ -77,23 +75,21 @@ class TexTable:
     notes: Sequence[str] = ()
     label: str = ""
     units: Sequence[str] = ()
-    is_plain: bool = False
+    spans_page: bool = False
     legend: str = ""
-    repeats_last_column: bool = False
     repeated_caption: str = ""
-    keeps_layout: bool = False
-    first_header: str = "Method"
+    first_header: str = "Model"
     alignments: str = ""
 
 
 def fit_to_page(table: TexTable) -> list[TexTable]:
     """Return a table in a readable layout, in several parts if necessary."""
-    return [table] if table.keeps_layout else _split_table(_wrap_headers(table))
+    return _split_table(_wrap_headers(table))
 
 
 def fits_one_column(table: TexTable) -> bool:
     """Return whether a table is set in one column of a paper, rather than across both."""
-    return table.is_plain and _estimate_width(table, COLUMN_GAP) <= COLUMN_WIDTH / MIN_COLUMN_SCALE
+    return not table.spans_page and _estimate_width(table, COLUMN_GAP) <= COLUMN_WIDTH / MIN_COLUMN_SCALE
 
 
 def is_tall(table: TexTable) -> bool:
@@ -103,8 +99,7 @@ def is_tall(table: TexTable) -> bool:
 
 def _wrap_headers(table: TexTable) -> TexTable:
     """Wrap the headers of a table that has units, or that would have to shrink."""
-    room, gap = (COLUMN_WIDTH, COLUMN_GAP) if table.is_plain else (PAGE_WIDTH, PAGE_GAP)
-    if not table.units and _estimate_width(table, gap) <= room:
+    if not table.units and _estimate_width(table, COLUMN_GAP) <= COLUMN_WIDTH:
         return table
     headers = [_wrap(header, HEADER_WIDTH) for header in table.headers]
     return replace(table, headers=headers, units=[_wrap(unit, UNIT_WIDTH) for unit in table.units])
@@ -123,17 +118,16 @@ def _wrap(header: str, width: int) -> str:
 def _split_table(table: TexTable) -> list[TexTable]:
     """Divide the columns evenly among the fewest tables that are readable. Each table repeats the names."""
     columns = list(range(len(table.headers)))
-    repeated = [columns.pop()] if table.repeats_last_column else []
     parts = [table]
     for num_parts in range(2, len(columns) + 1):
         if all(_estimate_width(part, PAGE_GAP) <= PAGE_WIDTH / MIN_PAGE_SCALE for part in parts):
             break
         edges = [math.ceil(len(columns) * number / num_parts) for number in range(num_parts + 1)]
-        parts = [_select_columns(table, columns[start:stop] + repeated) for start, stop in pairwise(edges)]
+        parts = [_select_columns(table, columns[start:stop]) for start, stop in pairwise(edges)]
     if len(parts) == 1:
         return parts
     # LaTeX can reorder floats of different widths, so every part spans both columns.
-    first, *others = (replace(part, is_plain=False) for part in parts)
+    first, *others = (replace(part, spans_page=True) for part in parts)
     captioned = [replace(first, caption=rf"{table.caption} Continued in Table~\ref{{tab:{table.label}-2}}.")]
     for number, part in enumerate(others, 2):
         caption = rf"Further columns of Table~\ref{{tab:{table.label}}}. {table.repeated_caption}".rstrip()

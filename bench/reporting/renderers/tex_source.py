@@ -1,12 +1,12 @@
 r"""Write tables as LaTeX source with booktabs. This module knows nothing about scores.
 
 Example:
-    >>> table = TexTable("Speed.", ["fps ↑"], [("", [[escape_latex("my_model"), "16"]])], is_plain=True)
+    >>> table = TexTable("Speed.", ["fps ↑"], [("", [[escape_latex("my_model"), "16"]])])
     >>> print(render_tex_tables([table]))  # doctest: +ELLIPSIS
     % \usepackage...
     \begin{table}
     ...
-    Method & fps $\uparrow$ \\
+    Model & fps $\uparrow$ \\
     \midrule
     my\_model & 16 \\
     ...

@@ -20,6 +20,7 @@ BLOCKS = "▁▂▃▄▅▆▇█"
 CURVE_WIDTH = 5
 
 RULE = "─"
+MIN_RULE_WIDTH = 40
 
 MIN_TEXT_WIDTH = 18
 """A column of names or words is not wrapped more narrowly than this."""
@@ -40,14 +41,16 @@ class _TextColumn(NamedTuple):
 def to_text(tables: Sequence[Table], screen: Screen = PIPE) -> str:
     """Return tables with their answers, legends and warnings, and with all notes if the screen asks for details.
 
-    A sentence that several tables share appears only below the first.
+    A sentence appears only once, even if several tables or notes have it.
     """
-    printed = {""}
+    printed = [""]
 
     def select_new(sentences: Sequence[str]) -> list[str]:
-        new = [sentence for sentence in dict.fromkeys(sentences) if sentence not in printed]
-        printed.update(new)
-        return new
+        start = len(printed)
+        for sentence in sentences:
+            if not any(sentence in earlier for earlier in printed):
+                printed.append(sentence)
+        return printed[start:]
 
     paragraphs = []
     for table in tables:
@@ -169,6 +172,8 @@ def _list_lines(table: Table, columns: Sequence[_TextColumn]) -> Iterator[str]:
     rows = zip(*(column.cells for column in columns), strict=True)
     for heading, members in table.groups.items():
         if heading:
-            yield f"{RULE * 2} {escape_text(heading)} ".ljust(_measure(columns), RULE)
+            yield wrap_text(f"{RULE * 2} {escape_text(heading)} {RULE}", max(_measure(columns), MIN_RULE_WIDTH)).ljust(
+                _measure(columns), RULE
+            )
         for _ in members:
             yield from join(next(rows))

@@ -1,4 +1,4 @@
-"""Format the comparison of two model versions as Markdown, JSON or JUnit XML, and format the power analysis.
+"""The comparison of two model versions as a table, as JSON and as JUnit XML, and the table of a power analysis.
 
 Example:
     >>> format_difference(0.5), format_difference(-0.5), format_difference(None)
@@ -6,7 +6,8 @@ Example:
 """
 
 import json
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 from typing import Any
 from xml.etree import ElementTree
 
@@ -15,9 +16,10 @@ from bench.analysis.ranking.precision import choose_decimals, format_value, get_
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.regression.metric_comparison import Margin
 from bench.analysis.regression.power import PowerAnalysis
+from bench.analysis.sentences.notes import Note, make_remarks, make_warnings, order_notes
 from bench.analysis.sentences.signs import LOWER_BOUND
 from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS
-from bench.reporting.renderers.markdown import escape_markdown
+from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.tables.comparison_text import (
     apply_display_titles,
     describe_further_totals,
@@ -27,9 +29,7 @@ from bench.reporting.tables.comparison_text import (
     summarize_comparison,
 )
 from bench.reporting.tables.formatting import format_header
-from bench.reporting.tables.table import ARROWS
-from bench.reporting.terminal.scorecard import format_card
-from bench.reporting.terminal.screen import PIPE, Screen
+from bench.reporting.tables.table import ARROWS, Cell, Column, Row, Table
 from metrics.api import MetricInfo
 from metrics.registry import BUILT_IN
 
@@ -62,23 +62,38 @@ MAX_LISTED_FAILURES = 50
 """Maximum number of newly failing videos that Markdown and the details name."""
 
 
+def build_comparison_table(comparison: VersionComparison, gate: bool = False) -> Table:
+    """Return the table of all metrics and their tests."""
+    comparison = apply_display_titles(comparison)
+    rows = []
+    for row in (*comparison.rows, *comparison.further_totals):
+        *texts, verdict = format_comparison_row(row)
+        texts.append(f"{verdict} (fails)" if gate and row.failures else verdict)
+        rows.append(Row(row.metric, list(map(read_cell, texts))))
+    columns = [Column(header, is_text=header in ("metric", "verdict")) for header in COLUMN_HEADERS]
+    notes = collect_notes(comparison, gate, MAX_LISTED_FAILURES)
+    return Table("comparison", format_title(comparison), columns, {"": rows}, notes=notes)
+
+
+def read_cell(text: str) -> Cell:
+    """Return the cell of a text that may start with `LOWER_BOUND`."""
+    return Cell(text.removeprefix(f"{LOWER_BOUND} "), is_lower_bound=text.startswith(f"{LOWER_BOUND} "))
+
+
+def collect_notes(
+    comparison: VersionComparison, gate: bool, most_failures: int, shown: Collection[str] | None = None
+) -> tuple[Note, ...]:
+    """Return the newly failing videos and the other notes. See `list_comparison_notes`, whose last is no warning."""
+    *warnings, sample = list_comparison_notes(comparison, gate, shown=shown)
+    warnings += [describe_further_totals(comparison), *comparison.formula_notes, comparison.bars_note]
+    new_failures = describe_new_failures(comparison, most_failures)
+    return order_notes([*make_warnings(new_failures, *warnings), *make_remarks(sample)])
+
+
 def format_comparison_markdown(comparison: VersionComparison, gate: bool = False) -> str:
     """Return the comparison as Markdown, for a pull request or a CI job summary."""
-    comparison = apply_display_titles(comparison)
-    opening = (summarize_comparison(comparison, gate), describe_new_failures(comparison, MAX_LISTED_FAILURES))
-    lines = [f"### {escape_markdown(format_title(comparison))}", ""]
-    for sentence in filter(None, opening):
-        lines += [escape_markdown(sentence), ""]
-    numeric_columns = ["---:"] * (len(COLUMN_HEADERS) - 2)
-    lines += [_format_markdown_row(COLUMN_HEADERS), _format_markdown_row(["---", *numeric_columns, "---"])]
-    for row in (*comparison.rows, *comparison.further_totals):
-        *cells, verdict = map(escape_markdown, format_comparison_row(row))
-        if row.failures:
-            verdict = f"**{verdict}**"
-        lines.append(_format_markdown_row([*cells, verdict]))
-    notes = filter(None, [describe_further_totals(comparison), *list_comparison_notes(comparison, gate)])
-    lines += ["", *(f"- {escape_markdown(sentence)}" for sentence in notes)]
-    return "\n".join(lines) + "\n"
+    verdict = summarize_comparison(apply_display_titles(comparison), gate)
+    return to_markdown(replace(build_comparison_table(comparison, gate), answer=verdict), heading_level=3)
 
 
 def format_comparison_json(comparison: VersionComparison) -> str:
@@ -154,14 +169,16 @@ def format_difference(value: float | None, unit: str = "", decimals: int = 0) ->
     return f"+{text}" if value > 0 else text
 
 
-def format_power_table(old: str, estimates: Sequence[PowerAnalysis], screen: Screen = PIPE) -> str:
-    """Return a terminal table of the number of prompts needed to detect regressions of several sizes."""
+def build_power_table(old: str, estimates: Sequence[PowerAnalysis]) -> Table:
+    """Return the table of the number of prompts needed to detect regressions of several sizes."""
     sizes = list(dict.fromkeys(size for estimate in estimates for size in estimate.prompts))
-    rows = [("metric", old, *(f"worse by {size}" for size in sizes))]
+    columns = [Column("metric", is_text=True), Column(old), *(Column(f"worse by {size}") for size in sizes)]
+    rows = []
     for estimate in estimates:
         counts = [_format_prompts_needed(estimate, size) for size in sizes]
         mean = format_value(estimate.mean, estimate.metric.unit, get_usual_decimals(estimate.metric))
-        rows.append((format_header(estimate.metric), mean, *counts))
+        rows.append(Row(estimate.metric.name, list(map(Cell, (format_header(estimate.metric), mean, *counts)))))
+
     lines = [
         "These numbers are for assumed losses. For the actual difference, score the new version on a few prompts and "
         "pass it to `compare` too.",
@@ -176,8 +193,8 @@ def format_power_table(old: str, estimates: Sequence[PowerAnalysis], screen: Scr
         lines.append(
             "A percentage of a mean of 0 is 0. Give the margin in the metric's unit, as in --margin scuts=0.5."
         )
-    legend = " ".join(estimate.formula_legend for estimate in estimates if estimate.formula_legend)
-    return format_card("Prompts needed to detect a regression with 80% power:", rows, lines, screen, legend)
+    notes = make_warnings(*(estimate.formula_legend for estimate in estimates), *lines)
+    return Table("power", "Prompts needed to detect a regression with 80% power", columns, {"": rows}, notes=notes)
 
 
 def _format_mean(mean: float | None, unit: str, decimals: int, *, is_lower_bound: bool) -> str:
@@ -193,7 +210,3 @@ def _format_prompts_needed(estimate: PowerAnalysis, loss: Margin) -> str:
     if prompts > MAX_STATED_PROMPTS:
         return "too many" if estimate.several_seeds else "unknown"
     return str(prompts) if estimate.several_seeds else f"≤ {prompts}"
-
-
-def _format_markdown_row(cells: Sequence[str]) -> str:
-    return f"| {' | '.join(cells)} |"

@@ -1,14 +1,4 @@
-"""Arrange a report for the page, the terminal, papers and figures. Each view maps a `Report` to a `Report`.
-
-| Output                      | Views, in order                                                      |
-|-----------------------------|----------------------------------------------------------------------|
-| The page, the terminal      | `arrange_for_display`                                                |
-| Other LaTeX tables          | `arrange_for_display`                                                |
-| `paper-table.tex`           | `label_toy_models`, `arrange_for_display`                            |
-| `mawe-scuts-clip.*`         | `label_toy_models`                                                   |
-| Figures                     | `arrange_for_figures`                                                |
-| Data files and `table1.tex` | None. They keep the stored titles and row order.                     |
-"""
+"""Arrange a report for the page, for papers and for figures: its titles, its order and its main columns."""
 
 import math
 from collections import Counter
@@ -20,8 +10,7 @@ from bench._system.shortening import shorten_titles
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.main_columns import omit_diagnostics
 from bench.analysis.protocols.table_1 import TABLE_1
-from bench.analysis.ranking.flags import Flag
-from bench.analysis.ranking.rows import TableRow, has_any_mean
+from bench.analysis.ranking.rows import has_any_mean
 from bench.analysis.titles import with_display_title
 from metrics.api import MetricInfo
 from metrics.cards import apply_card
@@ -50,7 +39,7 @@ def arrange_for_figures(report: Report) -> Report:
 
 
 def label_toy_models(report: Report) -> Report:
-    """Prefix the titles of toy models with "toy", because figures get shared without the report's caveats."""
+    """Prefix the titles of toy models with "toy", because figures and tables get shared on their own."""
     rows = (replace(row, title=f"toy {row.title}") if row.is_toy else row for row in report.rows)
     return replace(report, rows=tuple(rows), original=report)
 
@@ -89,12 +78,3 @@ def split_columns(report: Report) -> tuple[Sequence[MetricInfo], Sequence[Metric
     elif len(scored) > MAX_MAIN_COLUMNS:
         main = omit_diagnostics(scored)
     return main, [column for column in scored if column not in main]
-
-
-def find_shared_flags(rows: Sequence[TableRow]) -> list[Flag]:
-    """Return the flags that every model with videos has. A table states these once instead of in every row."""
-    with_videos = [row for row in rows if row.ok]
-    if len(with_videos) < 2:
-        return []
-    first, *others = with_videos
-    return [flag for flag in first.flags if all(flag in row.flags for row in others)]

@@ -2,15 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 
-import numpy as np
-
-DRIFT_HEADER = "CLIP drift"
-
-BLOCKS = "▁▂▃▄▅▆▇█"
-
-NUM_BLOCKS = 5
-"""The width of a curve in the terminal, in characters."""
-
 MIN_SPAN = 0.1
 """The scale of the curves covers at least this fraction of their largest value, so that noise stays flat."""
 
@@ -36,15 +27,3 @@ def scale_curves(curves: Mapping[str, Sequence[float]]) -> dict[str, list[float]
     highest = max(values)
     span = max(highest - min(values), MIN_SPAN * abs(highest)) or 1.0
     return {method: [1 - (highest - value) / span for value in curve] for method, curve in curves.items()}
-
-
-def draw_blocks(heights: Sequence[float]) -> str:
-    """Draw a scaled curve with block characters.
-
-    Example:
-        >>> draw_blocks([1.0, 0.0])
-        '█▆▅▃▁'
-    """
-    positions = np.linspace(0, len(heights) - 1, NUM_BLOCKS)
-    resampled = np.interp(positions, np.arange(len(heights)), heights)
-    return "".join(BLOCKS[round(height * (len(BLOCKS) - 1))] for height in resampled)

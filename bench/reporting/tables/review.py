@@ -1,64 +1,51 @@
-"""The LaTeX of a blind review: a table of its own, and the cells and the caption that other tables share."""
+"""The table of a blind review, beside the automatic checks of the same videos."""
+
+from dataclasses import replace
 
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.ranking.precision import format_value
-from bench.analysis.scorecard.card import NO_VALUE, ScorecardRow
+from bench.analysis.ranking.marks import Ranking
 from bench.analysis.scorecard.review import COMBINATION_RULE, ReviewSummary
-from bench.analysis.sentences.signs import LEGEND, LOWER_BOUND
-from bench.reporting.renderers.tex_layout import TexRow, TexTable
-from bench.reporting.renderers.tex_source import escape_latex
-from bench.reporting.tables.formatting import format_model_name, format_score
+from bench.analysis.sentences.notes import make_remarks
+from bench.reporting.tables.formatting import format_score
+from bench.reporting.tables.scorecard import format_times
+from bench.reporting.tables.scores import list_standing_warnings
+from bench.reporting.tables.table import MODEL_COLUMN, Cell, Column, Row, Table
+from bench.store.reviews import REVIEW_KINDS
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 
-def build_review_tables(report: Report, main_label: str) -> list[TexTable]:
-    """Return a list with the reviewed and the automatic failures of the same videos. Empty without a review."""
+def build_review_tables(report: Report, name: str = "review") -> list[Table]:
+    """Return a list with the reviewed and the automatic failures. Empty without a finished prompt."""
     review = report.review
     if review is None or not review.rows:
         return []
-    headers = ["Failed", "Time to failure", "95% interval"]
-    units = ["review", "review (s) ↑", "review"]
-    if review.automatic_rows:
-        headers += ["Failed", "Time to failure"]
-        units += ["automatic", "automatic (s) ↑"]
-    lines: list[TexRow] = []
-    for row in report.rows:
-        reviewed = review.rows.get(row.method)
-        if reviewed is None:
-            continue
-        interval = format_score(reviewed.model, TIME_TO_FAILURE).interval or NO_VALUE
-        line = [escape_latex(format_model_name(row)), *_format_failures(reviewed), escape_latex(interval)]
-        if review.automatic_rows:
-            line += _format_failures(review.automatic_rows.get(row.method))
-        lines.append(line)
-    sentences = [describe_review(review), review.agreement]
-    if any(LOWER_BOUND in row.time_text for row in (*review.rows.values(), *review.automatic_rows.values())):
-        sentences.append(LEGEND[LOWER_BOUND])
-    caption = escape_latex(" ".join(filter(None, sentences)))
-    return [TexTable(caption, headers, [("", lines)], label=f"{main_label}-review", units=units, is_plain=True)]
 
+    rows = [Row(row.method, [Cell(row.title)]) for row in report.ordered_rows if row.method in review.rows]
+    notes = [*make_remarks(review.agreement, in_caption=True), *list_standing_warnings(report)]
+    table = Table(name, "Blind review", [MODEL_COLUMN], {"": rows}, caption=describe_review(review), notes=notes)
 
-def _format_failures(row: ScorecardRow | None) -> list[str]:
-    return [escape_latex(NO_VALUE)] * 2 if row is None else [row.failed_text, format_mean_time(row)]
+    times = format_times(review.rows, review.ranking)
+    for method, row in review.rows.items():
+        times[method] = replace(times[method], interval=format_score(row.model, review.ranking, detailed=True).interval)
+    legend = "Brackets: 95% confidence interval." if any(cell.interval for cell in times.values()) else ""
+    unranked_times = format_times(review.automatic_rows, Ranking(TIME_TO_FAILURE))
+    for source, own_rows, own_times in (
+        ("review", review.rows, times),
+        ("checks", review.automatic_rows, unranked_times),
+    ):
+        failures = {method: Cell(row.failed_text) for method, row in own_rows.items()}
+        table = table.add_column(Column("Faulty", unit=source), failures)
+        table = table.add_column(Column("Mean time", "higher", unit=source, legend=legend), own_times)
 
-
-def format_mean_time(row: ScorecardRow) -> str:
-    """Return the source of a model's mean time to failure, which is bold if it has or shares the lead."""
-    if row.stability is None:
-        return escape_latex(NO_VALUE)
-    time = format_value(row.stability.restricted_mean.seconds)
-    if row.leads:
-        time = rf"\textbf{{{time}}}"
-    if row.stability.is_censored:
-        time = rf"{escape_latex(LOWER_BOUND)}\,{time}"
-    return time
+    kinds = {}
+    for method, row in review.rows.items():
+        if causes := row.stability.causes if row.stability else {}:
+            kinds[method] = Cell(", ".join(f"{REVIEW_KINDS[kind]} ({count})" for kind, count in causes.items()))
+    return [table.add_column(Column("First failures", unit="review", is_text=True), kinds)]
 
 
 def describe_review(review: ReviewSummary) -> str:
-    """Return the sentences of a caption that say what the reviewed values rest on, as plain text."""
-    sentences = [f"The reviewed values come from a blind review ({review.scope})."]
-    if any(len(video.answers) > 1 for video in review.reviews.videos):
-        sentences.append(COMBINATION_RULE)
-    if any(row.leads for row in review.rows.values()):
-        sentences.append("A bold reviewed time has or shares a significant lead.")
-    return " ".join(sentences)
+    """Return the sentences of a caption that say what the reviewed values rest on."""
+    sentence = f"The reviewed values come from a blind review ({review.scope})."
+    has_shared_videos = any(len(video.answers) > 1 for video in review.reviews.videos)
+    return f"{sentence} {COMBINATION_RULE}" if has_shared_videos else sentence

@@ -1,80 +1,80 @@
-"""The cells of a scorecard as plain text, for the page, the terminal and Markdown."""
+"""The scorecard as a table: each model's failures or main scores, its motion and its findings."""
 
-from collections.abc import Callable
+from collections.abc import Mapping
 from dataclasses import replace
-from typing import NamedTuple
+from itertools import combinations
 
-from bench.analysis.ranking.rows import TableRow
-from bench.analysis.scorecard.card import NO_VALUE, Scorecard, ScorecardRow
-from bench.analysis.sentences.signs import ENCODING_SIGN
-from bench.analysis.titles import with_display_title
-from bench.reporting.tables.formatting import format_header, format_score, is_bold
-from metrics.api import MetricInfo
+from bench.analysis.leaderboard.content import Report
+from bench.analysis.leaderboard.notes import list_notes
+from bench.analysis.metric_names import is_time_to_failure
+from bench.analysis.ranking.marks import Ranking
+from bench.analysis.scorecard.card import Scorecard, ScorecardRow
+from bench.analysis.sentences.notes import make_remarks, order_notes
+from bench.analysis.sentences.signs import NOT_COMPARED, SHARED_LEAD
+from bench.reporting.tables.scores import tabulate_means
+from bench.reporting.tables.table import Cell, Column, Table
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
-FINDING_HEADER = "main finding"
-
-TIME_HEADER = "mean time to failure"
-
-
-class Cell(NamedTuple):
-    """A number in a row. See `is_bold` for the meaning of bold."""
-
-    header: str
-    text: str
-    is_bold: bool = False
+FAULTY_COLUMN = Column("Faulty", definition="Videos with a visible failure")
+TIME_COLUMN = Column("Mean time to failure", "higher")
+REVIEW_COLUMN = Column("Blind review")
+FINDING_COLUMN = Column("Main finding", is_text=True)
 
 
-def list_cells(scorecard: Scorecard, row: ScorecardRow, change_case: Callable[[str], str]) -> list[Cell]:
-    """Return the numbers of a row. `change_case` applies to the headers that are not the title of a metric."""
-    cells = []
-    for column in map(with_display_title, scorecard.columns):
-        cells.append(Cell(format_header(column), format_signed_score(row.model, column), is_bold(row.model, column)))
+def build_scorecard_table(report: Report) -> Table:
+    """Return the table of `Report.scorecard`."""
+    scorecard = report.scorecard
+    rows = {row.model.method: row for row in scorecard.rows}
+    table = tabulate_means(report, scorecard.columns)
+    notes = table.notes
     if scorecard.shows_failures:
-        cells.append(Cell(change_case("failed"), row.failed_text))
+        table = table.add_column(FAULTY_COLUMN, {method: Cell(row.failed_text) for method, row in rows.items()})
     if not scorecard.columns:
-        cells.append(Cell(change_case(TIME_HEADER), row.time_text, is_bold(row.model, TIME_TO_FAILURE)))
-    if scorecard.shows_motion:
-        cells.append(Cell(change_case("motion"), row.motion_text))
-    return cells
+        ranking = report.rankings.get(TIME_TO_FAILURE.name, Ranking(TIME_TO_FAILURE))
+        table = table.add_column(TIME_COLUMN, format_times(rows, ranking))
+        notes = list(list_notes(report, list(filter(is_time_to_failure, report.columns))))
+    if report.review is not None:
+        reviewed = {method: Cell(f"{row.failed_text}, {row.time_text}") for method, row in report.review.rows.items()}
+        table = table.add_column(REVIEW_COLUMN, reviewed)
+    table = add_motion(table, scorecard)
+    table = table.add_column(FINDING_COLUMN, {key: Cell(row.finding_text) for key, row in rows.items() if row.findings})
+
+    abridged = [row for row in scorecard.rows if ", ".join(row.all_findings) != row.finding_text]
+    findings = [f"All findings of {row.model.title}: {', '.join(row.all_findings)}." for row in abridged]
+    return replace(
+        table,
+        name="scorecard",
+        title="Failures" if report.has_table_1 or report.leads_with_protocol else "",
+        answer=scorecard.verdict,
+        notes=order_notes([*notes, *make_remarks(*findings), *scorecard.notes]),
+    )
 
 
-def tabulate_scorecard(scorecard: Scorecard) -> list[tuple[str, ...]]:
-    """Return the header and the rows of a scorecard that has at least one model, without the findings."""
-    rows = [[Cell("model", row.model.title), *list_cells(scorecard, row, str.lower)] for row in scorecard.rows]
-    if scorecard.reviewed_rows:
-        position = len(rows[0]) - 1 if scorecard.shows_motion else len(rows[0])
-        for row, cells in zip(scorecard.rows, rows, strict=True):
-            cells.insert(position, _format_review(scorecard, row))
-    short_headers = {TIME_HEADER: "mean time"} if scorecard.reviewed_rows else {}  # The review needs the room.
-    header = tuple(short_headers.get(cell.header, cell.header) for cell in rows[0])
-    return [header, *(tuple(cell.text for cell in cells) for cells in rows)]
+def format_times(rows: Mapping[str, ScorecardRow], ranking: Ranking) -> dict[str, Cell]:
+    """Return the mean times to failure by method, with one decimal unless their marks need more."""
+    cells = {}
+    for method, row in rows.items():
+        if row.stability is not None:
+            cells[method] = Cell(
+                mark=ranking.get_mark(method),
+                signs=SHARED_LEAD if ranking.shares_lead(method) else "",
+                is_lower_bound=row.stability.is_censored,
+                value=row.stability.restricted_mean.seconds,
+            )
+            if not row.model.is_compared_on(TIME_TO_FAILURE.name):
+                cells[method] = replace(cells[method], signs=NOT_COMPARED)
+
+    pairs = [(own, other) for own, other in combinations(cells.values(), 2) if own.mark != other.mark]
+    is_close = any(own.value != other.value and f"{own.value:.1f}" == f"{other.value:.1f}" for own, other in pairs)
+    decimals = max(2, *(row.model.decimals.get(TIME_TO_FAILURE.name, 0) for row in rows.values())) if is_close else 1
+    return {method: replace(cell, text=f"{cell.value:.{decimals}f} s") for method, cell in cells.items()}
 
 
-def _format_review(scorecard: Scorecard, row: ScorecardRow) -> Cell:
-    """Return a model's failed videos and mean time in the review, such as "2/6, ≥ 7.5 s". The times line up."""
-    header = "blind review"
-    reviewed = scorecard.reviewed_rows.get(row.model.method)
-    if reviewed is None:
-        return Cell(header, NO_VALUE)
-    width = max(len(other.time_text) for other in scorecard.reviewed_rows.values())
-    return Cell(header, f"{reviewed.failed_text}, {reviewed.time_text:>{width}}")
-
-
-def format_plain_score(row: TableRow, column: MetricInfo) -> str:
-    """Return a mean without marks, such as "≥ 12.00" or, if it leaves out videos, "0.31 (3 of 4)"."""
-    cell = format_score(row, column)
-    text = f"{cell.bound} {cell.number}".lstrip()
-    return f"{text} ({cell.count})" if cell.count else text
-
-
-def format_signed_score(row: TableRow, column: MetricInfo) -> str:
-    """Return `format_plain_score`, with the sign for cuts from the encoding."""
-    sign = ENCODING_SIGN if row.is_inflated_by_encoding(column.name) else ""
-    return format_plain_score(row, column) + sign
-
-
-def without_signs(scorecard: Scorecard) -> Scorecard:
-    """Return the scorecard for a pipe, where programs read its cells as numbers."""
-    rows = tuple(replace(row, model=replace(row.model, has_encoding_cuts=False)) for row in scorecard.rows)
-    return replace(scorecard, rows=rows)
+def add_motion(table: Table, scorecard: Scorecard) -> Table:
+    """Return a table with each model's relative motion, if the scorecard shows it."""
+    if not scorecard.shows_motion:
+        return table
+    rows = [row for row in scorecard.rows if row.motion is not None]
+    reference = "the average model" if all(row.model.ranked for row in rows) else "the average ranked model"
+    cells = {row.model.method: Cell(row.motion_text, value=row.motion) for row in rows}
+    return table.add_column(Column("Motion", legend=f"Motion: 1× is {reference}."), cells)

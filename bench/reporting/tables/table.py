@@ -11,7 +11,7 @@ Example:
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from bench.analysis.sentences.notes import Note
@@ -50,6 +50,9 @@ class Cell:
     def small_print(self) -> str:
         """The interval and the details on one line."""
         return " ".join(filter(None, (self.interval, *self.details)))
+
+
+MISSING = Cell("–")
 
 
 @dataclass(frozen=True)
@@ -132,14 +135,28 @@ class Table:
         return [note.text for note in self.notes if not note.is_warning]
 
     @property
-    def legend(self) -> list[str]:
-        """The explanation of each sign that occurs in a cell, followed by those of the columns."""
+    def used_signs(self) -> set[str]:
+        """The signs that occur in a cell."""
         cells = [cell for row in self.rows for cell in row.cells]
-        signs = {sign for cell in cells for sign in cell.signs}
-        if any(cell.is_lower_bound for cell in cells):
-            signs.add(LOWER_BOUND)
-        sentences = [self.signs.get(sign, sentence) for sign, sentence in LEGEND.items() if sign in signs]
+        return {sign for cell in cells for sign in cell.signs} | {LOWER_BOUND for cell in cells if cell.is_lower_bound}
+
+    @property
+    def legend(self) -> list[str]:
+        """The explanation of each sign that occurs, followed by those of the columns."""
+        used = self.used_signs
+        sentences = [self.signs.get(sign) or sentence for sign, sentence in LEGEND.items() if sign in used]
         return list(dict.fromkeys(filter(None, [*sentences, *(column.legend for column in self.columns)])))
+
+    def add_column(self, column: Column, cells: Mapping[str, Cell]) -> "Table":
+        """Return the table with a further column, given its cells by the rows' keys. One without any is left out."""
+        if not cells:
+            return self
+        missing = Cell() if column.is_text else MISSING
+        groups = {
+            heading: [replace(row, cells=[*row.cells, cells.get(row.key, missing)]) for row in rows]
+            for heading, rows in self.groups.items()
+        }
+        return replace(self, columns=[*self.columns, column], groups=groups)
 
     def explain_marks(self, best: str, second: str) -> str:
         """Return the sentence on the marks, given templates that set a word like each of them. Empty without any."""

@@ -6,8 +6,7 @@ from pathlib import Path
 from rich.cells import cell_len
 
 from bench._system.console import join_words
-from bench.reporting.paper_files import list_paper_files
-from bench.reporting.tables.formatting import TABLE_1_FILE
+from bench.reporting.paper_files import TABLE_1_FILE, list_paper_files
 from bench.reporting.terminal.screen import Screen
 
 PAGE_FILE = "index.html"

@@ -1,7 +1,7 @@
-"""Format the output of `score`: a table of videos, a table of models, and the JSON file that `--json` writes.
+"""Format the output of `score`: a table of videos, and the JSON file that `--json` writes.
 
 Example:
-    >>> print(format_score_tables(records, store.info().metrics))   # doctest: +SKIP
+    >>> print(format_abridged_video_table(records, store.info().metrics))   # doctest: +SKIP
     video        prompt      model  frames  MAWE ↓  status
     clips/a.mp4  a red ball  clips  240     45.2    ok
 """
@@ -20,7 +20,7 @@ from bench.analysis.ranking.precision import choose_decimals, format_significant
 from bench.analysis.records.common_duration import with_capped_times
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import read_shared_checks
-from bench.analysis.sentences.outcomes import count_first_failures, name_first_failure
+from bench.analysis.sentences.outcomes import name_first_failure
 from bench.analysis.sentences.signs import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.temporal.stability import read_record_stability
@@ -50,8 +50,8 @@ RESULTS_FORMAT = 1
 SIGLIP_OPTION = "--set metrics.clip.model=hub:google/siglip-base-patch16-224"
 
 
-def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo], screen: Screen = PIPE) -> str:
-    """Return the per-video table and the per-model table. A long list shows only its first and last videos."""
+def format_abridged_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo], screen: Screen = PIPE) -> str:
+    """Return `format_video_table`. A long list shows only its first and last videos."""
     listed = list(records)
     if len(records) > MAX_LISTED_VIDEOS:
         del listed[VIDEOS_AT_EACH_END:-VIDEOS_AT_EACH_END]
@@ -59,7 +59,7 @@ def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo]
     num_hidden = len(records) - len(listed)
     if num_hidden:
         lines.insert(1 + VIDEOS_AT_EACH_END, f"… {num_hidden} more; see `load` or the report …")
-    return "\n".join(lines) + "\n\n" + format_model_table(records, metrics, screen)
+    return "\n".join(lines)
 
 
 def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo], screen: Screen = PIPE) -> str:
@@ -74,24 +74,6 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo],
         scores = [_format_video_score(record, metric, decimals[metric.name]) for metric in columns]
         status = "; ".join([_describe_status(record, names), *record.flags])
         rows.append((_name_video(record), prompt, record.title, frames, *scores, status))
-    return screen.format_table(rows)
-
-
-def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo], screen: Screen = PIPE) -> str:
-    """Return a text table with the number of videos and the mean scores of each model."""
-    columns = _select_columns(records, metrics)
-    by_method = group_by(map(fail_if_broken, records), lambda record: record.method)
-    decimals = _choose_decimals(records, columns)
-    count_names = ("videos", "scored", "excluded")
-    rows = [("model", *count_names, *map(format_header, columns))]
-    for model in summarize_models(records, metrics):
-        counts = [str(model[name]) for name in count_names]
-        videos = by_method[model["method"]]
-        means = [_format_score(model["mean"][metric.name], metric, videos, decimals[metric.name]) for metric in columns]
-        rows.append((model["title"], *counts, *means))
-    causes = [", ".join(count_first_failures(videos)) for videos in by_method.values()]
-    if any(causes) and any(map(is_time_to_failure, columns)):
-        rows = [(*row, cause or "-") for row, cause in zip(rows, ["first failures", *causes], strict=True)]
     return screen.format_table(rows)
 
 

@@ -22,7 +22,7 @@ from bench._system.shortening import shorten_titles
 from bench._system.wrapping import measure_terminal, wrap_text
 from bench.reporting.terminal.text_table import format_text_table
 
-Table = Sequence[tuple[str, ...]]
+TextTable = Sequence[tuple[str, ...]]
 """The header and the rows."""
 
 COLUMN_GAP = 2
@@ -41,15 +41,11 @@ class Screen:
 
     Attributes:
         width: The number of columns of the terminal, or None for a pipe or a file.
-        details: Whether the wide tables and all notes precede the scorecard.
-        height: The number of lines of the terminal, or None for a pipe or a file.
-        has_brief_findings: Whether a piped Table 1 has only one short finding per model, and no glossary.
+        details: Whether to print all tables and all notes.
     """
 
     width: int | None = None
     details: bool = True
-    height: int | None = None
-    has_brief_findings: bool = False
 
     def wrap(self, text: str) -> str:
         """Break the lines of a text between words. Paths and options stay whole."""
@@ -61,11 +57,11 @@ class Screen:
         wrapper = textwrap.TextWrapper(width, first_indent, indent, break_long_words=False, break_on_hyphens=False)
         return wrapper.fill(text)
 
-    def fit_table(self, table: Table) -> str:
+    def fit_table(self, table: TextTable) -> str:
         """Align a table of words, which stays one table at any width. See `fit_rows`."""
         return "\n".join(self.fit_rows(table))
 
-    def fit_rows(self, table: Table) -> list[str]:
+    def fit_rows(self, table: TextTable) -> list[str]:
         """Return the aligned text of each row, starting with the header. A row may take several lines.
 
         Wide cells are wrapped inside their columns. If the table is still too wide, its last columns move below their
@@ -86,12 +82,14 @@ class Screen:
             texts.append("\n".join(lines))
         return texts
 
-    def format_table(self, table: Table) -> str:
+    def format_table(self, table: TextTable) -> str:
         """Align a table of numbers. If it is too wide, it continues in tables that repeat its first column."""
         if self.width is None:
             return format_text_table(table)
         names, *others = zip(*table, strict=True)
-        names = shorten_titles(names, self.measure_room_for_names(table))
+        names = shorten_titles(
+            names, max(self.width // 2, self.width - sum(COLUMN_GAP + _measure(column) for column in others))
+        )
         room = self.width - _measure(names)
         parts: list[list[Sequence[str]]] = [[]]
         for column in others:
@@ -108,23 +106,12 @@ class Screen:
                 tables.append(format_text_table([header, *rows]))
         return "\n\n".join(tables)
 
-    def measure_room_for_names(self, table: Table) -> int:
-        """Return the width of a table's first column: what the others leave, but at least half of the screen."""
-        names, *others = zip(*table, strict=True)
-        if self.width is None:
-            return _measure(names)
-        return max(self.width // 2, self.width - sum(COLUMN_GAP + _measure(column) for column in others))
-
-    def fits(self, table: Table) -> bool:
+    def fits(self, table: TextTable) -> bool:
         """Return whether a table fits with one line per row."""
         spare = self.count_spare_columns(table)
         return spare is None or spare + COLUMN_GAP >= 0
 
-    def has_room(self, text: str, reserved_lines: int) -> bool:
-        """Return whether a wrapped text and some further lines fit on the screen at once."""
-        return self.height is None or len(text.splitlines()) + reserved_lines <= self.height
-
-    def count_spare_columns(self, table: Table) -> int | None:
+    def count_spare_columns(self, table: TextTable) -> int | None:
         """Return the width that a table leaves for one more column, or None if there is no limit."""
         if self.width is None:
             return None
@@ -135,9 +122,9 @@ PIPE = Screen()
 
 
 def detect_screen(*, details: bool = True, stderr: bool = False) -> Screen:
-    """Return the screen of standard output or error. A pipe always gets all tables, because programs may read them."""
+    """Return the screen of standard output or error."""
     size = measure_terminal(sys.stderr if stderr else sys.stdout)
-    return Screen(has_brief_findings=not details) if size is None else Screen(size.columns, details, size.lines)
+    return Screen(None if size is None else size.columns, details)
 
 
 def shorten(text: str, width: int) -> str:

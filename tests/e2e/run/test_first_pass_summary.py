@@ -85,7 +85,7 @@ def test_each_fault_is_named_in_the_first_pass_and_reaches_the_bundle(inputs, he
     assert call("report", "out", "--bundle", "out.zip", "--compact") == 0
     with zipfile.ZipFile("out.zip") as bundle:
         files = {name: bundle.read(name) for name in bundle.namelist()}
-    assert {"report/together.jpg", "report/contact-noisy.jpg"} <= files.keys()
+    assert {"report/figures/together.jpg", "report/figures/contact-noisy.jpg"} <= files.keys()
     assert not any(name.endswith((".mp4", ".png", ".html")) for name in files)
     content = b"".join(files.values())
     assert all(word in content for word in (b"conv_out.weight", b"SIGKILL", b"generation_seconds", b"packages"))

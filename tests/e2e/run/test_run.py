@@ -51,8 +51,8 @@ class Bars:
 def test_run_writes_videos_scores_and_costs(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command("--seeds", "0,1") == 0
     output = capsys.readouterr()
-    header, *_, last = output.out.splitlines(keepends=True)
-    assert header.split() == ["model", "Brightness", "↑"]
+    _title, header, *_, last = output.out.splitlines(keepends=True)
+    assert header.split() == ["Model", "Brightness", "↑"]
     assert read_closing_line(last) == ClosingLine("out", {"ok": 4}, "python -m bench report out")
     assert "[4/4 videos] walk · p002 · seed 1: ok" in output.err
     records = Store("out").records()

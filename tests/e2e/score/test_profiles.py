@@ -63,9 +63,9 @@ def test_folder_keeps_its_profile_until_another_is_passed(workdir: Path) -> None
     assert score("c", "--profile", "other.toml") == 0
     assert stored()["c"] == ("other", "0.6.2")
     assert call("report", "--out", "out") == 0
-    table = Path("out/report/table1.md").read_text()
-    assert "Profile `small for a, b; other for c`," in table
-    assert "≠" in next(line for line in table.splitlines() if line.startswith("| c"))
+    table = Path("out/report/scores.tex").read_text()
+    assert "small for a, b; other for c" in table
+    assert r"\neq" in next(line for line in table.splitlines() if line.startswith("c"))
 
 
 def test_scores_with_equal_settings_count_for_the_new_profile(workdir: Path) -> None:

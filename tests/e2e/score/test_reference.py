@@ -22,12 +22,12 @@ from bench.analysis.temporal.derived_scores import describe_context
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.inputs.reference_comparison import compare
-from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION
-from bench.reporting.tables.latex import format_results_latex
+from bench.reporting.tables.over_time import build_first_seconds_tables
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from metrics.reference.fidelity import IDENTICAL_PSNR, NO_REFERENCE, Psnr
 from tests.support.commands import call
+from tests.support.tables import read_caption
 
 TEXTURE = np.random.default_rng(0).integers(0, 200, (32, 48, 3), dtype=np.uint8)
 
@@ -88,7 +88,7 @@ def test_every_table_labels_its_first_seconds_columns(rows: Path, blank_figures:
     score([rows / "bf16", rows / "int4"], metrics="psnr,ssim,scuts", reference=rows / "bf16", out=rows / "out", fps=8)
     for metrics, shown in (("psnr", True), ("scuts", False)):
         folder = Path(report(rows / "out", metrics=metrics)).parent
-        for name in ("index.html", "table1.txt", "table1.md", "table1.tex"):
+        for name in ("index.html", "table1.txt", "scores.tex"):
             text = (folder / name).read_text().replace("--", "–")
             assert ("PSNR 0–2 s" in text, "SSIM 0–2 s" in text) == (shown, False), name
 
@@ -98,8 +98,7 @@ def test_the_table_of_the_first_seconds_says_that_its_models_are_toys(rows: Path
     scored(rows, "int4", reference=rows / "bf16")
     data = build_run_report(load_results([Store(rows / "out")]))
     toys = replace(data, rows=tuple(replace(row, is_toy=True) for row in data.rows))
-    (caption,) = (line for line in format_results_latex(toys).splitlines() if FIRST_SECONDS_CAPTION in line)
-    assert "Toy models" in caption
+    assert "Toy models" in read_caption(build_first_seconds_tables(toys)[0])
 
 
 @pytest.mark.slow

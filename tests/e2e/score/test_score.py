@@ -422,7 +422,7 @@ def test_the_report_names_a_profile_only_if_the_user_chose_it(here: Path, profil
     score("a.mkv", *(["--profile", profile] if profile else []), metrics="scuts")
     score("[ab].mkv", metrics="scuts")
     main(["report", "results/scores"])
-    for name in ("index.html", "table1.md", "scores.tex"):
+    for name in ("index.html", "scores.tex"):
         text = Path("results/scores/report", name).read_text().lower().replace("`", "")
         assert (f"profile {profile or 'paper'}" in text) is bool(profile), name
 

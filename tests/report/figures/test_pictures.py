@@ -59,7 +59,7 @@ def test_figures_ignore_the_users_matplotlib_settings(tmp_path: Path) -> None:
             figure = create_figure(3.0, 2.0)
             figure.add_subplot().plot([1, 2], label="Ours")
             save_figure(figure, "lines", "Lines", "lines.csv", folder)
-        return [(folder.path / file).read_bytes() for file in ("lines.svg", "lines.pdf")]
+        return [(folder.path / file).read_bytes() for file in ("figures/lines.svg", "figures/lines.pdf")]
 
     plain = drawn("plain")
     with mpl.rc_context({"axes.facecolor": "black", "lines.linewidth": 9.0, "savefig.bbox": "tight"}):

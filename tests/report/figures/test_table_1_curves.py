@@ -201,7 +201,7 @@ def test_the_caption_is_on_the_page_and_in_a_comment_of_the_latex_file(tmp_path,
     for video in videos:
         store.save(replace(video, video_bytes=1))
     page = write_report(store, options=ReportOptions(all_runs=True))
-    comment = page.with_name("mawe-scuts-clip.tex").read_text(encoding="utf-8").splitlines()[-1]
+    comment = page.with_name("table1.tex").read_text(encoding="utf-8").splitlines()[-1]
     assert comment == (
         "% MAWE, SCuts and CLIP in consecutive time windows, as means over 2 prompts. "
         "MAWE is a ratio of means, so its windows need not average to the table's value. "

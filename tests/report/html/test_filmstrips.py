@@ -11,12 +11,12 @@ from bench.analysis.records.time_to_failure import add_time_to_failure
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Preview, Previews
 from bench.reporting.tables.display import arrange_for_display
-from bench.reporting.tables.paper_table import format_paper_table
-from bench.reporting.terminal.scores_table import format_score_tables
+from bench.reporting.terminal.scores_table import format_video_table
 from bench.store.records import StoredScore
 from tests.support.reports import make_report
 from tests.support.sample_run import FPS, NUM_FRAMES
 from tests.support.stable_runs import stability_report, stability_run, stability_scores
+from tests.support.tables import format_paper_table
 
 
 def scores(freeze=None, **stability):
@@ -53,7 +53,6 @@ def test_a_filmstrip_names_the_first_failure_and_holds_up_only_without_one(own, 
 def test_tables_name_the_cause():
     report = stability_report({"own": [scores(freeze=4), scores(freeze=6), scores(onset=2)], "other": [scores()] * 3})
     page = render(report)
-    assert '<span class="more">freeze in 2</span><span class="more">degradation in 1</span>' in page
     assert '.mp4#t=3.0">freeze</a>' in page
     assert page.count('<span class="failed"') == 3
     assert re.search(r"Own.* & freeze in 2 \\\\", format_paper_table(report))
@@ -65,7 +64,7 @@ def test_score_prints_the_time_to_failure_of_the_report(other, cell):
     records = [replace(record, source=f"{record.method}.mp4") for record in records]
     columns, printed = add_time_to_failure(info.metrics, records)
     assert printed == make_report(info, records).results.sources.records
-    header, row = (re.split(r"  +", line) for line in format_score_tables(printed, columns).splitlines()[:2])
+    header, row = (re.split(r"  +", line) for line in format_video_table(printed, columns).splitlines()[:2])
     assert row[header.index("Time to failure ↑")] == cell
 
 

@@ -18,6 +18,7 @@ from PIL import Image
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.problems import list_missing_results
+from bench.analysis.sentences.notes import make_warnings
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.figures.contact_sheets import MARGIN, TEXT_WIDTH
@@ -215,5 +216,7 @@ def test_a_video_without_a_prompt_is_listed_by_its_id() -> None:
 
 
 def test_a_command_in_a_caveat_is_set_as_code(data: Report) -> None:
-    page = render_page(replace(data, warnings=("Run `report` on <b>.",)), {}, Previews({}, ()), ((), ""), {})
+    page = render_page(
+        replace(data, notes=tuple(make_warnings("Run `report` on <b>."))), {}, Previews({}, ()), ((), ""), {}
+    )
     assert "<li>Run <code>report</code> on &lt;b&gt;.</li>" in page

@@ -35,7 +35,7 @@ def measure_font_sizes(folder, metrics, settings=None, models=MODELS):
     means = {model: dict.fromkeys(metrics, 10.95 + rank) for rank, model in enumerate(models)}
     store = write_scored_run(folder / "run", means, counts={"longlive": 9}, settings=settings)
     files = build_text_files(build_full_report(load_results([store]), ReportOptions()))
-    tables = "".join(text for name, text in files.items() if name.endswith(".tex") and name != "table1.tex")
+    tables = "".join(text for name, text in files.items() if name.endswith(".tex"))
     (folder / "all.tex").write_text(DOCUMENT.replace("TABLES", tables))
     command = ["pdflatex", "-interaction=nonstopmode", "-halt-on-error", "-no-shell-escape", "-draftmode", "all.tex"]
     environment = {**os.environ, "TEXMFVAR": str(folder.parent), "HOME": str(folder.parent)}
@@ -70,16 +70,16 @@ def test_a_split_table_of_many_models_fits_the_height_of_a_page(tmp_path):
     assert min(measure_font_sizes(tmp_path, load_profile("mini").run.metrics, models=models)) >= 6
 
 
-def test_a_split_table_keeps_every_cell_under_its_header_and_repeats_the_names_and_counts():
+def test_a_split_table_keeps_every_cell_under_its_header_and_repeats_the_names():
     headers = [f"column{number}" for number in range(40)]
-    rows = [["ours", *headers, "4/6"], SmallPrint(["", *headers, ""])]
-    table = TexTable("Caption.", [*headers, "n"], [("", rows)], label="wide", repeats_last_column=True)
+    rows = [["ours", *headers], SmallPrint(["", *headers])]
+    table = TexTable("Caption.", headers, [("", rows)], label="wide")
     parts = fit_to_page(table)
     assert [part.label for part in parts[:2]] == ["wide", "wide-2"]
-    assert [header for part in parts for header in part.headers[:-1]] == headers
+    assert [header for part in parts for header in part.headers] == headers
     for part in parts:
         ((_, (means, small_print)),) = part.groups
-        assert means == ["ours", *part.headers[:-1], "4/6"]
+        assert means == ["ours", *part.headers]
         assert isinstance(small_print, SmallPrint)
 
 

@@ -16,6 +16,7 @@ from bench.analysis.regression.runs import SIDES
 from bench.analysis.results import Results
 from bench.analysis.stats.sample_size import PromptEstimate
 from bench.analysis.stats.significance import PairedTest
+from bench.reporting.renderers.text import to_text
 from bench.reporting.tables import comparison as formats
 from bench.reporting.terminal.comparison import format_comparison_text
 from metrics.api import MetricInfo
@@ -86,6 +87,6 @@ def test_every_format_shows_every_metric_and_the_same_outcome(metrics, gate):
     )
 )
 def test_the_power_table_has_a_row_per_metric(analyses):
-    text = formats.format_power_table("old", analyses)
+    text = to_text([formats.build_power_table("old", analyses)])
     assert text.count("↓") + text.count("↑") == len(analyses)
     assert "None" not in text

@@ -4,24 +4,22 @@ import re
 from dataclasses import replace
 
 import pytest
-from bs4 import BeautifulSoup
 
 import bench
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults, load_results
 from bench.config.profile import load_profile
-from bench.reporting.html.page import render_page
-from bench.reporting.html.previews import Previews
 from bench.reporting.tables.comparison import format_comparison_markdown
-from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.costs import build_cost_tables
+from bench.reporting.tables.paper_table import build_paper_table
 from bench.reporting.terminal.comparison import format_comparison_text
-from bench.reporting.terminal.scores_table import format_model_table
-from bench.reporting.terminal.summary import format_summary
-from bench.reporting.write import build_data_tables, build_text_files
+from bench.reporting.terminal.summary import list_summary_tables
+from bench.reporting.write import build_data_tables
 from metrics.api import MetricInfo
 from tests.support.scored_runs import BUILT_IN_METRICS, write_scored_run
-from tests.support.table_1 import TERMINAL, build_report, find_row, write_formats
+from tests.support.table_1 import TERMINAL
+from tests.support.tables import read_caption, tabulate_scores
 
 PLUGIN = MetricInfo("mine", "Mine", "", "higher", "1", is_plugin=True)
 
@@ -30,10 +28,6 @@ FRACTIONS = {
     "lpips", "motion_smoothness", "overall_consistency", "ssim", "subject_consistency", "subject_consistency_long",
     "mine",
 }  # fmt: skip
-
-SCORE_TABLES = (
-    "screen", "pipe", "scorecard", "page", "table1.txt", "table1.md", "table1.tex", "scores.tex", "paper-table.tex",
-)  # fmt: skip
 
 MODELS = ("alpha", "beta", "gamma", "delta")
 
@@ -46,15 +40,11 @@ def list_close_means(metric):
     return 0.4121, 0.4143, 0.5462, 0.5484
 
 
-def write_outputs(store, **options):
-    """Return a report, and its outputs as text with one line for each row of a table."""
+def list_tables(store, **options):
+    """Return a report, and its tables of scores for the screen and for a paper."""
     report = build_full_report(load_results([store]), ReportOptions(**options))
-    outputs = {name: re.sub(r"(?m)^%.*", "", text) for name, text in build_text_files(report).items()}
-    page = BeautifulSoup(render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {}), "html.parser")
-    first_table = ".model .lane, #scorecard .caption, .main-table tr"  # A protocol's table replaces the scorecard.
-    for name, rows in (("scorecard", first_table), ("page", "table.scores tr")):
-        outputs[name] = "\n".join(" ".join(row.get_text(" ").split()) for row in page.select(rows))
-    return report, outputs | {"screen": format_summary(report, TERMINAL), "pipe": format_summary(report)}
+    tables = list_summary_tables(report, details=False)
+    return report, [*tables, tabulate_scores(report), build_paper_table(report)]
 
 
 def assert_printed(number, mean, metric, where):
@@ -68,21 +58,14 @@ def assert_printed(number, mean, metric, where):
 def test_every_output_prints_the_means_of_scores_csv(metric, tmp_path):
     means = {model: {metric: mean} for model, mean in zip(MODELS, list_close_means(metric), strict=True)}
     store = write_scored_run(tmp_path, means, plugins=[PLUGIN], source="video.mp4", cost={})
-    report, outputs = write_outputs(store, metrics=f"{metric}=Renamed")
+    report, tables = list_tables(store, metrics=f"{metric}=Renamed")
     scores = build_data_tables(report, LoadedResults(report.results.sources))["scores.csv"]
     stored = scores[scores["metric"] == metric].set_index("method")["mean"]
-    score_table = format_model_table(report.results.records, report.columns)
-
-    printed = {}
-    for model in MODELS:
-        row = rf"(?m)^[| ]*{model.title()} (?!is |has ).*?(\d+\.\d+)"
-        numbers = {name: {*re.findall(row, outputs[name])} for name in SCORE_TABLES}
-        assert numbers == dict.fromkeys(SCORE_TABLES, numbers["page"])
-        (printed[model],) = numbers["page"]
-        assert_printed(printed[model], stored[model], metric, model)
-        assert_printed(re.search(row, score_table)[1], stored[model], metric, "score")
-    for bold in re.findall(r"\\textbf\{([\d.]+)\}", outputs["paper-table.tex"]):
-        assert [*printed.values()].count(bold) == 1
+    for table in tables:
+        cells = [table.get_cell(model, "Renamed") for model in MODELS]
+        for model, cell in zip(MODELS, cells, strict=True):
+            assert_printed(cell.text, stored[model], metric, model)
+            assert {other.mark for other in cells if other.text == cell.text} == {cell.mark}
 
     if report.columns[0].better != "neither":
         comparison = bench.compare(f"{tmp_path}:alpha", f"{tmp_path}:beta", metrics=metric)
@@ -101,8 +84,8 @@ def test_every_output_prints_the_means_of_scores_csv(metric, tmp_path):
 def test_the_scale_of_vbench_has_four_decimals_and_the_gate_has_the_display_title(tmp_path):
     means = {model: {"imaging_quality": 67.81} for model in MODELS[:2]}
     store = write_scored_run(tmp_path, means, source="video.mp4")
-    _, outputs = write_outputs(store, scale="vbench")
-    assert [name for name in SCORE_TABLES if "0.6781" not in outputs[name]] == []
+    _, tables = list_tables(store, scale="vbench")
+    assert {table.rows[0].cells[1].text for table in tables} == {"0.6781"}
     assert "| Imaging quality ↑" in format_comparison_markdown(bench.compare(f"{tmp_path}:alpha", f"{tmp_path}:beta"))
 
 
@@ -115,16 +98,6 @@ def test_the_scorecard_of_compare_shows_the_digits_of_a_worse_time_or_motion(tmp
         assert re.search(r"42\.93( s)? +42\.91( s)? +worse", format_comparison_text(renamed, screen=TERMINAL)), metric
 
 
-@pytest.mark.slow
-def test_a_joint_winner_of_table_1_is_bold_in_every_table_but_the_data_file_marks_the_exact_best():
-    report = build_report({"a": (10.001, 5, 30, 5), "b": (10.003, 6, 20, 6), "c": (20, 7, 10, 7)})
-    formats = write_formats(report)
-    for name in ("mawe-scuts-clip.tex", "paper-table.tex", "scores.tex"):
-        assert find_row(formats[name], "B ").startswith(r"B & \textbf{10.00}"), name
-    data = build_data_tables(report, LoadedResults(report.results.sources))["table1.csv"]
-    assert data["mawe_mark"].tolist() == ["best", "second", ""]
-
-
 def get_protocol_settings(name):
     profile = load_profile(name)
     return {"table": profile.table, "published": profile.published}
@@ -135,30 +108,26 @@ def get_protocol_settings(name):
 def test_a_model_with_fewer_videos_has_a_sign_in_every_table(num_models, counts, tmp_path):
     means = {model: {"flickering": 0.95} for model in MODELS[:num_models]}
     settings = get_protocol_settings("vbench")
-    _, outputs = write_outputs(write_scored_run(tmp_path, means, counts=counts, settings=settings, source="video.mp4"))
-    for name in (*SCORE_TABLES, "protocol.tex", "protocol.md", "costs.tex"):
-        shows_protocol = name in ("screen", "pipe", "scorecard", "table1.txt", "protocol.tex", "protocol.md")
-        sign = "8/12" if num_models == 2 or shows_protocol else "(8/8|8 videos)"
-        assert re.search(rf"(?m)^[|* ]*Alpha .*{sign}", outputs[name]), name
-    assert "Means over fewer videos: Alpha (8" in outputs["pipe"]
+    report, tables = list_tables(
+        write_scored_run(tmp_path, means, counts=counts, settings=settings, source="video.mp4")
+    )
+    for table in (*tables, *build_cost_tables(report)):
+        count = "8/12" if num_models == 2 or table.name == "protocol" else "8"
+        assert table.get_cell("alpha", "Model").text == f"Alpha ({count} videos)", table.name
 
 
 def test_our_dynamic_degree_has_its_unit_unless_it_is_on_the_scale_of_vbench(tmp_path):
     store = write_scored_run(tmp_path, {"alpha": {"dynamic_degree": 1.6}}, source="video.mp4")
-    _, plain = write_outputs(store)
-    _, scaled = write_outputs(store, scale="vbench")
-    for name in SCORE_TABLES:
-        assert "threshold" in plain[name], name
-        assert "threshold" not in scaled[name], name
-    assert "threshold" in plain["paper-table.tex"].partition(r"\toprule")[2]
+    for scale in ("", "vbench"):
+        for table in list_tables(store, scale=scale)[1]:
+            assert ("threshold" in " ".join(table.warnings)) == ("threshold" in read_caption(table)) == (not scale)
 
 
 @pytest.mark.parametrize(("metrics", "formula"), [("", "appendix"), ("mawe_script,scuts", "script")])
-def test_the_last_column_of_protocol_csv_names_the_formula(metrics, formula, tmp_path):
+def test_protocol_csv_names_the_formula(metrics, formula, tmp_path):
     store = write_scored_run(tmp_path, {"alpha": {"mawe": 5.0, "scuts": 1.0}}, settings=get_protocol_settings("table1"))
-    report, _ = write_outputs(store, metrics=metrics)
+    report, _ = list_tables(store, metrics=metrics)
     table = build_data_tables(report, LoadedResults(report.results.sources))["protocol.csv"]
-    assert [*table.columns[-2:]] == ["imported", "mawe_formula"]
     assert {*table["mawe_formula"]} == {formula}
 
 
@@ -170,16 +139,8 @@ def test_sorting_and_the_three_columns_of_the_paper_keep_the_answer(options, tmp
     models = ("streaming_opensora", "svd", "seine")  # The variant has the best means.
     means = {model: {"mawe": 5.0 + rank, "scuts": 1.0 + rank, "clip": 30.0 - rank} for rank, model in enumerate(models)}
     store = write_scored_run(tmp_path, means)
-    plain, _ = write_outputs(store)
-    report, outputs = write_outputs(store, **options)
-    assert report.table_1.answer == plain.table_1.answer
-    assert [row.model.method for row in report.table_1.reference_rows] == ["streaming_opensora"]
-    assert report.table_1.models[0].method == ("svd" if "sort" in options else "seine")
-    assert find_row(outputs["mawe-scuts-clip.tex"], "Svd").count("&") == 3
-
-
-@pytest.mark.slow
-def test_a_runner_up_of_table_1_is_not_bold():
-    formats = write_formats(build_report({"a": (10, 5, 30, 5), "b": (15, 6, 20, 6), "c": (20, 7, 10, 7)}))
-    for name in ("mawe-scuts-clip.tex", "paper-table.tex", "scores.tex"):
-        assert r"\textbf" not in find_row(formats[name], "B "), name
+    plain, table = (list_tables(store, **own)[1][0] for own in ({}, options))
+    assert table.answer == plain.answer
+    assert [row.key for row in table.groups["Variants"]] == ["streaming_opensora"]
+    assert table.rows[0].key == ("svd" if "sort" in options else "seine")
+    assert table.columns == plain.columns

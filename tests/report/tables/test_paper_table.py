@@ -21,21 +21,21 @@ from bench.reporting.figures import filmstrip, saving
 from bench.reporting.figures.style import HIGHLIGHT_STYLE
 from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.folder import ReportFolder
-from bench.reporting.html.page import render_page
-from bench.reporting.html.previews import Previews
-from bench.reporting.tables.display import arrange_for_display
-from bench.reporting.tables.latex import format_results_latex, format_scores_latex
-from bench.reporting.tables.paper_table import format_paper_table
-from bench.reporting.templates import format_results_markdown
+from bench.reporting.tables.paper_table import build_paper_table
 from metrics.stability.degradation import Degradation
 from tests.support.stable_runs import stability_report, stability_scores
+from tests.support.tables import (
+    format_paper_table,
+    read_caption,
+    read_texts,
+)
 
 DOCUMENT = r"""
 \documentclass[twocolumn,10pt]{article}
 \usepackage[textwidth=6.875in,columnsep=0.375in]{geometry}
 \usepackage{booktabs,graphicx,textcomp}
 \begin{document}\setlength\parindent{0pt}
-\input{decided}\input{partial}\input{paper-table}\includegraphics{window-wobble}\par\includegraphics{filmstrip}
+\input{decided}\input{partial}\input{paper-table}\includegraphics{figures/window-wobble}\par\includegraphics{filmstrip}
 \end{document}
 """
 
@@ -47,12 +47,6 @@ def make_contest(prompts):
     )
 
 
-def read_rows(tex):
-    return [
-        line.removesuffix(r" \\").split(" & ") for line in tex.partition(r"\midrule")[2].splitlines() if "&" in line
-    ]
-
-
 @pytest.fixture(scope="module")
 def paper(store, tmp_path_factory):
     options = ReportOptions(title="Our <study>", highlight="Beta", filmstrip="OTTER")
@@ -60,42 +54,14 @@ def paper(store, tmp_path_factory):
 
 
 def test_plain_table_has_one_number_per_cell():
-    tex = format_paper_table(make_contest(12))
-    assert read_rows(tex) == [
-        ["Late", r"\textbf{9.50}", r"\textbf{9.50}", "3.00", "0.00", "degradation in 12"],
-        ["Middle", "6.50", "6.50", "3.00", "0.00", "degradation in 12"],
-        ["Early", "2.50", "2.50", "3.00", "0.00", "degradation in 12"],
-    ]
-    assert "12 videos" in read_caption(tex)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex, format_results_latex])
-def test_models_that_cannot_be_told_apart_share_the_lead(format_table):
-    onsets = {"a": [9.0, 7.0] * 6, "b": [7.0, 8.0] * 6, "c": [4.0, 5.0] * 6, "d": [2.0, 3.0] * 6}
-    report = stability_report({name: [*map(stability_scores, seconds)] for name, seconds in onsets.items()})
-    tex = format_table(replace(report, columns=(report.by_name["stable_time"],)))
-    means = [row[1].split()[0] for row in read_rows(tex) if row[0]]
-    assert means == [r"\textbf{8.00}", r"\textbf{7.50}", "4.50", "2.50"]
-    assert "Bold: the best model, and those that are not significantly worse" in read_caption(tex)
-    assert "without bold" not in read_caption(tex)
-    assert "Columns without bold have no leader." in read_caption(format_table(report))
-
-
-@pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex])
-def test_a_caption_says_if_no_model_leads(format_table):
-    caption = read_caption(format_table(make_contest(3)))
-    assert "No column has a significant leader." in caption
-    assert "Bold" not in caption
-
-
-def read_caption(tex):
-    (caption,) = re.findall(r"\\caption\{(.*)\}", tex)
-    return caption
-
-
-def read_comments(tex):
-    return "\n".join(line for line in tex.splitlines() if line.startswith("%"))
+    table = build_paper_table(make_contest(12))
+    assert read_texts(table) == {
+        "Late": ["9.50", "9.50", "3.00", "0.00", "degradation in 12"],
+        "Middle": ["6.50", "6.50", "3.00", "0.00", "degradation in 12"],
+        "Early": ["2.50", "2.50", "3.00", "0.00", "degradation in 12"],
+    }
+    assert not any(cell.small_print for row in table.rows for cell in row.cells)
+    assert "12 videos" in table.caption
 
 
 def make_partial_contest():
@@ -105,40 +71,19 @@ def make_partial_contest():
     return stability_report({"late": [stability_scores(9.0)] * 4, "early": [scores, *[undefined] * 3]})
 
 
-@pytest.mark.slow
 def test_plain_table_marks_a_mean_over_fewer_videos():
-    tex = format_paper_table(make_partial_contest())
-    assert read_rows(tex) == [
-        ["Late", "9.00", "9.00", "3.00", "0.00", "degradation in 4"],
-        ["Early", "2.00", "2.00", "3.00", r"0.00\rlap{\textsuperscript{\S}}", "degradation in 4"],
-    ]
-    assert "over 4 videos per model" in read_caption(tex)
-    assert r"\textsuperscript{\S}: mean over 1 of 4 videos" in read_caption(tex)
-    assert "§: Early has a score in 1 of 4 videos for Stagnation." in read_comments(tex)
+    table = build_paper_table(make_partial_contest())
+    assert [table.get_cell(model, "Stagnation").signs for model in ("late", "early")] == ["", "§"]
+    assert "over 4 videos per model" in table.caption
+    assert table.legend == ["§ Mean over fewer videos: 1 of 4 in Stagnation of Early."]
 
 
 @pytest.mark.slow
 def test_plain_table_names_the_detector_if_a_column_depends_on_it():
     report = make_contest(3)
-    assert f"detector: pixels, version {Degradation.info.version}" in read_caption(format_paper_table(report))
+    assert f"detector: pixels, version {Degradation.info.version}" in read_caption(build_paper_table(report))
     only_stagnation = replace(report, columns=(report.by_name["stagnation"],))
-    assert "detector" not in read_caption(format_paper_table(only_stagnation))
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("format_table", [format_paper_table, format_scores_latex])
-@pytest.mark.parametrize("column", ["stable_time", "stagnation"])
-def test_comments_and_captions_explain_only_the_marks_that_occur(format_table, column):
-    onsets = {"a": [None, 11.0, 10.0] * 4, "b": [11.0, None, 10.0] * 4, "c": [2.0, 3.0] * 6}
-    report = stability_report({name: [*map(stability_scores, seconds)] for name, seconds in onsets.items()})
-    tex = format_table(replace(report, columns=(report.by_name[column],)))
-    body = tex.partition(r"\midrule")[2]
-    comments = read_comments(tex)
-    for sign, source in {"≈": r"$\approx$", "≥": r"$\geq$", "≠": r"$\neq$", "§": r"\S"}.items():
-        assert (sign in comments) == (source in read_caption(tex)) == (source in body), sign
-    assert ("Brackets" in comments) == (r"\tiny [" in body)
-    assert (r"$\geq$" in body) == (column == "stable_time")
-    assert "paired sign-flip test" in comments
+    assert "detector" not in read_caption(build_paper_table(only_stagnation))
 
 
 @pytest.mark.slow
@@ -147,17 +92,6 @@ def test_plain_table_spans_both_columns_only_if_it_must():
     assert r"\begin{table}" in format_paper_table(report)
     rows = tuple(replace(row, title=row.title * 8) for row in report.rows)
     assert r"\begin{table*}" in format_paper_table(replace(report, rows=rows))
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("prompts", "winners"), [(3, 0), (12, 2)])
-def test_every_table_agrees_with_the_page_on_a_winner(prompts, winners):
-    report = make_contest(prompts)
-    page = render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {})
-    assert page.count('<td class="best"') == winners
-    assert len(re.findall(r"\*\*\d", format_results_markdown(report))) == winners
-    for format_table in (format_paper_table, format_scores_latex, format_results_latex):
-        assert len(re.findall(r"\\textbf\{\d", format_table(report))) == winners
 
 
 @pytest.mark.slow
@@ -180,7 +114,7 @@ def test_table_and_figures_fit_a_column_at_their_natural_size(paper):
     result = subprocess.run(command, cwd=paper, env=environment, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout[-2000:]
     assert "Overfull" not in result.stdout
-    for name in ("window-wobble.pdf", "curve-wobble.pdf", "filmstrip.pdf"):
+    for name in ("figures/window-wobble.pdf", "figures/curve-wobble.pdf", "filmstrip.pdf"):
         assert re.search(rb"/MediaBox \[ 0 0 234 ", (paper / name).read_bytes())  # 3.25 inches
 
 

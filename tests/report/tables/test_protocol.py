@@ -10,18 +10,13 @@ import pytest
 import bench
 from bench.analysis.leaderboard.lengths import add_shorter_lengths
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
-from bench.analysis.leaderboard.protocol.answer import build_protocol_lead
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.imported_scores import save_imports
 from bench.analysis.records.sources import gather
+from bench.reporting.export.csv_text import format_csv
 from bench.reporting.saved_options import read_saved_options
-from bench.reporting.tables.protocol import (
-    format_protocol_latex,
-    format_protocol_markdown,
-    lay_out_protocol,
-    tabulate_protocol,
-)
+from bench.reporting.tables.protocol import build_paper_protocol_table, build_protocol_table, tabulate_protocol
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
 from bench.store.ffv1 import VideoWriter
@@ -37,12 +32,13 @@ from tests.support.protocol_runs import (
     write_unscored_run,
 )
 from tests.support.stable_runs import stability_scores
+from tests.support.tables import format_protocol_latex, format_protocol_markdown, read_caption
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
 PAIR = {"base": draw_scores(0), "ours": draw_scores(1, shift=0.02)}
 PUBLISHED = [{"source": "A paper", "columns": ["total"], "rows": [["Theirs", 99.0]]}]
-TERMINAL = Screen(width=80, details=False, height=24)
+TERMINAL = Screen(width=80, details=False)
 
 PROFILE = """
 extends = "paper"
@@ -58,10 +54,6 @@ total = { of = { steady = 1 } }
 """
 
 
-def format_latex(report):
-    return format_protocol_latex(lay_out_protocol(report), report)
-
-
 def read_rows(path):
     return [
         line for line in Path(path).read_text(encoding="utf-8").splitlines() if re.match(r"(base|ours)\b.* & ", line)
@@ -71,16 +63,14 @@ def read_rows(path):
 def test_only_measured_rows_are_marked_and_the_caption_has_the_test(tmp_path):
     report = build_report(write_protocol_run(tmp_path / "a", PAIR, published=PUBLISHED))
     base, ours = (f"{row.values['total']:.2f}" for row in report.protocol.rows)
-    tex = format_latex(report)
-    assert rf"Ours & \textbf{{{ours}}}" in tex
-    assert f"Base & {base} &" in tex
-    assert "Theirs & 99.00 & " in tex
-    assert r"Total $\uparrow$" in tex
-    assert "these marks are not tests. Ours leads in Total, with +2." in tex
-    markdown = format_protocol_markdown(lay_out_protocol(report))
-    assert f"| **Ours** | **{ours}** |" in markdown
-    assert f"| {base} |" in markdown
-    assert "| Theirs | 99.00 |" in markdown
+    table = build_paper_protocol_table(report)
+    totals = {
+        heading: [(row.cells[1].text, row.cells[1].mark) for row in rows] for heading, rows in table.groups.items()
+    }
+    assert totals == {"A paper": [("99.00", "")], "This work": [(base, ""), (ours, "best")]}
+    assert table.columns[1].header == "Total ↑"
+    assert table.answer.startswith("Ours leads in Total, with +2.")
+    assert "paired sign-flip test" in read_caption(table)
 
 
 def test_a_wholly_imported_row_has_one_sign(tmp_path):
@@ -90,9 +80,9 @@ def test_a_wholly_imported_row_has_one_sign(tmp_path):
     )
     for model in PAIR:
         import_long_results(store, model, {"color": [0.5] * 3, "scene": [0.25] * 3})
-    base, ours = (line for line in format_latex(build_report(store)).splitlines() if line.startswith(("Base", "Ours")))
-    assert base.startswith(r"Base \textdaggerdbl{} & ")
-    assert (base.count("dagger"), ours.count("dagger")) == (1, 2)
+    table = build_protocol_table(build_report(store))
+    assert [[cell.signs for cell in row.cells] for row in table.rows] == [["ⁱ", "", "", ""], ["", "", "ⁱ", "ⁱ"]]
+    assert table.legend[0].startswith("ⁱ Imported from VBench-Long: Base, all columns.")
 
 
 def test_the_screen_leads_with_the_measured_rows_and_the_scorecard_follows(tmp_path):
@@ -101,33 +91,31 @@ def test_the_screen_leads_with_the_measured_rows_and_the_scorecard_follows(tmp_p
 
     report = build_report(write_protocol_run(tmp_path / "a", PAIR, published=PUBLISHED))
     text = format_summary(report, TERMINAL)
-    assert text.startswith("Ours leads in Total")
     assert f"{report.protocol.rows[1].values['total']:.2f}*" in text
     assert "Theirs" not in text
     assert "Theirs" in format_summary(report, Screen(width=80, details=True))
-    piped = format_summary(report)
-    assert piped.startswith("model  look ↑")
-    assert "Ours leads in Total" in piped
-
     checked = format_summary(build_report(write_protocol_run(tmp_path / "b", PAIR, change=add_checks)), TERMINAL)
-    assert checked.startswith("Ours leads in Total")
-    assert "time to failure" in checked
-    assert "time to failure" not in text
+    assert checked.index("Ours leads in Total") < checked.index("Faulty")
+    assert "Faulty" not in text
 
 
-@pytest.mark.parametrize("screen", [Screen(), Screen(width=200, details=True)], ids=["pipe", "details"])
-def test_the_details_have_the_table_once_with_all_its_columns(tmp_path, screen):
-    report = build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.01}, "moviegen-128"))
-    text = format_summary(report, screen)
-    lines = [re.split(r"  +", line) for line in text.splitlines()]
-    (header,) = (cells for cells in lines if "Subject ↑" in cells)
-    assert header == ["model", *lay_out_protocol(report).headers.values(), "source"]
-    ours = dict(zip(header, next(cells for cells in lines if cells[0] == "Ours" and "imported" in cells), strict=False))
-    mark = "*" if screen.width else ""
-    assert ours["Quality ↑"] == f"{report.protocol.rows[1].values['quality']:.2f}{mark}"
-    assert ("best Subject, " in text) == (screen.width is None)
-    assert text.count("were computed with VBench-Long") == text.count("Ours leads in Quality") == 1
-    assert not re.search("‡|measured results", text)
+def test_the_csv_file_says_who_is_ranked_and_compared_on_how_many_videos(tmp_path):
+    def change(video):
+        if video.method == "tuned":
+            return replace(video, scores={**video.scores, "move": replace(video.scores["move"], settings={"size": 2})})
+        return replace(video, broken="blank") if video.method == "blank" else video
+
+    scores = {**PAIR, "blank": draw_scores(2), "tuned": draw_scores(3, num_prompts=10)}
+    report = build_report(write_protocol_run(tmp_path / "a", scores, published=PUBLISHED, change=change))
+    text = format_csv(tabulate_protocol(report)[["system", "ranked", "not_compared", "videos"]])
+    assert set(text.splitlines()[1:]) == {
+        "Theirs,,,",
+        "Base,True,,12",
+        "Ours,True,,12",
+        "Blank,False,,12",
+        "Tuned,True,total moves,10",
+    }
+    assert build_protocol_table(report).get_cell("blank", "Model").signs == "‡"
 
 
 @pytest.mark.slow
@@ -139,17 +127,6 @@ def test_the_page_leads_with_the_measured_rows(tmp_path):
     assert (top.count('class="best"'), top.count('class="second"')) == (3, 0)
     assert "Theirs" not in top
     assert "Theirs" in page
-
-
-def test_the_notes_of_the_replaced_scorecard_stay_on_the_page_and_in_the_details(tmp_path):
-    def shorten(video):
-        return replace(video, num_frames=23) if video.method == "ours" else video
-
-    store = write_protocol_run(tmp_path / "a", PAIR, change=shorten)
-    report = build_report(store)
-    assert report.duration_note in report.scorecard.all_notes
-    assert report.duration_note in build_protocol_lead(report).further_notes
-    assert report.duration_note in format_summary(report, Screen(width=200, details=True))
 
 
 @pytest.fixture
@@ -186,7 +163,7 @@ def test_each_block_equals_the_report_of_its_length(scored, run_command):
     assert "2 s: A dash in Background" in Path("both/protocol.md").read_text(encoding="utf-8")
     for path in Path("only4").glob("*.csv"):
         assert Path("both", path.name).read_bytes() == path.read_bytes()
-    for name in ("scores.tex", "table1.md", "drift.md", "index.html"):
+    for name in ("scores.tex", "drift.md", "index.html"):
         assert "describe the longest one, 4" in Path("both", name).read_text(encoding="utf-8")
     options = read_saved_options(Path("both"))
     assert (options.seconds, list(options.shorter_lengths)) == (4, [2])
@@ -241,26 +218,27 @@ def get_printed(tex):
 
 def test_an_imported_table_needs_no_editing(tmp_path):
     report = build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.0001}, names={"base": NAMES[:7]}))
-    tex = format_latex(report)
+    tex = format_protocol_latex(report)
     printed = get_printed(tex)
-    assert r"\caption{VBench-Long (8 prompts, 3 s). All scores were computed with VBench-Long's code." in printed
+    assert r"\caption{VBench-Long (8 prompts, 3 s). " in printed
+    assert "All scores were computed with VBench-Long's code." in printed
     assert "Base has only 7 of 8 videos." in printed
     assert "{[}$-$0." in printed
     assert not re.search(r"multicolumn|underline|dagger|easured|--metrics|-0\.", printed)
-    assert "comparable" not in tex + format_protocol_markdown(lay_out_protocol(report)) + format_summary(report)
+    assert "comparable" not in tex + format_protocol_markdown(report) + format_summary(report)
 
 
 def test_a_column_in_which_all_models_are_equal_has_no_mark(tmp_path):
-    layout = lay_out_protocol(build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.01})))
-    assert [line.cells["dynamic_degree"] for line in layout.measured] == [("50.00", "", "")] * 2
-    assert [line.cells["quality"].mark for line in layout.measured] == ["", "best"]
+    table = build_protocol_table(build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.01})))
+    assert [table.get_cell(model, "Dynamic").mark for model in PAIR] == ["", ""]
+    assert [table.get_cell(model, "Quality").mark for model in PAIR] == ["", "best"]
 
 
 def test_every_form_bounds_a_small_p_value(tmp_path):
     scores = {"base": draw_scores(0, num_prompts=20), "ours": draw_scores(1, shift=0.1, num_prompts=20)}
     report = build_report(write_protocol_run(tmp_path / "a", scores))
-    assert "(20 prompts, p < 0.0001)" in build_protocol_lead(report).answer
-    assert re.search(r"p \S*(<|textless)\S* 0\.0001", format_latex(report))
+    assert "(20 prompts, p < 0.0001)" in build_protocol_table(report).answer
+    assert re.search(r"p \S*(<|textless)\S* 0\.0001", format_protocol_latex(report))
 
 
 def test_a_significant_test_without_a_winner_says_why(tmp_path):
@@ -268,7 +246,7 @@ def test_a_significant_test_without_a_winner_says_why(tmp_path):
     easy = np.linspace(0.7, 0.8, 10)
     base = np.concatenate([easy + 0.01, [0.1, 0.1]])
     scores = {"base": {"look": base, "move": base}, "ours": {"look": easy, "move": easy}}
-    answer = build_protocol_lead(build_report(write_protocol_run(tmp_path / "a", scores))).answer
+    answer = build_protocol_table(build_report(write_protocol_run(tmp_path / "a", scores))).answer
     assert answer.startswith("No clear winner in Total: Ours has -1.00")
     assert "p = 0.002). Ours has the best mean, but Base is significantly better on shared videos." in answer
 
@@ -279,7 +257,9 @@ def test_three_models_have_a_second_best_and_sort_by_their_total(tmp_path):
         [row.method for row in report.protocol.rows] == [row.method for row in report.rows] == ["ours", "small", "base"]
     )
     assert [
-        r"\underline" in line for line in format_latex(report).splitlines() if line.startswith(("Base", "Small"))
+        r"\underline" in line
+        for line in format_protocol_latex(report).splitlines()
+        if line.startswith(("Base", "Small"))
     ] == [True, False]
 
 
@@ -287,22 +267,22 @@ def test_three_models_have_a_second_best_and_sort_by_their_total(tmp_path):
 def test_the_files_for_a_paper_have_only_the_selected_rows(tmp_path, methods, published):
     report = build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.01}, "vbench-long"), methods=methods)
     num_rows = published + sum(model in methods or not methods for model in ("base", "ours"))
-    printed = get_printed(format_latex(report))
+    printed = get_printed(format_protocol_latex(report))
     assert len(re.findall(r"(?m)^.* & \S*\d+\.\d", printed)) == num_rows
     assert ("This work" in printed) == bool(published)
-    assert format_protocol_markdown(lay_out_protocol(report)).count("\n| ") == 1 + num_rows
-    assert len(tabulate_protocol(report.protocol)) == (num_rows if published else 9)
+    assert format_protocol_markdown(report).count("\n| ") == 2 + num_rows + 2 * bool(published)
+    assert len(tabulate_protocol(report)) == (num_rows if published else 9)
 
 
 def test_every_form_has_the_same_warnings(tmp_path):
     store = import_run(tmp_path / "a", {"base": 0, "ours": 0.01})
     save_imports([f"base={tmp_path / 'a-eval' / 'ours'}"], store)
     report = build_report(store)
-    warnings = build_protocol_lead(report).warnings
+    warnings = build_protocol_table(report).warnings
     for words in ("not checked for frozen frames", "may be those of Ours", "same results"):
-        for text in (" ".join(warnings), format_latex(report), format_protocol_markdown(lay_out_protocol(report))):
+        for text in (" ".join(warnings), format_protocol_latex(report), format_protocol_markdown(report)):
             assert text.count(words) == 1
-        assert words not in get_printed(format_latex(report))
+        assert words not in get_printed(format_protocol_latex(report))
     assert "not checked for frozen frames" in format_summary(report)
 
 
@@ -310,13 +290,11 @@ def test_each_length_may_have_its_own_folder(tmp_path):
     short = import_run(tmp_path / "r3", {"base": 0, "ours": 0.01}, num_frames=25)
     long = import_run(tmp_path / "r6", {"base": -0.1, "ours": -0.2}, num_frames=49)
     report = build_lengths([short, long], 3, 6)
-    layout = lay_out_protocol(report)
-    for store, lines in zip((short, long), layout.blocks.values(), strict=True):
-        assert [(line.name, line.row.values) for line in lines] == [
-            (row.title, row.values) for row in build_report(store).protocol.rows
-        ]
-    assert [answer.split(" leads")[0] for answer in layout.answers.values()] == ["Ours", "Base"]
-    assert not re.search("shortened|beginning|cannot be compared|no row", format_latex(report))
+    table = build_protocol_table(report)
+    alone = [build_protocol_table(build_report(store)) for store in (short, long)]
+    assert [row.cells for row in table.rows] == [row.cells for block in alone for row in block.rows]
+    assert [text.split(" leads")[0] for text in (table.warnings[0], table.answer)] == ["3 s: Ours", "6 s: Base"]
+    assert not re.search("shortened|beginning|cannot be compared|no row", format_protocol_latex(report))
 
 
 @pytest.mark.parametrize(("num_prompts", "title"), [(8, "VBench-Long (8 prompts)."), (7, "VBench-Long.")])
@@ -330,12 +308,19 @@ def test_the_files_of_each_length_may_have_other_models_columns_and_prompts(work
     assert rf"\caption{{{title} " in tex
     assert "shortened" not in output.text + tex
     assert ">3 models" in Path("paper/index.html").read_text(encoding="utf-8")
-    assert re.findall(r"(?m)^(\d s: \w+)  ", output.out) == ["4 s: base", "4 s: short", "8 s: base", "8 s: ours"]
+    assert re.findall(r"(?m)^(?:── )?(\d s(?= ─)|[a-z]+(?=  ))", output.out) == [
+        "4 s",
+        "base",
+        "short",
+        "8 s",
+        "base",
+        "ours",
+    ]
 
 
 def test_a_length_without_any_value_gets_a_note_instead_of_a_block(tmp_path):
     report = build_lengths([import_run(tmp_path / "a", {"base": 0, "ours": 0.01}, num_frames=48)], 3, 6)
-    tex = format_latex(report)
+    tex = format_protocol_latex(report)
     assert "% 3 s: no row for Base and Ours" in tex
     assert "(8 prompts, 6 s)" in tex
     assert " -- " not in tex
@@ -349,7 +334,7 @@ def test_an_import_outlasts_only_a_tiny_cut(tmp_path, frames, seconds, stays):
     assert ("quality" in report.protocol.rows[0].values) == stays
     assert (report.rows[0].scores["imaging_quality"].mean is not None) == stays
     if stays:
-        assert "shortened" not in format_latex(report)
+        assert "shortened" not in format_protocol_latex(report)
         assert "Imported scores cover the whole videos." in report.shortening_note
 
 
@@ -358,4 +343,4 @@ def test_an_import_outlasts_only_a_tiny_cut(tmp_path, frames, seconds, stays):
 )
 def test_the_title_counts_only_prompts_that_the_means_cover(tmp_path, names, title):
     report = build_report(import_run(tmp_path / "a", {"ours": 0}, names={"ours": names}))
-    assert build_protocol_lead(report).title == title
+    assert build_protocol_table(report).title == title

@@ -15,7 +15,7 @@ from bench.reporting.terminal.screen import Screen
 from bench.store.store import Store
 from tests.support.stable_runs import stability_run, stability_scores
 
-TERMINAL = Screen(width=80, details=False, height=24)
+TERMINAL = Screen(width=80, details=False)
 
 
 def compare_onsets(
@@ -37,9 +37,8 @@ def compare_onsets(
 
 
 def show(comparison, gate=False):
-    """Return the lines on a terminal, with single spaces, after checking that they leave room for the prompt."""
+    """Return the lines on a terminal, with single spaces, after checking that they fit its width."""
     lines = format_comparison_text(comparison, gate, TERMINAL).splitlines()
-    assert len(lines) < TERMINAL.height
     assert max(map(len, lines)) <= TERMINAL.width
     return [" ".join(line.split()) for line in lines]
 
@@ -48,7 +47,7 @@ def test_few_prompts_still_show_that_failures_rose_and_in_which_files(tmp_path):
     comparison = compare_onsets(tmp_path, old=[None, None, None, 2.0], new=[9.0, 3.0, None, 2.0])
     lines = show(comparison)
     assert lines[0].startswith("INCONCLUSIVE: new looks worse, but there are too few prompts")
-    assert "failed videos 1/4 3/4 main cause: blur" in lines
+    assert "faulty videos 1/4 3/4 main cause: blur" in lines
     assert "mean time to failure ≥ 9.5 s ≥ 6.5 s" in lines
     new_failures = "Newly failing: 1.mp4 (blur at 3.0 s), 0.mp4 (blur at 9.0 s)"
     assert new_failures in lines
@@ -56,14 +55,14 @@ def test_few_prompts_still_show_that_failures_rose_and_in_which_files(tmp_path):
 
 
 @pytest.mark.parametrize("notes", ["bars", ""])
-def test_bars_are_named_in_every_format_and_on_a_short_screen(tmp_path, notes):
+def test_bars_are_named_in_every_format(tmp_path, notes):
     def score_with_notes(*arguments, **options):
         scores = stability_scores(*arguments, **options)
         degradation = scores["degradation"]
         return scores | {"degradation": replace(degradation, parts={**degradation.parts, "notes": notes})}
 
     comparison = compare_onsets(tmp_path, [None] * 3, [None] * 3, short_video=0, score=score_with_notes)
-    short_screen = format_comparison_text(comparison, True, replace(TERMINAL, height=5))
+    short_screen = format_comparison_text(comparison, True, TERMINAL)
     for text in (short_screen, repr(comparison), format_comparison_markdown(comparison), " ".join(comparison.notes)):
         assert text.count("Bars at the border of 6 videos") == bool(notes)
     assert comparison.passed
@@ -81,15 +80,12 @@ def test_files_of_one_name_are_told_apart_by_their_folders(tmp_path):
     assert "Newly failing: prompt1/new.mp4 (blur at 3.0 s)" in show(comparison)
 
 
-@pytest.mark.slow
-def test_details_and_pipes_get_the_table_of_all_metrics_before_the_scorecard(tmp_path):
-    comparison = compare_onsets(tmp_path, [None] * 8, [3.0] * 8)
-    assert "interval" not in " ".join(show(comparison))
-    for screen in (Screen(), replace(TERMINAL, details=True)):
-        details, verdict, scorecard = format_comparison_text(comparison, True, screen).rpartition("FAILS: new is worse")
-        assert details.startswith(verdict) == (screen.width is None)
-        assert "95 % interval" in details
-        assert scorecard.count(".mp4") == 8
+@pytest.mark.parametrize("details", [False, True])
+def test_the_verdict_comes_first_and_details_add_the_table_of_all_metrics(tmp_path, details):
+    text = format_comparison_text(compare_onsets(tmp_path, [None] * 8, [3.0] * 8), True, Screen(details=details))
+    assert text.startswith("FAILS: new is worse")
+    assert ("95 % interval" in text) == details
+    assert text.count(".mp4") == (8 if details else 3)
 
 
 def test_a_short_video_and_an_untested_loss_reach_the_screen_beside_many_other_losses(tmp_path):

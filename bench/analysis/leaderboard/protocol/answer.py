@@ -5,7 +5,7 @@ A frozen video scores well on VBench's columns, so the answer warns of a leader 
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import pandas as pd
 
@@ -16,68 +16,16 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.protocol.ranking import ProtocolRanking
 from bench.analysis.leaderboard.protocol.suites import correct_title
 from bench.analysis.leaderboard.protocol.values import expand_column
-from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings
-from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.marks import Ranking, rank_models
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.scorecard.card import Scorecard
 from bench.analysis.sentences.names import describe_p_value, format_model_list
 from bench.analysis.sentences.scope import describe_duration, describe_prompt_count
 from bench.analysis.sentences.unfinished import qualify_if_unfinished
-from bench.analysis.temporal.windows import VIDEO
 from metrics.api import MetricInfo
 
 MIN_DECIMALS = 2
 """The fewest decimals of a difference. With a table's one decimal, the end of an interval often rounds to 0."""
-
-
-@dataclass(frozen=True)
-class ProtocolLead:
-    """The sentences around a protocol's table at the top of a report.
-
-    Attributes:
-        title: The protocol's title, with the number of prompts and the duration.
-        answer: The test of the main total, at the longest length.
-        shorter_answers: The same for the other lengths.
-        warnings: The caveats that must accompany the table.
-        failures: The scorecard of the time to failure without these caveats, or None if that was not scored.
-        further_notes: The other notes of the report's scorecard, which are one step away.
-    """
-
-    title: str
-    answer: str
-    shorter_answers: list[str]
-    warnings: list[str]
-    failures: Scorecard | None
-    further_notes: list[str]
-
-
-def build_protocol_lead(report: Report) -> ProtocolLead | None:
-    """Return the opening of a report under a protocol, or None if the report opens with another table."""
-    if report.protocol is None or not _leads_with_protocol(report):
-        return None
-    warnings = list_protocol_warnings(report)
-    failures = None
-    if any(map(is_time_to_failure, report.columns)):
-        failures = report.build_scorecard(main_columns=())
-        notes = tuple(note for note in failures.all_notes if note not in warnings)
-        failures = replace(failures, all_notes=notes)
-    shown = {*warnings, *(failures.review_sentences + failures.all_notes if failures else ())}
-    other_notes: tuple[str, ...] = ()
-    if report.protocol.has_videos and not report.protocol_blocks:  # The scorecard has the models of all lengths.
-        other_notes = (*report.scorecard.review_sentences, *report.scorecard.all_notes)
-
-    *shorter, longest = report.protocol_reports
-    answer = write_protocol_answer(longest)
-    return ProtocolLead(
-        title=describe_protocol(report),
-        answer=f"{longest.length}: {answer}" if shorter else answer,
-        shorter_answers=[f"{block.length}: {write_protocol_answer(block)}" for block in shorter],
-        warnings=warnings,
-        failures=failures,
-        further_notes=[note for note in other_notes if note not in shown],
-    )
 
 
 def choose_protocol_title(report: Report) -> str:
@@ -146,16 +94,6 @@ def _has_unscored_videos(report: Report) -> bool:
     return any(values.num_videos > num_scored[row.method] for row in rows for values in row.columns.values())
 
 
-def _leads_with_protocol(report: Report) -> bool:
-    """Return whether a report opens with its protocol's table. Options that ask for another table prevent that."""
-    table = report.protocol
-    if table is None or table.ranking is None or report.has_table_1 or report.info.reference:
-        return False
-    has_values = any(name in row.values for row in table.rows for name in table.columns)
-    names_other_metrics = report.has_column_order and not table.has_chosen_columns
-    return has_values and report.reading == VIDEO and not names_other_metrics
-
-
 def write_protocol_answer(report: Report) -> str:
     """Return the outcome of a protocol's table, after a sentence on any videos that the run still lacks."""
     return qualify_if_unfinished(_describe_outcome(report), report.rows, report.results)
@@ -196,11 +134,13 @@ def _describe_outcome(report: Report) -> str:
 
 def _find_marked_leaders(ranking: ProtocolRanking) -> list[TableRow]:
     """Return the models with the best main total or, if no total is marked, with the best value in any column."""
-    rows = ranking.rows.values()
-    for total in ranking.totals:
-        if leaders := [row for row in rows if row.marks.get(total.name) == "best"]:
+    for names in (*([total.name] for total in ranking.totals), ranking.columns):
+        columns = [ranking.columns[name] for name in names]
+        if leaders := [
+            row for row in ranking.rows.values() if any(own.get_mark(row.method) == "best" for own in columns)
+        ]:
             return leaders
-    return [row for row in rows if "best" in row.marks.values()]
+    return []
 
 
 def _describe_test(ranking: ProtocolRanking, total: MetricInfo, order: Ranking, tests: pd.DataFrame) -> str:

@@ -13,7 +13,6 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import compare_values, prompt_codes
-from bench.analysis.leaderboard.places import Places, get_sign, mark_places, select_competitors
 from bench.analysis.leaderboard.protocol.values import (
     ColumnSum,
     Direction,
@@ -23,6 +22,7 @@ from bench.analysis.leaderboard.protocol.values import (
     expand_column,
     explain_untestable,
 )
+from bench.analysis.ranking.marks import Ranking, rank_models
 from bench.analysis.ranking.mismatches import find_incomparable_metrics
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
@@ -39,7 +39,8 @@ class ProtocolRanking:
     """The marks and the tests of the measured models.
 
     Attributes:
-        rows: The models by method. Their scores, marks and incomparable metrics are those of the protocol's columns.
+        rows: The models by method. Their scores and incomparable metrics are those of the protocol's columns.
+        columns: The ranking of each column in which a model has a value.
         totals: The totals that some model has, with the main one first.
         comparisons: The paired tests of these totals. See `bench.analysis.dataframes.comparisons`.
         notes: Why a total has no test, or no rows in the data files.
@@ -49,6 +50,7 @@ class ProtocolRanking:
     """
 
     rows: Mapping[str, TableRow]
+    columns: Mapping[str, Ranking]
     totals: tuple[MetricInfo, ...]
     comparisons: pd.DataFrame
     notes: tuple[str, ...]
@@ -112,11 +114,11 @@ def rank_protocol(
     comparisons = compare_values(pairs, prompts)
 
     decimals = {name: columns[name].decimals for name in sums}
-    rows = [replace(row, scores=summaries[row.method], decimals=decimals, marks={}) for row in rows]
+    rows = [replace(row, scores=summaries[row.method], decimals=decimals) for row in rows]
     # This follows the tests, so the data files keep them.
     unequal = [gap for gap in find_clip_gaps(results.sources, protocol) if gap.is_unequal]
     rows = [_exclude(row, {gap.dimension for gap in unequal if gap.method == row.method}, sums) for row in rows]
-    places = [_find_places(rows, info, comparisons, obstacles[name]) for name, info in infos.items()]
+    rankings = {name: _rank_column(rows, info, comparisons, obstacles[name]) for name, info in infos.items()}
     metric_names = {metric.name for metric in results.info.metrics}
     notes = _explain_untested(rows, totals, obstacles)
     notes += [
@@ -126,21 +128,17 @@ def rank_protocol(
     ]
     is_total = comparisons["metric"].isin([total.name for total in totals])
     return ProtocolRanking(
-        rows={row.method: _mark_row(row, places) for row in rows},
+        rows={row.method: row for row in rows},
+        columns=rankings,
         totals=tuple(totals),
         comparisons=comparisons[is_total & (comparisons["prompts"] > 0)],
         notes=tuple(notes),
         data_columns=tuple(total for total in totals if total.name not in metric_names),
         tested_rows={row.method: _with_means(row, tested.means[row.method]) for row in rows},
-        untested=tuple(row.title for row in rows if any(_lacks_place(row, column) for column in places)),
+        untested=tuple(
+            row.title for row in rows if any(own.best and row.method in own.untested for own in rankings.values())
+        ),
     )
-
-
-def _lacks_place(row: TableRow, places: Places) -> bool:
-    """Return whether a model competes in a column that has marks, but was left out of its order."""
-    name = places.column.name
-    has_value = row.scores[name].mean is not None
-    return bool(places.losses) and has_value and _competes(row, name) and row.method not in places.losses
 
 
 def _align_models(
@@ -154,13 +152,6 @@ def _align_models(
 
 def _with_means(row: TableRow, means: Mapping[str, float]) -> TableRow:
     return replace(row, scores={name: replace(summary, mean=means.get(name)) for name, summary in row.scores.items()})
-
-
-def _mark_row(row: TableRow, places: Sequence[Places]) -> TableRow:
-    """Return a row with its marks. The second of two models is not marked."""
-    marks = mark_places(row, places).marks
-    with_third = {column.column.name for column in places if len(column.losses) > 2}
-    return replace(row, marks={name: mark for name, mark in marks.items() if mark == "best" or name in with_third})
 
 
 def _exclude(row: TableRow, columns: Collection[str], sums: Mapping[str, ColumnSum]) -> TableRow:
@@ -226,25 +217,17 @@ def _split_pairs(
     }
 
 
-def _find_places(
+def _rank_column(
     rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame, obstacles: Mapping[str, str]
-) -> Places:
-    """Return the places in a column by Table 1's rules. If a competitor has only a mean, the means alone decide.
-
-    A column of equal means has no places.
-    """
+) -> Ranking:
+    """Rank the printed values of a column. If a competitor has only a mean, the means alone decide."""
     printed = []
-    means = {}
     for row in rows:
         summary = row.scores[column.name]
         if summary.mean is not None and _competes(row, column.name):
-            means[row.method] = round(summary.mean, row.decimals[column.name])
-            printed.append(replace(row, scores={column.name: replace(summary, mean=means[row.method])}))
-    if len(set(means.values())) < 2 or column.better == "neither":
-        return Places(column, {})
-    if any(obstacles[method] for method in means):
-        return Places(column, {method: get_sign(column) * mean for method, mean in means.items()})
-    return select_competitors(printed, column, comparisons)
+            mean = round(summary.mean, row.decimals[column.name])
+            printed.append(replace(row, scores={column.name: replace(summary, mean=mean)}))
+    return rank_models(printed, column, None if any(obstacles[row.method] for row in printed) else comparisons)
 
 
 def _explain_untested(

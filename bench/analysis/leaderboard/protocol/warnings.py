@@ -1,16 +1,16 @@
-"""The one list of warnings on a protocol's table, for the screen, the page, LaTeX and Markdown."""
+"""The warnings on a protocol's table."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from bench._system.console import join_words
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.lengths import merge_sentences
+from bench.analysis.leaderboard.lengths import merge_notes
 from bench.analysis.leaderboard.protocol.table import ProtocolTable
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.result_files.import_warnings import describe_sums
 from bench.analysis.sentences.caveats import MOTION_METRICS, list_skipped_checks, warn_about_scores
-from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
-from bench.analysis.sentences.joined_clips import describe_joined_clips
+from bench.analysis.sentences.notes import Note, make_remarks, make_warnings
 from bench.analysis.sentences.scope import describe_toys
 
 UNCHECKED_VIDEOS = (
@@ -19,43 +19,40 @@ UNCHECKED_VIDEOS = (
 )
 
 
-def list_protocol_warnings(report: Report, *, advise: bool = True) -> list[str]:
-    """Return the warnings on a report's protocol. With `advise=False`, return only those for a caption in a paper."""
-    if report.protocol_blocks:
-        warnings = merge_sentences({block.length: _warn(block, advise=advise) for block in report.protocol_blocks})
-    else:
-        warnings = _warn(report, advise=advise)
-    if advise:
-        warnings += [*report.protocol_block_notes, *report.results.sources.import_warnings]
-    return list(dict.fromkeys(filter(None, warnings)))
+def list_protocol_warnings(report: Report) -> list[Note]:
+    """Return the warnings on a report's protocol."""
+    warnings = merge_notes({block.length: list(_warn(block)) for block in report.protocol_blocks or [report]})
+    return warnings + make_warnings(*report.protocol_block_notes, *report.results.sources.import_warnings)
 
 
-def _warn(report: Report, *, advise: bool) -> list[str]:
+def _warn(report: Report) -> Iterator[Note]:
     table = report.protocol
     if table is None:
-        return []
+        return
     sources = report.results.sources
     if sources.has_videos:
-        warnings = [*_warn_about_videos(report, table, advise=advise), _describe_tested_duration(table)]
+        yield from _warn_about_videos(report, table)
+        yield from make_warnings(_describe_tested_duration(table), in_caption=True)
     else:
-        warnings = [_describe_mixed_suites(table), UNCHECKED_VIDEOS if advise else ""]
-    if advise:
-        titles = {row.method: row.title for row in table.rows}
-        return [*warnings, *report.warnings, describe_sums(titles, sources.imported.sums if sources.imported else ())]
-    warnings.append(_describe_partly_replaced(table))
-    gaps = find_clip_gaps(sources, table.protocol)
-    return [*warnings, *describe_clip_gaps(gaps, advise=False), *describe_joined_clips(sources)]
+        yield from make_warnings(_describe_mixed_suites(table), in_caption=True)
+        yield from make_warnings(UNCHECKED_VIDEOS)
+    for note in report.notes:
+        if note.is_warning and not note.metrics:  # The table's own caption counts its deviations.
+            yield replace(note, caption="") if note.text in table.caveats else note
+    titles = {row.method: row.title for row in table.rows}
+    yield from make_warnings(describe_sums(titles, sources.imported.sums if sources.imported else ()))
+    yield from make_remarks(_describe_partly_replaced(table), in_caption=True)
 
 
-def _warn_about_videos(report: Report, table: ProtocolTable, *, advise: bool) -> Iterator[str]:
+def _warn_about_videos(report: Report, table: ProtocolTable) -> Iterator[Note]:
     metrics = {values.metric for row in table.rows for values in row.columns.values()}
     columns = [column for column in report.columns if column.name in metrics]
     records = report.results.records
-    yield describe_toys(report.rows, columns, records)
-    yield from warn_about_scores(report.rows, columns, records, advise=advise)
-    if advise:  # A column for motion usually exposes frozen videos, but it weighs too little in a total.
-        without_motion = [column for column in columns if column.name not in MOTION_METRICS]
-        yield from list_skipped_checks(report.rows, without_motion, records, advise=True)
+    yield from make_warnings(describe_toys(report.rows, columns, records), in_caption=True)
+    yield from warn_about_scores(report.rows, columns, records)
+    # A column for motion usually exposes frozen videos, but it weighs too little in a total.
+    without_motion = [column for column in columns if column.name not in MOTION_METRICS]
+    yield from (replace(note, caption="") for note in list_skipped_checks(report.rows, without_motion, records))
 
 
 def _describe_tested_duration(table: ProtocolTable) -> str:

@@ -8,12 +8,12 @@ import pytest
 
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.formatting import format_cost_label, group_by_hardware
-from bench.reporting.tables.latex import format_costs_latex
-from bench.reporting.templates import format_results_markdown
+from bench.reporting.tables.costs import build_cost_tables
+from bench.reporting.write import build_text_files
 from bench.store.records import OUTDATED_TIMES, ChunkTime
 from tests.support.reports import make_report
 from tests.support.sample_run import PROMPTS, record, run_info
+from tests.support.tables import read_caption
 
 
 def test_loading_time_is_excluded_from_the_first_chunk_latency() -> None:
@@ -36,7 +36,7 @@ def test_times_that_include_loading_are_labeled(known: dict[str, float | None], 
         costs = (cold_start, {**cold_start, "cold": last})
         made = zip(PROMPTS, costs, strict=False)
         records = [record("a", prompt, 1.0, cost=cost, outdated=outdated) for prompt, cost in made]
-        names.append(format_cost_label(make_report(info, records).rows[0]))
+        names.append(build_cost_tables(make_report(info, records))[0].rows[0].cells[0].text)
     assert names == ["A (2/3 videos, with loading)", "A (2/3 videos)"]
 
 
@@ -46,14 +46,13 @@ def test_costs_get_one_table_per_hardware(tmp_path: Path) -> None:
     fast, slow = {"device": "cuda:0 (NVIDIA H100)"}, {"device": "cpu", "processor": "AMD EPYC"}
     records = [record("a", PROMPTS[0], 1.0, machine=fast, chunks=times), record("b", PROMPTS[0], 2.0, machine=slow)]
     data = make_report(run_info(("a", "b", "c"), Path("none")), records)
-    assert [(where, [row.method for row in rows]) for where, rows in group_by_hardware(data.rows)] == [
-        ("NVIDIA H100", ["a"]),
-        ("AMD EPYC", ["b"]),
-    ]
+    groups = build_cost_tables(data)[0].groups
+    assert {heading: [row.key for row in rows] for heading, rows in groups.items()} == {
+        "Generated on NVIDIA H100": ["a"],
+        "Generated on AMD EPYC": ["b"],
+    }
     first, second = data.rows[:2]
     assert (first.cost["steady_fps"], second.cost["steady_fps"]) == (pytest.approx(16 / 3), None)
-    for text in (format_results_markdown(data), format_costs_latex(data)):
-        assert text.index("Generated on NVIDIA H100") < text.index("Generated on AMD EPYC")
     drawn = draw_figures(data, ReportFolder(tmp_path))
     assert "NVIDIA H100" in drawn["live-1"].text  # the other model has no chunk times
     assert "live-2" not in drawn
@@ -70,10 +69,9 @@ def test_a_mean_is_never_over_different_hardware() -> None:
 
 
 @pytest.mark.parametrize("cost", [{}, {"metric_seconds": 2.0}])
-def test_the_latex_file_has_a_table_or_says_why_not(cost: dict[str, float]) -> None:
-    text = format_costs_latex(make_report(run_info(("a",), Path("none")), [record("a", PROMPTS[0], 1.0, cost=cost)]))
-    assert (r"\begin{tabular}" in text) == bool(cost)
-    assert text.startswith("% There is no table, because") == (not cost)
+def test_a_table_needs_a_measured_cost(cost: dict[str, float]) -> None:
+    report = make_report(run_info(("a",), Path("none")), [record("a", PROMPTS[0], 1.0, cost=cost)])
+    assert ("costs.tex" in build_text_files(report)) == bool(cost)
 
 
 @pytest.mark.parametrize(
@@ -87,6 +85,7 @@ def test_the_latex_file_has_a_table_or_says_why_not(cost: dict[str, float]) -> N
 )
 def test_cost_tables_say_which_figures_include_the_startup(cost: dict[str, float | None], expected: list[str]) -> None:
     report = make_report(run_info(("a",), Path("none")), [record("a", PROMPTS[0], 1.0, cost=cost)])
-    for text in (format_results_markdown(report), format_costs_latex(report)):
-        phrases = ("peak RAM of A", "loading time of A", "start-up of CUDA")
-        assert [phrase for phrase in phrases if phrase in " ".join(text.split())] == expected
+    caption = read_caption(build_cost_tables(report)[0])
+    assert [
+        phrase for phrase in ("peak RAM of A", "loading time of A", "start-up of CUDA") if phrase in caption
+    ] == expected

@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from bench.analysis.ranking.flags import Flag, FlagKind
+from bench.analysis.ranking.marks import rank_columns
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.stats.mean_rank import average_ranks, survives_resampling
 from tests.support.stable_runs import stability_scores
@@ -23,6 +24,7 @@ from tests.support.table_1 import (
     make_scored_videos,
     write_formats,
 )
+from tests.support.tables import read_column_marks
 
 SURVIVES = "and other prompts are unlikely to change that"
 FRAGILE = "but other prompts could change that"
@@ -37,7 +39,8 @@ WORSE = [value + 10 for value in STEADY]
 
 
 def change_row(report, method, **changes):
-    return replace(report, rows=tuple(replace(row, **changes) if row.method == method else row for row in report.rows))
+    rows = tuple(replace(row, **changes) if row.method == method else row for row in report.rows)
+    return replace(report, rows=rows, rankings=rank_columns(rows, report.columns, report.comparisons, ()))
 
 
 @pytest.mark.slow
@@ -75,8 +78,8 @@ def test_the_answer_names_the_best_mean_rank(means, num_prompts, answer):
 def test_every_format_has_the_same_answer_once_although_latex_renames_toy_models():
     report = change_row(build_report(TWO_MODELS), "seine", is_toy=True)
     formats = write_formats(report)
-    assert "toy Seine &" in formats["mawe-scuts-clip.tex"]
-    for name in ("terminal", "pipe", "page", "mawe-scuts-clip.tex", "table1.md", "table1.txt"):
+    assert "toy Seine &" in formats["table1.tex"]
+    for name in ("terminal", "pipe", "page", "table1.tex", "table1.md", "table1.txt"):
         assert " ".join(formats[name].split()).count(f"{SEINE_LEADS}, {SURVIVES}.") == 1, name
 
 
@@ -102,11 +105,11 @@ def test_a_model_without_a_mean_rank_keeps_its_places_and_is_no_rival():
 
 def test_a_column_whose_best_mean_comes_from_easier_prompts_has_no_mark_and_does_not_count():
     videos = make_scored_videos("a", (2.0, 2.0, 1.0, 20.0), range(8)) + make_scored_videos("b", GOOD, range(8))
-    table = build_from_videos(videos + make_scored_videos("b", POOR, range(8, 12))).table_1
-    assert table.answer.startswith(
+    report = build_from_videos(videos + make_scored_videos("b", POOR, range(8, 12)))
+    assert report.table_1.answer.startswith(
         "B leads. It has the best mean rank (1st in SCuts, 1st in CLIP), not counting MAWE (no "
     )
-    assert not any("mawe" in model.marks for model in table.models)
+    assert not read_column_marks(report.rankings["mawe"])
 
 
 def test_a_best_model_with_errors_is_named_with_its_number_of_videos():
@@ -120,7 +123,6 @@ def test_a_best_model_with_errors_is_named_with_its_number_of_videos():
 def test_pending_videos_are_no_caveat_on_the_leader_if_no_model_has_more():
     report = build_from_videos(make_scored_videos("a", GOOD, range(1)) + make_scored_videos("b", POOR, range(1)))
     interim = replace(report, rows=tuple(replace(row, planned=4) for row in report.rows))
-    assert interim.table_1.shows_video_counts
     assert interim.table_1.answer == f"Unfinished: 6 of 8 videos are pending. {report.table_1.answer}"
 
 
@@ -208,13 +210,14 @@ def make_random_videos(rng):
 def test_no_competitor_betters_a_leader_in_every_column_and_no_order_changes_the_answer(seed):
     rng = np.random.default_rng(seed)
     videos = make_random_videos(rng)
-    table = build_from_videos(videos).table_1
+    report = build_from_videos(videos)
+    table = report.table_1
     assert build_from_videos([*rng.permutation(videos)]).table_1.answer == table.answer
 
     leaders = re.findall(r"[A-D]", re.match(r"(.*?) the best mean rank", table.answer)[1])
     uncounted = " ".join(re.findall(r"([^.]*) no mean rank", table.answer))
     losses = {}
-    for model in table.models:
+    for model in report.rows:
         if model.ranked and model.title not in uncounted:
             mawe, cuts, clip = (model.scores[name].mean for name in ("mawe", "scuts", "clip"))
             losses[model.title] = np.array([mawe, cuts, -clip])

@@ -5,10 +5,11 @@ from dataclasses import replace
 import pytest
 
 from bench.analysis.dataframes import breaks
-from bench.reporting.terminal.summary import format_summary
+from bench.reporting.tables.scorecard import build_scorecard_table
+from bench.reporting.tables.table_1 import build_table_1
 from bench.store.records import StoredScore
 from tests.support.reports import make_report
-from tests.support.table_1 import COLUMNS, TERMINAL, build_from_videos, find_row, make_scored_videos, write_formats
+from tests.support.table_1 import COLUMNS, build_from_videos, make_scored_videos
 
 
 @pytest.fixture
@@ -23,21 +24,8 @@ def report(monkeypatch):
     return build_from_videos(videos)
 
 
-def test_the_cell_has_an_explained_sign_unless_programs_read_it(report):
-    formats = write_formats(report)
-    for name in ("terminal", "page", "mawe-scuts-clip.tex", "paper-table.tex", "scores.tex"):
-        sign = r"{\P}" if name.endswith(".tex") else "¶"
-        assert sign in find_row(formats[name], "Coded").partition("4.00")[2].partition("30.00")[0], name
-        assert formats[name].count(sign) == 2, name
-        assert "Not compared" not in formats[name]
-    for name, cell in {"pipe": "4.00", "table1.md": "**4.00**", "table1.tex": r"\textbf{4.00}"}.items():  # A joint best
-        assert cell in find_row(formats[name], "Coded").split(), name
-        assert "Most cuts of Coded come from the encoding" in formats[name], name
-
-
-def test_a_scorecard_has_the_sign_too(report):
-    report = make_report(replace(report.info, metrics=COLUMNS[1:2]), report.results.records)
-    screen = format_summary(report, TERMINAL)
-    assert find_row(screen, "Coded").index("4.00¶") == find_row(screen, "Half").index("4.00")
-    assert "¶ Most cuts come from the encoding" in screen
-    assert "¶" not in format_summary(report)
+def test_the_cell_has_an_explained_sign_in_table_1_and_in_a_scorecard(report):
+    only_cuts = make_report(replace(report.info, metrics=COLUMNS[1:2]), report.results.records)
+    for table in (build_table_1(report), build_scorecard_table(only_cuts)):
+        assert [table.get_cell(model, "SCuts").signs for model in ("coded", "half", "clean")] == ["¶", "", ""]
+        assert table.legend[0].startswith("¶ Most cuts come from the encoding")

@@ -51,13 +51,13 @@ def test_the_printed_command_gives_table_1_and_keeps_the_scores(workdir, run_com
     (before,) = gather([open_store("my scores")]).records
     report = ["report", "my scores", "--out", "paper", "--metrics", selection]
     result = run_command(*report, code=code)
-    assert not (workdir / "paper" / "mawe-scuts-clip.tex").exists()
+    assert not (workdir / "paper" / "table1.tex").exists()
     (command,) = re.findall(r"there is no Table 1, because .* run `python -m bench (.*?)`", result.err)
     assert "curve-scuts" not in result.out
 
     run_command(*shlex.split(command))
     assert "no Table 1" not in run_command(*report).err
-    table = (workdir / "paper" / "mawe-scuts-clip.tex").read_text(encoding="utf-8")
+    table = (workdir / "paper" / "table1.tex").read_text(encoding="utf-8")
     assert "optical flow from DIS at the videos' own resolution" in table
     (after,) = gather([open_store("my scores")]).records
     assert replace(after.scores["mawe"], profile="") == replace(before.scores["mawe"], profile="")

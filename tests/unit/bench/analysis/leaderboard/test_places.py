@@ -1,4 +1,4 @@
-"""A reader can recompute the sentence under Table 1 from the printed table, in each of its formats."""
+"""A reader can recompute the sentence under Table 1 from the printed table."""
 
 import re
 from dataclasses import replace
@@ -6,18 +6,11 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
-from bs4 import BeautifulSoup
 from scipy.stats import rankdata
 
-from bench.analysis.leaderboard.report import set_variants_apart
-from bench.reporting.html.page import render_page
-from bench.reporting.html.previews import Previews
-from bench.reporting.tables.display import arrange_for_display
-from bench.reporting.tables.formatting import TABLE_1_FILE
-from bench.reporting.tables.table_1_files import build_table_1_files
-from bench.reporting.terminal.summary import format_summary
+from bench.reporting.tables.table_1 import build_table_1
 from tests.support.stable_runs import stability_scores
-from tests.support.table_1 import TERMINAL, build_from_videos, make_scored_video
+from tests.support.table_1 import build_from_videos, make_scored_video
 from tests.support.tiers import slow_except
 
 RANKED_COLUMNS = {"MAWE": (0, 1), "SCuts": (1, 1), "CLIP": (2, -1)}
@@ -52,44 +45,19 @@ def make_random_run(rng):
             if fault == "unscored":
                 del scores["clip"]
             videos.append(replace(video, scores=scores))
-    return set_variants_apart(build_from_videos(videos), frozenset({"variant"})), stagnant
+    return build_from_videos(videos, variants={"variant"}), stagnant
 
 
-def parse_row(cells, competes, best, second):
-    numbers = [re.search(r"\d+(\.\d+)?", cell) for cell in cells]
-    marks = [(best in cell) + 2 * (second in cell) for cell in cells]
-    return Row(competes, [float(number[0]) if number else np.nan for number in numbers], marks)
-
-
-def read_screen(report):
-    text = format_summary(report, replace(TERMINAL, width=100, height=21))
-    table = re.search(r"(?ms)^model .*^(─|(Variant|Pan|Still)‡?  )[^\n]*", text)[0]
-    sentences = text.replace(table, "")
+def read_table(report):
+    """Return the printed rows of Table 1 by title, and its answer."""
+    table = build_table_1(report)
     rows = {}
-    for match in re.finditer(r"(?m)^(M\d|Variant|Pan|Still)(‡?) +(.*)", table):
-        cells = re.sub(r" \(\d+ of \d+\)", "", match[3]).split()[:3]
-        rows[match[1]] = parse_row(cells, not match[2] and match.start() < table.index("─"), "*", "+")
-    return rows, " ".join(sentences.split())
-
-
-def read_page(report):
-    page = render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {})
-    section = BeautifulSoup(re.search(r'<section id="table-1">.*?</section>', page, re.DOTALL)[0], "html.parser")
-    rows = {}
-    for row in section.select("tbody tr"):
-        cells = [f"{cell.span.text} {cell['class']}" for cell in row.select("td")[:3]]
-        competes = row.parent is section.tbody and "‡" not in row.th.text
-        rows[row["data-method"].title()] = parse_row(cells, competes, "best", "second")
-    return rows, section.p.text
-
-
-def read_latex(report):
-    source = re.sub(r"(?m)^%.*", "", build_table_1_files(report.table_1, report)[TABLE_1_FILE])
-    rows = {}
-    for match in re.finditer(r"(?m)^(M\d|Variant|Pan|Still)(.*?) & (.*)", source):
-        competes = "daggerdbl" not in match[2] and match.start() < source.index("Variants")
-        rows[match[1]] = parse_row(match[3].split(" & "), competes, "textbf", "underline")
-    return rows, re.search(r" frames\. (.*)", source)[1]
+    for heading, members in table.groups.items():
+        for name, *cells in (row.cells[:4] for row in members):
+            means = [float(cell.text.replace("–", "nan")) for cell in cells]
+            marks = [["", "best", "second"].index(cell.mark) for cell in cells]
+            rows[name.text.split()[0]] = Row(not heading and "‡" not in name.signs, means, marks)
+    return rows, table.answer
 
 
 def list_losses(rows, sentences, title):
@@ -110,30 +78,29 @@ def is_remarkable(stagnant, name, rivals):
 @pytest.mark.parametrize("seed", slow_except(range(20), 0, 1, 2, 3))
 def test_the_sentence_follows_from_the_printed_table(seed):
     report, stagnant = make_random_run(np.random.default_rng(seed))
-    for read in (read_screen, read_page, read_latex):
-        rows, sentences = read(report)
-        assert {*re.findall(r"M\d|Pan|Still", sentences)} <= rows.keys()
-        ranks, places = {name: [] for name in rows}, {name: [] for name in rows}
-        for title, (position, _) in RANKED_COLUMNS.items():
-            losses = list_losses(rows, sentences, title)
-            values = list(losses.values())
-            marks = dict.fromkeys(rows, 0)
-            for name, rank, place in zip(losses, rankdata(values), map(int, rankdata(values, "min")), strict=True):
-                ordinal = {1: "1st", 2: "2nd", 3: "3rd"}.get(place, f"{place}th")
-                places[name].append(f"{'joint ' * bool(rank != place)}{ordinal} in {title}")
-                ranks[name].append(rank)
-                marks[name] = place if place <= 2 else 0
-            assert {name: row.marks[position] for name, row in rows.items()} == marks
+    rows, sentences = read_table(report)
+    assert {*re.findall(r"M\d|Pan|Still", sentences)} <= rows.keys()
+    ranks, places = {name: [] for name in rows}, {name: [] for name in rows}
+    for title, (position, _) in RANKED_COLUMNS.items():
+        losses = list_losses(rows, sentences, title)
+        values = list(losses.values())
+        marks = dict.fromkeys(rows, 0)
+        for name, rank, place in zip(losses, rankdata(values), map(int, rankdata(values, "min")), strict=True):
+            ordinal = {1: "1st", 2: "2nd", 3: "3rd"}.get(place, f"{place}th")
+            places[name].append(f"{'joint ' * bool(rank != place)}{ordinal} in {title}")
+            ranks[name].append(rank)
+            marks[name] = place if place <= 2 and place < max(rankdata(values, "min")) else 0
+        assert {name: row.marks[position] for name, row in rows.items()} == marks
 
-        mean_ranks = {name: np.mean(own) for name, own in ranks.items() if len(own) == len(RANKED_COLUMNS)}
-        assert {"M0", "M1"} <= mean_ranks.keys()
-        leaders = [name for name, rank in mean_ranks.items() if rank == min(mean_ranks.values())]
-        names, claim = re.match(r"(.*?) the best mean rank (\(.*?\))", sentences).groups()
-        assert re.findall(r"M\d", names) == leaders
-        if len(leaders) == 1:
-            assert claim == f"({', '.join(places[leaders[0]])})"
-        else:
-            assert claim == f"({mean_ranks[leaders[0]]:.3g})"
-        counts = re.findall(r"(M\d) has [^;.]*?(\d+)/\d+ stagnant", sentences)
-        remarkable = [name for name in leaders if is_remarkable(stagnant, name, mean_ranks.keys() - {name})]
-        assert counts == [(name, str(sum(stagnant[name]))) for name in remarkable]
+    mean_ranks = {name: np.mean(own) for name, own in ranks.items() if len(own) == len(RANKED_COLUMNS)}
+    assert {"M0", "M1"} <= mean_ranks.keys()
+    leaders = [name for name, rank in mean_ranks.items() if rank == min(mean_ranks.values())]
+    names, claim = re.match(r"(.*?) the best mean rank (\(.*?\))", sentences).groups()
+    assert re.findall(r"M\d", names) == leaders
+    if len(leaders) == 1:
+        assert claim == f"({', '.join(places[leaders[0]])})"
+    else:
+        assert claim == f"({mean_ranks[leaders[0]]:.3g})"
+    counts = re.findall(r"(M\d) has [^;.]*?(\d+)/\d+ stagnant", sentences)
+    remarkable = [name for name in leaders if is_remarkable(stagnant, name, mean_ranks.keys() - {name})]
+    assert counts == [(name, str(sum(stagnant[name]))) for name in remarkable]

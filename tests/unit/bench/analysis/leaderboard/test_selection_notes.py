@@ -7,8 +7,9 @@ import pytest
 
 from bench.analysis.leaderboard.selection_notes import list_selection_notes
 from bench.analysis.records.sources import gather
-from bench.reporting.tables.protocol import lay_out_protocol
+from bench.reporting.tables.protocol import build_paper_protocol_table
 from tests.support.protocol_runs import build_report, draw_scores, import_long_results, write_protocol_run
+from tests.support.tables import read_texts
 
 PAIR = {"base": draw_scores(0), "ours": draw_scores(1)}
 
@@ -32,8 +33,8 @@ def test_the_advice_keeps_the_published_rows(tmp_path, capsys, clash):
     assert ("Base is also the name of one of your models" in note) == bool(clash)
 
     _, methods = shlex.split(re.search("`(.*)`", note)[1])
-    layout = lay_out_protocol(build_report(store, methods=methods)).for_paper()
-    assert [line.name for line in (*layout.published, *layout.measured)] == [*published, "New"]
+    table = build_paper_protocol_table(build_report(store, methods=methods))
+    assert list(read_texts(table)) == [*published, "New"]
     assert not capsys.readouterr().err
 
 
@@ -43,7 +44,7 @@ def test_rows_that_cannot_be_named_need_a_report_without_the_option(tmp_path):
     for store in (implied, write_run(tmp_path / "namesake", "Base")):
         (note,) = list_notes(store, "ours")
         assert note.endswith("To keep them, remove --methods.")
-        assert lay_out_protocol(build_report(store)).for_paper().published
+        assert "This work" in build_paper_protocol_table(build_report(store)).groups
 
 
 @pytest.mark.parametrize(("published", "methods"), [((), "ours"), (("A", "B"), ""), (("A", "B"), "A,ours")])

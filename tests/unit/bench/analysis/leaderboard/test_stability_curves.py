@@ -17,7 +17,7 @@ from bench.config.prompt import Prompt
 from bench.reporting.export.data_files import tabulate_segments, tabulate_summaries, tabulate_worst_windows
 from bench.reporting.figures.style import create_figure
 from bench.reporting.tables.drift import format_drift
-from bench.reporting.templates import format_drift_markdown
+from bench.reporting.tables.over_time import format_drift_markdown
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
 from bench.store.store import Store

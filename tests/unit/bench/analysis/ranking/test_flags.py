@@ -15,8 +15,7 @@ from bench.config.prompt import Prompt
 from bench.formats.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.data_files import tabulate_mean_scores, tabulate_results
-from bench.reporting.tables.latex import format_results_latex
-from bench.reporting.templates import format_results_markdown
+from bench.reporting.tables.scorecard import build_scorecard_table
 from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import Record, StoredScore
@@ -24,12 +23,21 @@ from metrics.api import MetricInfo
 from tests.support.rankings import find_row, with_other_settings
 from tests.support.reports import make_report, report_from_scores
 from tests.support.sample_run import PROMPTS, record, row, run_info
+from tests.support.tables import (
+    format_scores_latex,
+    format_scores_markdown,
+    read_column_marks,
+    read_marks,
+    read_notes,
+    read_scorecard_notes,
+    read_warnings,
+)
 
 
 def test_models_that_generate_their_own_first_chunk_are_marked() -> None:
     data = report_from_scores({"freenoise": [1.0], "svd": [2.0]})
     assert [r.own_start for r in data.rows] == [False, True]
-    assert "† Generates its own first frames." in data.notes
+    assert "† Generates its own first frames." in read_notes(data)
     assert [data.results.shared_frames(record) for record in data.results.records] == [0, 16]
 
 
@@ -55,14 +63,14 @@ def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: d
     assert [r.method for r in data.rows] == ["svd", "opensora", "seine", "pan"]
     assert [flag.word for flag in find_row(data, "seine").flags] == ([word] if word else [])
     assert data.scorecard.verdict.startswith("Svd is significantly best among the ranked models")
-    apart = " ".join(data.scorecard.notes)
+    apart = " ".join(read_scorecard_notes(data))
     assert "Pan" not in apart
     reason = {"other size": "resolution", "other rate": "frame rate", "other coding": "compression"}.get(word)
     assert (f"Seine cannot be compared on MAWE: the videos differ in {reason}" in apart) == bool(word)
-    assert f"0.50 {NOT_COMPARED}" in format_results_markdown(data)
-    assert r"0.50\rlap{$\neq$}" in format_results_latex(data)
-    assert f"{NOT_COMPARED} Not compared" in " ".join(data.notes)
-    assert r"$\neq$ Not compared" in format_results_latex(data)
+    assert f"0.50 {NOT_COMPARED}" in format_scores_markdown(data)
+    assert r"0.50\rlap{$\neq$}" in format_scores_latex(data)
+    assert f"{NOT_COMPARED} Not compared" in " ".join(read_notes(data))
+    assert r"$\neq$ Not compared" in format_scores_latex(data)
     wide = list(csv.DictReader(format_csv(tabulate_results(data)).splitlines()))
     long = list(csv.DictReader(format_csv(tabulate_mean_scores(data)).splitlines()))
     for entries, column in ((wide, "mawe_compared"), (long, "compared")):
@@ -82,7 +90,7 @@ def test_a_model_with_mixed_settings_is_not_compared() -> None:
         for i, r in enumerate(data.results.records)
     ]
     mixed = make_report(data.info, records)
-    assert all(r.incomparable == {"mawe"} and not r.marks for r in mixed.rows)
+    assert all(r.incomparable == {"mawe"} and not read_marks(mixed, r.method) for r in mixed.rows)
     assert mixed.comparisons.empty
 
 
@@ -94,7 +102,7 @@ def test_extra_videos_are_flagged_and_the_notes_count_shared_prompts() -> None:
     new_report = make_report(data.info, records)
     assert [flag.word for flag in find_row(new_report, "a").flags] == ["6 more videos"]
     assert not find_row(new_report, "b").flags
-    assert "With 4 prompts, no difference" in " ".join(new_report.notes)
+    assert "With 4 prompts, no difference" in " ".join(read_notes(new_report))
 
 
 @pytest.mark.parametrize(
@@ -113,8 +121,10 @@ def test_flickering_is_not_compared_at_another_rate() -> None:
     data = report_from_scores({"a": [0.9] * 8, "b": [0.8] * 8, "c": [0.99] * 8}, column=column)
     records = [replace(r, fps=24.0) if r.method == "c" else r for r in data.results.records]
     new_report = make_report(data.info, records)
-    assert [find_row(new_report, method).marks.get("flickering") for method in "abc"] == ["best", "second", None]
-    assert any("C cannot be compared on Flicker-free: the videos differ in frame rate" in s for s in new_report.caveats)
+    assert [read_marks(new_report, method).get("flickering") for method in "abc"] == ["best", None, None]
+    assert any(
+        "C cannot be compared on Flicker-free: the videos differ in frame rate" in s for s in read_warnings(new_report)
+    )
 
 
 def as_external(data: Report, **changes: dict[str, object]) -> Report:
@@ -138,18 +148,18 @@ def test_no_model_is_best_among_incomparable_models() -> None:
         (as_external(unknown), "they share no prompts; use the same prompts for all models."),
         (as_external(made, **longer), "pass --seconds 2.41 to `report` to compare equal durations."),
     ):
-        first = data.scorecard.notes[0]
+        first = read_scorecard_notes(data)[0]
         assert first.startswith("A, B and C cannot be compared: ")
         assert first.endswith(why)
-        assert not any(row.marks for row in data.rows)
+        assert not any(map(read_column_marks, data.rankings.values()))
         for text in (
             format_summary(data),
-            format_results_markdown(data),
-            format_results_latex(data),
-            *data.caveats,
+            format_scores_markdown(data),
+            format_scores_latex(data),
+            *read_warnings(data),
         ):
             assert "best mean" not in text.lower()
-    assert format_summary(data).splitlines()[2].endswith("not ranked: different video length")
+    assert "(different video length)" in build_scorecard_table(data).legend[0]
 
 
 def test_only_the_model_with_mixed_resolutions_is_flagged() -> None:
@@ -160,7 +170,7 @@ def test_only_the_model_with_mixed_resolutions_is_flagged() -> None:
     new_report = make_report(data.info, records)
     assert [flag.word for flag in find_row(new_report, "ours").flags] == ["other size"]
     assert find_row(new_report, "theirs").flags == ()
-    assert new_report.caveats[0].startswith("Ours cannot be compared on MAWE: the videos differ in resolution")
+    assert read_warnings(new_report)[0].startswith("Ours cannot be compared on MAWE: the videos differ in resolution")
 
 
 def test_an_unranked_model_shows_the_reason() -> None:
@@ -171,8 +181,7 @@ def test_an_unranked_model_shows_the_reason() -> None:
     ]
     new_report = make_report(data.info, records)
     assert "not ranked" in next(row.findings for row in new_report.scorecard.rows if row.model.method == "glide")
-    glide = next(line for line in format_summary(new_report).splitlines() if line.startswith("Glide "))
-    assert glide.endswith("not ranked: all 3 videos loop for most of their length")
+    assert "‡ Not ranked: Glide (all 3 videos loop for most of their length)." in format_summary(new_report)
     breaks = [(one.method, one.kind, one.frame) for one in new_report.results.breaks.itertuples()]
     assert breaks == [("glide", "repeat", 16)] * 3  # the end of the shared first chunk
     (loops,) = summarize_break_kinds(new_report.results.breaks, records).itertuples()
@@ -183,8 +192,8 @@ def test_a_model_with_another_first_chunk_is_neither_ranked_nor_tested(data: Rep
     delta = row(data, "delta")
     assert delta.scores["wobble"].mean < row(data, "alpha").scores["wobble"].mean
     assert not delta.ranked
-    assert delta.marks == {}
-    assert any("a different first chunk" in note for note in data.notes)
+    assert read_marks(data, "delta") == {}
+    assert any("a different first chunk" in note for note in read_notes(data))
     assert {*data.comparisons["first"], *data.comparisons["second"]} == {"alpha", "beta"}
 
 
@@ -196,7 +205,8 @@ def test_a_flag_counts_truncated_prompts() -> None:
     data = make_report(run_info(("alpha", "beta"), Path("none")), [*made, *others])
     assert [[flag.word for flag in row.flags] for row in data.rows] == [["text cut 2/3"], []]
     assert any(
-        note.startswith("Alpha: for 2 of its 3 videos, `match` read only part of the prompt") for note in data.notes
+        note.startswith("Alpha: for 2 of its 3 videos, `match` read only part of the prompt")
+        for note in read_notes(data)
     )
 
 
@@ -210,10 +220,11 @@ def test_frozen_videos_are_flagged_and_cannot_win() -> None:
         for level, (method, of_method) in enumerate(flags.items(), start=1)
         for prompt, flag in zip(PROMPTS, of_method, strict=True)
     ]
-    rows = make_report(run_info(tuple(flags), Path("none")), records).rows
+    report = make_report(run_info(tuple(flags), Path("none")), records)
+    rows = report.rows
     assert [[flag.word for flag in row.flags] for row in rows] == [["frozen 2/3"], ["frozen 1/3"], []]
     assert [row.ranked for row in rows] == [False, True, True]
-    assert [row.marks.get("match") for row in rows] == [None, "best", "second"]
+    assert read_column_marks(report.rankings["match"]) == {"b": "best"}
 
 
 def test_offloaded_videos_are_flagged_and_still_ranked() -> None:

@@ -18,33 +18,33 @@ from bench.config.catalog import find_plugins
 from bench.studies.calibration.simulation import DISTRIBUTIONS
 from bench.validation.metrics_under_test import MEASUREMENTS
 from tests.conftest import REPOSITORY
-from tests.support.rankings import FAR, GROUPS, find_row, with_metrics
+from tests.support.rankings import FAR, GROUPS, with_metrics
 from tests.support.reports import MAWE, report_from_scores
 from tests.support.table_1 import build_from_videos, make_scored_video
+from tests.support.tables import read_notes
 
 
 def test_statistical_ties_with_the_best_model_are_marked() -> None:
     data = report_from_scores(FAR, GROUPS)
-    assert [r.method for r in data.rows if r.marks.get("mawe") == "best"] == ["seine"]
-    assert [r.method for r in data.rows if "mawe" in r.tied] == ["opensora"]
+    assert data.rankings["mawe"].best == ["seine"]
+    assert [r.method for r in data.rows if data.rankings["mawe"].shares_lead(r.method)] == ["opensora"]
 
 
 def test_with_few_prompts_all_models_tie() -> None:
     data = report_from_scores({name: values[:4] for name, values in FAR.items()}, GROUPS)
-    assert {r.method for r in data.rows if "mawe" in r.tied or r.marks.get("mawe") == "best"} == {
+    assert {r.method for r in data.rows if data.rankings["mawe"].is_tied(r.method)} == {
         "svd",
-        "seine",
         "opensora",
     }
     assert holm_family_size(data.comparisons) == (3, "pairs of a metric")
-    assert any("With 4 prompts, no difference can be significant" in note for note in data.notes)
+    assert any("With 4 prompts, no difference can be significant" in note for note in read_notes(data))
     assert data.scorecard.verdict == "Too few prompts to name a winner (4 prompts, 4 s)."
 
 
 def test_models_without_shared_prompts_are_not_called_equal() -> None:
     scores = {"a": [*range(8)], "b": [*range(8)]}
     data = report_from_scores(scores, without=("b", range(8)))
-    assert not find_row(data, "b").tied
+    assert not data.rankings["mawe"].is_tied("b")
 
 
 def test_the_note_states_the_holm_family_which_depends_on_the_selected_models() -> None:
@@ -55,7 +55,7 @@ def test_the_note_states_the_holm_family_which_depends_on_the_selected_models() 
         True,
         False,
     ]
-    assert "Holm-corrected over the 10 tested pairs of a metric" in " ".join(table.notes)
+    assert "Holm-corrected over the 10 tested pairs of a metric" in " ".join(read_notes(table))
 
 
 def test_a_diagnostic_metric_ranks_no_model() -> None:
@@ -76,7 +76,7 @@ def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
     sides = combine_versions(*((two.results.sources, method, method) for method in "ab"))
     columns = ["p", "p_holm", "p_adjusted"]
     assert two.comparisons[columns].equals(compare_versions(sides, CompareOptions()).table[columns])
-    assert "Westfall-Young-corrected over the 2 tested metrics" in " ".join(two.notes)
+    assert "Westfall-Young-corrected over the 2 tested metrics" in " ".join(read_notes(two))
 
 
 @pytest.mark.parametrize("kind", DISTRIBUTIONS)

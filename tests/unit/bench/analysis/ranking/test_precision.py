@@ -10,7 +10,7 @@ import pytest
 
 from bench.analysis.ranking.precision import count_decimals, format_value
 from bench.reporting.tables.comparison import format_comparison_row
-from bench.reporting.terminal.scores_table import format_model_table, format_video_table
+from bench.reporting.terminal.scores_table import format_video_table
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo
 from tests.support.reports import make_report
@@ -33,8 +33,7 @@ def build_with_own_metric(means, metric=MINE):
 def test_close_means_differ_in_every_table():
     report = build_with_own_metric({"a": 0.99812, "b": 0.99814})
     formats = write_formats(report)
-    formats["score"] = format_model_table(report.results.records, [MINE])
-    for name in ("terminal", "pipe", "page", "score", "table1.md", "table1.tex", "scores.tex", "paper-table.tex"):
+    for name in ("terminal", "details", "scores.tex", "paper-table.tex"):
         assert "0.99812" in formats[name], name
         assert "0.99814" in formats[name], name
     assert "0.99822" in format_video_table(report.results.records, [MINE])

@@ -10,18 +10,18 @@ import pytest
 
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.problems import list_missing_results
+from bench.analysis.ranking.marks import rank_columns
 from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
-from bench.reporting import write_report
-from bench.reporting.templates import format_results_markdown
+from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
 from bench.store.records import Record, StoredScore
-from bench.store.store import Store
 from metrics.alignment.clip import ClipScore
 from metrics.api import MetricInfo
 from tests.support.rankings import FAR, GROUPS, find_row
 from tests.support.reports import CLIP, make_report, report_from_scores
 from tests.support.sample_run import NUM_FRAMES, PROMPTS, record, row, run_info
+from tests.support.tables import read_marks
 
 
 def test_means_leave_out_undefined_values_and_count_them(data: Report) -> None:
@@ -40,33 +40,16 @@ def test_failed_skipped_and_pending_videos_are_counted(data: Report) -> None:
     assert {status for method, _, status, _ in list_missing_results(data) if method == "gamma"} == {"failed", "skipped"}
 
 
-def test_best_and_second_follow_the_direction_of_the_metric(data: Report) -> None:
-    assert row(data, "alpha").marks == {"wobble": "best", "match": "best"}
-    assert row(data, "beta").marks == {"wobble": "second", "match": "second"}
-    assert row(data, "gamma").marks == {}
+def test_the_marks_follow_the_direction_of_the_metric(data: Report) -> None:
+    assert read_marks(data, "alpha") == {"wobble": "best", "match": "best"}
+    assert read_marks(data, "beta") == {}
+    assert read_marks(data, "gamma") == {}
 
 
-def test_the_median_is_shown_for_a_skewed_mean(tmp_path: Path) -> None:
-    store = Store(tmp_path / "run")
-    store.open(run_info(("even", "skewed"), Path("none")))
-    for prompt, even, skewed in zip(PROMPTS, (2.0, 3.0, 4.0), (1.0, 2.0, 95.0), strict=True):
-        store.save(record("even", prompt, even, video_bytes=1))
-        store.save(record("skewed", prompt, skewed, video_bytes=1))
-    report = write_report(store).parent
-    lines = [(report / file).read_text().splitlines() for file in ("table1.md", "index.html")]
-    for text in lines:
-        assert any("A few videos dominate the mean where a median is shown." in line for line in text)
-    lines = [[line for line in text if "data-header" not in line] for text in lines]  # The scorecard has only means.
-    skewed, even = ([next(line for line in text if mean in line) for text in lines] for mean in ("96.64", "8.88"))
-    assert all("median 5.92" in line for line in skewed)
-    assert not any("med" in line for line in even)
-
-
-def test_published_values_are_shown_with_measured_ones() -> None:
+def test_published_values_are_kept_with_measured_ones() -> None:
     info = run_info(("svd",), Path("none"))
     data = make_report(info, [record("svd", PROMPTS[0], 1.0)])
     assert data.rows[0].published == {"mawe": 857.2, "scuts": 1.1, "clip": 23.95}
-    assert "857.2 / 1.1 / 23.95" in format_results_markdown(data)
     assert data.rows[0].group == "I2V"
 
 
@@ -96,7 +79,7 @@ def test_baselines_and_upper_bound_come_last_and_are_not_ranked() -> None:
         ("truth", "ceiling"),
     ]
     assert [r.method for r in data.rows if r.ranked] == ["seine", "svd", "opensora"]
-    assert find_row(data, "pan").marks == find_row(data, "truth").marks == {}
+    assert read_marks(data, "pan") == read_marks(data, "truth") == {}
     assert {*data.comparisons["first"], *data.comparisons["second"]} == {
         "seine",
         "svd",
@@ -137,9 +120,10 @@ def test_a_model_has_its_title_before_its_first_video() -> None:
 @pytest.mark.parametrize("name", ["brightness", "collapse"])
 def test_the_terminal_shows_a_diagnostic_metric_if_it_is_a_plugin_or_the_only_one(name: str) -> None:
     alone = report_from_scores({"a": [5.0] * 3}, column=MetricInfo(name, "Found", "px", "neither", "1"))
-    assert format_summary(alone).splitlines()[0].split() == ["model", "Found"]
+    assert format_summary(alone).splitlines()[0].split() == ["Model", "Found"]
     beside = replace(alone, columns=(CLIP, *alone.columns), rows=tuple(_with_clip(row) for row in alone.rows))
-    assert ("Found" in format_summary(beside)) is (name == "brightness")
+    beside = replace(beside, rankings=rank_columns(beside.rows, beside.columns, beside.comparisons, ()))
+    assert ("Found" in format_summary(beside, Screen(details=False))) is (name == "brightness")
 
 
 def _with_clip(row: TableRow) -> TableRow:

@@ -15,10 +15,10 @@ from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.figures.survival_chart import choose_survival_axis, trace_survival
-from bench.reporting.tables.display import arrange_for_display, find_shared_flags
-from bench.reporting.tables.latex import format_results_latex, format_scores_latex
-from bench.reporting.templates import format_results_markdown
-from bench.reporting.terminal.summary import format_summary
+from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.scorecard import build_scorecard_table
+from bench.reporting.tables.scores import find_shared_flags
+from bench.reporting.terminal.summary import format_summary, list_summary_tables
 from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -30,6 +30,7 @@ from metrics.stability.notes import NOTES
 from tests.support.reports import make_report, make_sources
 from tests.support.sample_run import NUM_FRAMES, read_csv, write_video
 from tests.support.stable_runs import stability_report, stability_run, stability_scores
+from tests.support.tables import format_scores_latex, format_scores_markdown, read_texts, read_warnings
 
 HOLDS, STAGNATES = stability_scores(), stability_scores(stagnation=4.0)
 VIDEOS = {
@@ -68,7 +69,7 @@ def test_borderline_verdicts_and_what_the_detector_left_out_are_stated():
 @pytest.mark.parametrize(("notes", "num_warnings"), [("bars,opening", 1), ("opening", 0)])
 def test_bars_are_a_warning_that_names_the_metrics_without_them(notes, num_warnings):
     report = stability_report({"a": [with_parts(HOLDS, notes=notes), HOLDS], "b": [HOLDS] * 2})
-    warnings = [warning for warning in report.scorecard.warnings if "Bars" in warning]
+    warnings = [warning for warning in build_scorecard_table(report).warnings if "Bars" in warning]
     assert warnings == num_warnings * [
         "Bars at the border of 1 video of A hide noise, and distort motion, exposure, MAWE and CLIP. "
         "Only degradation, stable time and stagnation leave them out."
@@ -85,7 +86,7 @@ def test_a_model_with_blank_videos_is_named_listed_last_and_not_called_frozen(co
     old, new = report.rows
     assert (old.method, new.ranked, [flag.kind for flag in new.flags]) == ("old", is_ranked, [FlagKind.BROKEN])
     assert new.scores["stable_time"].mean == 12 - count
-    assert "p0, p1" in report.caveats[0]
+    assert "p0, p1" in read_warnings(report)[0]
 
 
 def test_stable_time_is_a_restricted_mean_if_lengths_differ_and_every_format_marks_it_as_a_lower_bound():
@@ -93,7 +94,7 @@ def test_stable_time_is_a_restricted_mean_if_lengths_differ_and_every_format_mar
     report = make_report(info, [*records[:4], *(replace(record, num_frames=120) for record in records[4:])])
     assert report.rows[0].scores["stable_time"].mean == pytest.approx(40.5)
     assert "≥ 40.50" in format_summary(report)
-    assert "≥ 40.50" in format_results_markdown(report)
+    assert "≥ 40.50" in format_scores_markdown(report)
     assert r"$\geq$\,40.50" in format_scores_latex(report)
 
 
@@ -110,8 +111,8 @@ def test_scores_of_another_version_variant_or_checkpoint_are_never_ranked_with_t
     assert [row.method for row in arrange_for_display(report).rows] == ["a", "b", "other"]
     assert arrange_for_display(report).stability[-1].row.method == "other"
     assert "other" not in {*report.comparisons["first"], *report.comparisons["second"]}
-    assert not any(report.has_winner(column.name) for column in report.columns)
-    assert report.caveats[0].startswith(
+    assert not any(ranking.leaders for ranking in report.rankings.values())
+    assert read_warnings(report)[0].startswith(
         "Other cannot be compared on Degradation, Stagnation, Stable time and Time to failure: "
     )
 
@@ -137,7 +138,7 @@ def test_undefined_stagnation_is_explained_once_and_does_not_count_as_moving():
 def test_models_that_cannot_be_compared_are_described_but_not_ranked():
     info, records = stability_run({"a": [stability_scores(2.0)], "b": [stability_scores(6.0)]})
     report = make_report(info, [replace(r, prompt=replace(r.prompt, text=r.key)) for r in records])
-    assert report.caveats[0].startswith("A and B cannot be compared")
+    assert read_warnings(report)[0].startswith("A and B cannot be compared")
     assert report.scorecard.verdict.startswith("2 of 2 videos fail; the models cannot be ranked")
 
 
@@ -182,7 +183,7 @@ def test_no_model_is_praised_for_a_guard_metric(stability):
     run = with_stillness({"a": [HOLDS] * 12, "b": [HOLDS] * 12}, {"a": 0.0, "b": 9.0}, stability)
     report = make_report(*run)
     assert "significantly" not in report.scorecard.verdict
-    assert not any(row.leads for row in report.rows)
+    assert not any(ranking.leaders for ranking in report.rankings.values())
 
 
 def test_videos_without_a_frame_rate_have_no_survival_curve():
@@ -191,22 +192,14 @@ def test_videos_without_a_frame_rate_have_no_survival_curve():
     assert (report.stability, report.leads_with_stability) == ((), False)
 
 
-def test_the_terminal_is_sorted_by_time_to_failure_and_needs_no_legend():
+def test_the_terminal_is_sorted_by_time_to_failure():
     report = make_report(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
-    text = format_summary(report)
-    header, *lines = text.splitlines()
-    assert re.split(r"\s\s+", header) == [
-        "model",
-        "Time to failure ↑",
-        "Stable time ↑",
-        "Degradation ↓",
-        "Stagnation ↓",
-        "Frozen frames ↓",
-    ]
-    assert [line.split()[0] for line in lines[:4]] == ["Steady", "Shaky", "Garish", "Blurry"]
-    assert re.search(r"blur (\d+)/\1$", lines[3])
-    assert report.scorecard.verdict in text
-    assert not re.search(r"[*≈≠†]| med ", text)
+    scorecard, scores = list_summary_tables(report, details=True)
+    titles = ["Model", "Time to failure", "Stable time", "Degradation", "Stagnation", "Frozen frames"]
+    assert [column.title for column in scores.columns] == titles
+    for table in (scorecard, scores):
+        assert list(read_texts(table))[:4] == ["Steady", "Shaky", "Garish", "Blurry"]
+    assert scorecard.answer == report.scorecard.verdict
 
 
 @pytest.mark.parametrize(
@@ -231,7 +224,7 @@ def test_the_papers_table_stays_first_for_its_own_methods():
     report = arrange_for_display(make_report(replace(info, metrics=(*info.metrics, *paper)), records))
     assert [column.name for column in report.columns[:3]] == ["mawe", "scuts", "clip"]
     assert [row.method for row in report.rows] == ["svd", "streaming_t2v"]
-    assert [column.name for column in report.scorecard.columns] == ["mawe", "scuts", "clip"]
+    assert [column.name for column in report.table_1.columns] == ["mawe", "scuts", "clip"]
     assert (report.scorecard.rows[0].failed_text, report.scorecard.rows[0].finding_text) == ("2/2", "blur 2/2")
 
 
@@ -254,14 +247,8 @@ def test_a_curve_is_drawn_as_steps_on_the_shared_time_axis():
     assert paths.end == 50
 
 
-def test_code_follows_the_kind_of_a_flag_or_note_and_not_its_wording():
+def test_a_flag_is_shared_only_if_every_model_has_it():
     report = stability_report(VIDEOS)
-    reworded = tuple(replace(note, text=f"Reworded {note.kind.name}.") for note in report.footnotes)
-    caption = next(
-        line for line in format_results_latex(replace(report, footnotes=reworded)).splitlines() if "caption" in line
-    )
-    assert "Reworded INTERVALS." in caption
-    assert "Reworded OTHER." not in caption
     flag = Flag("short", "it is short.", kind=FlagKind.TRUNCATED)
     rows = [replace(row, flags=(flag,)) for row in report.rows]
     assert (find_shared_flags(rows), find_shared_flags([*rows, report.rows[0]])) == ([flag], [])
@@ -288,12 +275,12 @@ def test_the_survival_chart_is_written_for_papers_and_programs(folder):
 
 def test_the_table_for_a_paper_has_the_titles_order_and_units_of_the_page(folder):
     table = (folder / "scores.tex").read_text()
-    assert re.search(r"Method & .*failure.* & Stable time.* & Degradation.* & Stagnation.* & .*Frozen\\\\frames", table)
+    assert re.search(r"Model & .*failure.* & Stable time.* & Degradation.* & Stagnation.* & .*Frozen\\\\frames", table)
     assert r"& {\scriptsize s} & {\scriptsize 0 to 3}" in table
     assert table.index("\nSteady & $\\geq$") < table.index("\nBlurry & 4.50")
 
 
-@pytest.mark.parametrize("name", ["scores", "stability", "table1"])
+@pytest.mark.parametrize("name", ["scores", "stability"])
 def test_every_latex_table_has_a_label_and_marks_lower_bounds(folder, name):
     table = (folder / f"{name}.tex").read_text()
     assert rf"\label{{tab:{name}}}" in table
@@ -304,7 +291,7 @@ def test_every_latex_table_has_a_label_and_marks_lower_bounds(folder, name):
 def test_advice_is_a_comment_in_latex_and_not_part_of_the_caption():
     info, records = stability_run(VIDEOS)
     records = [replace(r, source="a.mp4", num_frames=48 if r.method == "shaky" else r.num_frames) for r in records]
-    comments, _, table = format_scores_latex(make_report(info, records)).partition(r"\begin{table*}")
+    comments, _, table = format_scores_latex(make_report(info, records)).partition(r"\begin{table")
     assert "Shaky cannot be compared with the other models" in table
     assert "--frames 24" in comments
     assert "--frames 24" not in table
@@ -314,19 +301,17 @@ def test_only_data_files_use_a_stored_title_that_differs_from_the_display_title(
     stored_titles = [card.stored_title for card in load_cards().values() if card.stored_title not in card.display_title]
     pattern = re.compile(rf"\b({'|'.join(map(re.escape, stored_titles))})\b")
     documents = [path for path in folder.iterdir() if path.suffix in (".html", ".md", ".tex", ".txt", ".svg")]
-    assert {path.name for path in documents if pattern.search(path.read_text())} == {"table1.md", "table1.tex"}
+    assert {path.name for path in documents if pattern.search(path.read_text())} == set()
 
 
-def test_data_files_keep_their_order_and_titles(folder):
+def test_data_files_keep_their_order(folder):
     assert [row["method"] for row in read_csv(folder / "table1.csv")] == [*VIDEOS, "twin"]
-    assert "| Still ↓ |" in (folder / "table1.md").read_text()
-    assert "Method & Still " in (folder / "table1.tex").read_text()
 
 
 def test_the_page_states_a_note_on_all_models_once_and_shows_curves_per_window_first(folder):
     page = (folder / "index.html").read_text()
     visible = page.partition('<section id="details">')[0]
-    assert visible.count(truncation_flag(NUM_FRAMES)) == 1
+    assert visible.count(f"shortened to their {truncation_flag(NUM_FRAMES)}") == 1
     assert re.findall(r'<section id="(\w+)"', visible) == ["scorecard", "compare", "table", "curves", "paper"]
     assert "window-degradation.svg" in visible
 
@@ -348,7 +333,7 @@ def test_caveats_give_advice_once_and_a_reason_only_for_the_models_that_it_appli
     flow = {"stagnation": replace(HOLDS["stagnation"], settings={"flow": "dis"})}
     changes = {"c": {"width": 96}, "d": {"num_frames": 48}, "e": {"prompt": Prompt("other", "Another prompt")}}
     records = [replace(r, source="a.mp4", scores=HOLDS | flow, **changes.get(r.method, {})) for r in records]
-    first, second = make_report(info, records).caveats
+    first, second = read_warnings(make_report(info, records))
     assert first.startswith("D and E cannot be compared with the other models: some of them share no prompts")
     assert "score them with --size" in first
     assert second == "C cannot be compared on Stagnation: the videos differ in resolution."

@@ -14,15 +14,15 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report, build_run_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.common_duration import keep_common_duration
-from bench.reporting.tables.latex import format_stability_latex
-from bench.reporting.tables.paper_table import format_paper_table
 from bench.reporting.terminal.summary import format_summary
+from bench.reporting.write import build_text_files
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo, metric
 from tests.support.reports import make_sources
 from tests.support.stable_runs import stability_run, stability_scores
 from tests.support.stores import write_flat_video
+from tests.support.tables import format_paper_table, read_scorecard_notes, read_warnings
 
 QUALITY = MetricInfo("quality", "Quality", "", "higher", "1")
 """A metric without series, like an imported one."""
@@ -47,7 +47,7 @@ def test_all_models_are_ranked_on_all_columns_if_their_durations_are_close(seed)
     report = build_run_report(
         LoadedResults(make_run(*[(round(fps * rng.uniform(18.2, 20)), fps, 5.0) for fps in rates]))
     )
-    assert report.caveats == (report.duration_note,)
+    assert read_warnings(report) == ["Quality covers the whole videos.", report.duration_note]
     for row in report.rows:
         assert row.ranked
         for column in report.columns:
@@ -78,7 +78,7 @@ def test_no_model_is_called_best_beside_a_model_that_is_left_out(seed, metrics):
 def test_a_failure_after_the_common_duration_counts_at_its_end():
     report = build_full_report(LoadedResults(make_run((120, 2.0, None), (132, 2.0, 61.0))), ReportOptions())
     assert report.duration_note.endswith("on the first 60 s.")
-    assert "Quality covers the whole videos." in report.list_column_notes(report.columns)
+    assert "Quality covers the whole videos." in read_warnings(report)
     assert [row.scores["stable_time"].mean for row in report.rows] == [60, 60]
     assert [row.scores["time_to_failure"].mean for row in report.rows] == [60, 60]
     assert {model.row.method: model.main_kind for model in report.stability} == {"model0": "", "model1": "blur"}
@@ -95,8 +95,8 @@ def test_a_note_names_a_metric_only_beside_its_column(metrics):
     report = build_full_report(
         LoadedResults(replace(sources, records=(*sources.records[:-1], last))), ReportOptions(metrics=metrics)
     )
-    assert "Quality" not in " ".join(report.scorecard.all_notes)
-    assert "Quality" not in format_stability_latex(report)
+    assert "Quality" not in " ".join(read_scorecard_notes(report))
+    assert "Quality" not in build_text_files(report)["stability.tex"]
     for text in (format_paper_table(report), format_summary(report)):
         assert ("Quality covers the whole videos" in text) == ("quality" in metrics)
         assert ("cannot be compared on Quality" in text) == ("quality" in metrics)
@@ -121,7 +121,7 @@ def test_a_plugin_that_fails_on_its_series_does_not_stop_the_report(capsys):
 
 
 def test_seconds_are_advised_instead_of_scoring_again():
-    (caveat,) = build_run_report(LoadedResults(make_run((160, 16.0, None), (480, 24.0, None)))).caveats
+    (caveat,) = read_warnings(build_run_report(LoadedResults(make_run((160, 16.0, None), (480, 24.0, None)))))
     assert caveat.endswith("; pass --seconds 10 to `report` to compare equal durations.")
 
 

@@ -17,6 +17,7 @@ from bench.store.records import StoredScore
 from metrics.api import MetricInfo
 from tests.support.reports import make_sources
 from tests.support.stable_runs import stability_run, stability_scores
+from tests.support.tables import read_notes, read_warnings
 
 FPS, LENGTH, KEPT = 8.0, 96, 64
 EXACT = ("scuts", "stillness", "exposure", "flickering", "mawe", "stable_time")
@@ -63,7 +64,7 @@ def test_scores_flags_and_breaks_equal_those_of_a_video_that_was_cut_before_scor
     assert [*breaks[breaks["method"] == "long"]["frame"]] == [*breaks[breaks["method"] == "short"]["frame"]]
     assert ("cut" in {*breaks["kind"]}) == (cut < KEPT)
     assert long.scores["repetition"].value is None
-    assert "For Repetition, score the videos again with `--frames 64`." in report.notes
+    assert "For Repetition, score the videos again with `--frames 64`." in read_notes(report)
 
 
 def mixed_lengths():
@@ -76,9 +77,9 @@ def mixed_lengths():
 @pytest.mark.slow
 def test_models_of_different_lengths_become_comparable_and_later_failures_do_not_count():
     info, records = mixed_lengths()
-    assert "--frames 24" in report_on(info, records, None).caveats[0]
+    assert "--frames 24" in read_warnings(report_on(info, records, None))[0]
     report = report_on(info, records, 24)
-    assert not report.caveats
+    assert not read_warnings(report)
     assert report.scorecard.verdict == "Late and Short tie for the lead (7 prompts, 12 s)."
     assert report.results.scores["stop"].max() == 24
 
@@ -136,20 +137,20 @@ def test_videos_of_different_frame_rates_keep_the_same_duration(length):
     report = report_on(*equal_videos_at((192, 16.0), (288, 24.0)), **length)
     assert {record.num_frames for record in report.results.records} == {128, 192}
     assert report.scorecard.verdict.startswith("No failure found")
-    assert not report.caveats
-    assert any("their first 8 s" in note for note in report.notes)
+    assert not read_warnings(report)
+    assert any("their first 8 s" in note for note in read_notes(report))
 
 
 def test_equal_frames_of_different_durations_are_not_compared_on_metrics_that_depend_on_time():
     report = report_on(*equal_videos_at((192, 16.0), (192, 24.0)))
     assert {*report.comparisons["metric"]} == {"stable_time", "time_to_failure"}
     assert not report.comparisons["difference"].any()
-    assert report.caveats[0].endswith("pass --seconds 8 to `report` to compare equal durations.")
+    assert read_warnings(report)[0].endswith("pass --seconds 8 to `report` to compare equal durations.")
 
 
 def test_the_suggested_seconds_make_different_lengths_and_rates_comparable():
     run = equal_videos_at((81, 16.0), (241, 24.0))
-    assert "pass --seconds 5.06 to `report`" in report_on(*run).caveats[0]
+    assert "pass --seconds 5.06 to `report`" in read_warnings(report_on(*run))[0]
     assert all(row.ranked and row.is_comparable("degradation") for row in report_on(*run, seconds=5.06).rows)
 
 

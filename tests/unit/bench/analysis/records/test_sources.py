@@ -13,7 +13,7 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
-from bench.analysis.sentences.footnotes import Note, NoteKind
+from bench.analysis.sentences.notes import make_remarks
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
@@ -27,6 +27,7 @@ from metrics.api import MetricInfo
 from metrics.features.cache import content_hash
 from tests.support.reports import make_report
 from tests.support.stores import PROMPTS, WOBBLE, info, record, run, write_flat_video
+from tests.support.tables import read_marks, read_notes, read_warnings
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
@@ -34,7 +35,7 @@ pytestmark = pytest.mark.usefixtures("blank_figures")
 def build_report(*stores: Store, methods: str = "") -> Report:
     sources = gather(stores, methods)
     data = make_report(sources.info, sources.records)
-    return replace(data, footnotes=(*data.footnotes, *(Note(NoteKind.OTHER, note) for note in sources.notes)))
+    return replace(data, notes=(*data.notes, *make_remarks(*sources.notes)))
 
 
 def rows_by_title(data: Report) -> dict[str, TableRow]:
@@ -89,7 +90,7 @@ def test_a_formerly_ranked_metric_is_now_diagnostic(tmp_path: Path) -> None:
         for prompt in PROMPTS:
             new_record = record(method, prompt, level)
             store.save(replace(new_record, scores={**new_record.scores, "collapse": StoredScore(level, version="2")}))
-    assert [row.marks for row in build_report(store).rows] == [{"wobble": "second"}, {"wobble": "best"}]
+    assert [read_marks(build_report(store), method) for method in ("seine", "svd")] == [{}, {"wobble": "best"}]
 
 
 @pytest.mark.slow
@@ -137,7 +138,7 @@ def test_videos_with_other_prompts_seeds_or_length_are_omitted_with_a_note(tmp_p
     rows = rows_by_title(data)
     assert list(rows) == ["Svd", "Pan"]
     assert (rows["Pan"].ok, rows["Pan"].planned, rows["Pan"].scores["wobble"].mean) == (2, 2, 1.5)
-    text = "\n".join(data.notes)
+    text = "\n".join(read_notes(data))
     assert "Pan: 1 of its videos is not shown (generated with other prompts)." in text
     assert "Naive: 2 of its videos are not shown (generated with another length (48 frames))." in text
 
@@ -193,14 +194,14 @@ def test_several_folders_make_one_table(tmp_path: Path) -> None:
     }
     assert data.info.name == "a + b"
     assert {frozenset((c.first, c.second)) for c in data.comparisons.itertuples()} >= {frozenset(("pan", "svd_b"))}
-    assert not [note for note in data.notes if "same prompts" in note]
+    assert not [note for note in read_notes(data) if "same prompts" in note]
 
 
 def test_the_same_model_in_two_folders_is_listed_once(tmp_path: Path) -> None:
     stores = [run(tmp_path / name, info(name, ["svd"]), {"svd": 4.0}) for name in "ab"]
     data = build_report(*stores)
     assert [row.method for row in data.rows] == ["svd"]
-    assert "b: the model svd is the same as in a and is listed once." in data.notes
+    assert "b: the model svd is the same as in a and is listed once." in read_notes(data)
 
 
 def test_a_table_can_be_made_in_parts(tmp_path: Path) -> None:
@@ -210,7 +211,7 @@ def test_a_table_can_be_made_in_parts(tmp_path: Path) -> None:
     other = run(tmp_path / "b", run_info, {"svd": 10.0})
     data = build_report(first, other)
     assert [(row.title, row.ok, row.scores["wobble"].mean) for row in data.rows] == [("Svd", 3, pytest.approx(19 / 3))]
-    assert not [note for note in data.notes if "same prompts" in note]
+    assert not [note for note in read_notes(data) if "same prompts" in note]
     other.open(replace(run_info, settings={**run_info.settings, "methods": {"svd": {"steps": 2}}}))
     assert list(rows_by_title(build_report(first, other))) == ["Svd (steps=1)", "Svd (steps=2)"]
 
@@ -268,7 +269,7 @@ def test_prompt_sequences_that_differ_later_are_different_prompts(tmp_path: Path
     store = run(tmp_path / "a", info("a", ["svd"], prompts=[snow]), {"svd": 4.0})
     data = build_report(store)
     assert [row.title for row in data.rows] == ["Svd"]
-    assert "Pan: 1 of its videos is not shown (generated with other prompts)." in data.notes
+    assert "Pan: 1 of its videos is not shown (generated with other prompts)." in read_notes(data)
 
 
 @pytest.mark.parametrize(
@@ -288,12 +289,12 @@ def test_incomparable_models_are_unranked_with_a_reason(
     data = build_report(first, other)
     mine = rows_by_title(data)["Mine"]
     assert [found.word for found in mine.flags] == [flag, "2 of 3 videos"]
-    assert (mine.ranked, mine.marks) == (False, {})
-    assert rows_by_title(data)["Pan"].marks == {"wobble": "best"}
-    assert any(note.startswith("Mine: ") and sentence in note for note in data.notes)
-    ways = [line for line in data.caveats if "Mine cannot be compared with" in line and "--frames 20" in line]
+    assert (mine.ranked, read_marks(data, "mine")) == (False, {})
+    assert read_marks(data, "pan") == {"wobble": "best"}
+    assert any(note.startswith("Mine: ") and sentence in note for note in read_notes(data))
+    ways = [line for line in read_warnings(data) if "Mine cannot be compared with" in line and "--frames 20" in line]
     assert len(ways) == (flag == "other length")
-    assert any("a and b do not have the same prompts" in note for note in data.notes)
+    assert any("a and b do not have the same prompts" in note for note in read_notes(data))
 
 
 def test_only_the_metric_with_other_settings_is_excluded(tmp_path: Path) -> None:
@@ -307,11 +308,11 @@ def test_only_the_metric_with_other_settings_is_excluded(tmp_path: Path) -> None
     data = build_report(store)
     mine = rows_by_title(data)["Mine"]
     assert mine.ranked
-    assert (mine.incomparable, mine.marks, mine.scores["wobble"].mean) == ({"wobble"}, {}, 0.0)
-    assert rows_by_title(data)["Pan"].marks == {"wobble": "best"}
+    assert (mine.incomparable, read_marks(data, "mine"), mine.scores["wobble"].mean) == ({"wobble"}, {}, 0.0)
+    assert read_marks(data, "pan") == {"wobble": "best"}
     assert rows_by_title(data)["Svd"].incomparable == frozenset()
     assert [{c.first, c.second} for c in data.comparisons.itertuples()] == [{"svd", "pan"}]
-    assert any("on it, Mine is not compared" in note for note in data.notes)
+    assert any("on it, Mine is not compared" in note for note in read_notes(data))
 
 
 @pytest.fixture
@@ -341,7 +342,7 @@ def test_videos_of_unknown_prompts_pair_with_none_and_have_intervals(shown: Stor
     assert [row.own_start for row in data.rows] == [False, False]
     assert {row.title: row.scores["wobble"].low is not None for row in data.rows} == {"One": True, "Two": True}
     assert data.comparisons.empty
-    assert [row.tied for row in data.rows] == [frozenset(), frozenset()]
+    assert not any(data.rankings["wobble"].is_tied(row.method) for row in data.rows)
     assert [row.unranked for row in data.rows] == ["no shared prompts"] * 2
 
 

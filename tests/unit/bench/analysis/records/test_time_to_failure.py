@@ -16,6 +16,7 @@ from bench.analysis.sentences.outcomes import describe_video
 from bench.analysis.temporal.stability import VideoStability
 from bench.reporting import write_report
 from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.scorecard import build_scorecard_table
 from bench.store.bundles import open_records
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -110,7 +111,7 @@ def test_failure_by_jumps_at_prompt_changes_names_the_field_cut(jumps, switches,
     changes = tuple(TextChange(frame, f"shot {frame}") for frame in switches)
     prompt = replace(record.prompt, changes=changes, cuts=requested)
     record = replace(record, prompt=prompt, num_frames=200, fps=10.0)
-    warnings = make_report(replace(info, prompts=(prompt,)), [record]).scorecard.warnings
+    warnings = build_scorecard_table(make_report(replace(info, prompts=(prompt,)), [record])).warnings
     sentence = "1 video of A fails by jumps at prompt changes. If these cuts are intended, set the field `cut`"
     assert any(warning.startswith(sentence) for warning in warnings) == is_explained
 
@@ -158,7 +159,7 @@ def test_a_plugin_keeps_the_name():
 def test_a_model_that_stagnates_where_another_moves_is_not_the_winner():
     report = stability_report({"idle": [STAGNATES] * 10, "moving": [BLURS] * 10})
     assert report.scorecard.verdict.startswith("No clear winner: Idle lasts longest, but is stagnant")
-    assert not report.has_winner("time_to_failure")
+    assert not report.rankings["time_to_failure"].leaders
 
 
 @pytest.mark.slow

@@ -371,7 +371,7 @@ def test_all_output_formats_agree(old: Path, tmp_path: Path, capsys: pytest.Capt
     failure = suite.find("testcase/failure")
     assert failure.text == failure.attrib["message"]  # GitLab shows the text, others the message
     assert "worse by 2" in failure.text
-    assert "**worse**" in markdown.read_text("utf-8")
+    assert "| worse (fails) |" in markdown.read_text("utf-8")
     assert compare(old, worse).table.verdict.tolist() == ["worse"]
     assert call("compare", str(old), str(worse), "--junit", str(tmp_path)) == 2
 

@@ -12,6 +12,7 @@ from bench.reporting.tables.display import arrange_for_display
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from tests.support.reports import make_report, make_sources
 from tests.support.stable_runs import stability_run, stability_scores
+from tests.support.tables import read_column_marks
 
 PROMPTS = 8
 LONG = (240, 8.0)  # frames and frame rate of a 30 s video
@@ -38,7 +39,7 @@ def test_a_model_that_never_degrades_is_listed_first_and_never_loses(shape, sort
     rows = arrange_for_display(report).rows
     assert [row.method for row in rows] == ["short", "long"]
     assert "longest" not in report.scorecard.verdict
-    assert not any("stable_time" in row.marks for row in rows)
+    assert not read_column_marks(report.rankings["stable_time"])
 
 
 def test_a_failure_within_the_shared_duration_still_counts():

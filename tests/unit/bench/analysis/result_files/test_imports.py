@@ -23,6 +23,7 @@ from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from tests.support.stores import info, record
+from tests.support.tables import read_notes
 
 NAMES = ("0-0_ema", "0-0_raw", "A fox. It runs-0")
 
@@ -222,7 +223,7 @@ def test_a_shortened_model_loses_its_imported_scores(tmp_path, capsys, options):
     assert means(result, "aesthetic_quality") == {"a": None, "b": 0.5}
     assert sum("aesthetic_quality" in row.values for row in result.protocol.rows) == 1
     assert "are not shown" in capsys.readouterr().err
-    assert "score the videos again" not in " ".join(result.notes)
+    assert "score the videos again" not in " ".join(read_notes(result))
 
 
 def score_with_import(run_command, length, options="--frames 8"):

@@ -86,7 +86,8 @@ def build_report(run):
 @settings(max_examples=20, deadline=None, derandomize=True)
 @given(runs())
 def test_the_scorecard_matches_the_data(run):
-    scorecard = build_report(run).scorecard
+    report = build_report(run)
+    scorecard, leaders = report.scorecard, report.rankings["time_to_failure"].leaders
     for row in scorecard.rows:
         videos = run[row.model.title]
         num_failed = sum(video.fails for video in videos)
@@ -95,7 +96,7 @@ def test_the_scorecard_matches_the_data(run):
         assert row.failed_text == f"{num_failed}/{len(videos)}"
         assert not (row.holds_up and num_failed)
         assert not num_failed or f"No failure found in any video of {row.model.title}" not in scorecard.verdict
-        assert row.leads or f"{row.model.title} lasts significantly" not in scorecard.verdict
+        assert row.model.method in leaders or f"{row.model.title} lasts significantly" not in scorecard.verdict
         assert ("broken" in row.finding_text) == any(video.broken for video in videos)
         named = {finding.rpartition(" ")[0] for finding in row.findings}
         assert named & {*KINDS.values()} <= kinds
@@ -124,6 +125,8 @@ def test_the_verdict_on_other_metrics_claims_only_true_wins(levels, prompts):
         level = {name: own[index] for name, own in by_name.items()}
         best = [name for name in level if level[name] == min(level.values())]
         is_decided = prompts == 11 and len(best) < len(level)
-        assert [row.title for row in report.rows if metric.name in row.leads] == (best if is_decided else [])
+        assert [row.title for row in report.rows if row.method in report.rankings[metric.name].leaders] == (
+            best if is_decided else []
+        )
         winners = re.findall(rf"(\w+) (?:is significantly best )?on [\w, ]*{metric.title}", report.scorecard.verdict)
         assert [name for name in winners if name in NAMES] == (best if is_decided and len(best) == 1 else [])

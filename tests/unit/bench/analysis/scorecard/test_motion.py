@@ -12,6 +12,7 @@ from metrics.scoring import VideoScorer
 from tests.support.reports import make_report
 from tests.support.sample_run import FPS
 from tests.support.stable_runs import stability_run, stability_scores
+from tests.support.tables import read_notes
 
 
 def score_scene(seconds, *, has_motion):
@@ -46,7 +47,7 @@ def test_a_quiet_scene_is_not_called_frozen_and_does_not_win(seconds, has_motion
     assert (row.model.method, row.failed_text, row.findings) == ("a", f"{failed}/8", (f"{word} 8/8", "not ranked"))
     assert f"A is not ranked, because all 8 videos are {word}" in report.scorecard.verdict
     assert not row.holds_up
-    assert not row.model.leads
+    assert "a" not in report.rankings["time_to_failure"].leaders
 
 
 @pytest.mark.slow
@@ -55,7 +56,7 @@ def test_a_model_that_holds_up_with_one_quiet_scene_has_no_frozen_video():
     lively = quiet | {"stillness": replace(quiet["stillness"], parts={})}
     report = report_on({"a": [quiet, lively, lively]}, 12)
     assert report.scorecard.verdict.startswith("No failure found in any video of A")
-    assert "A: 1 of 3 videos is nearly static." in report.notes
+    assert "A: 1 of 3 videos is nearly static." in read_notes(report)
     assert "is frozen" not in format_summary(report)
 
 

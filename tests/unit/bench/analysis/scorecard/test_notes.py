@@ -8,10 +8,10 @@ from baselines.truth import Truth
 from bench.analysis.leaderboard.report import build_short_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.results import Results
-from bench.reporting.tables.paper_table import format_paper_table
 from bench.store.run_info import external_method_info
 from tests.support.reports import make_sources
 from tests.support.stable_runs import stability_run, stability_scores
+from tests.support.tables import format_paper_table
 
 
 def make_results(stored_info):
@@ -24,7 +24,6 @@ def test_the_row_of_the_rendered_truth_has_its_note_and_keeps_its_failures():
     report = build_short_report(make_results(replace(Truth.info, note="")))
     _, row = report.scorecard.rows
     assert (row.failed_text, row.findings[:2]) == ("2/2", (Truth.info.note, "ground truth"))
-    assert row.brief_finding == "loops by design"
     assert f"degradation in 2 ({Truth.info.note})" in format_paper_table(report)
 
 

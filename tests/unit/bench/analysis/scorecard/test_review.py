@@ -23,14 +23,15 @@ from bench.errors import StoreError
 from bench.reporting import write_report
 from bench.reporting.html.previews import Preview, Previews
 from bench.reporting.html.review import SHORTCUTS_AND_HINTS, choose_review_sample, describe_review_form
-from bench.reporting.tables.latex import format_stability_latex
-from bench.reporting.terminal.scorecard import format_scorecard
 from bench.reporting.terminal.screen import Screen
+from bench.reporting.terminal.summary import format_summary
+from bench.reporting.write import build_text_files
 from bench.store.reviews import REVIEW_FORMAT, REVIEW_KINDS, anonymize_reviews, load_reviews, read_review, save_review
 from bench.store.store import Store
 from tests.support.reports import make_sources
 from tests.support.sample_run import FPS, NUM_FRAMES, write_video
 from tests.support.stable_runs import stability_run, stability_scores
+from tests.support.tables import read_scorecard_notes
 
 CLEAN = stability_scores()
 
@@ -67,7 +68,7 @@ class Study:
         )
 
     def cells(self, **options):
-        rows = self.report(**options).scorecard.reviewed_rows
+        rows = review.rows if (review := self.report(**options).review) else {}
         return {method: (row.failed_text, row.time_text) for method, row in rows.items()}
 
 
@@ -142,7 +143,7 @@ def test_a_prompt_counts_once_one_reviewer_has_seen_all_its_models_and_seeds(stu
     study.add({"alpha-p0": 2.0, "beta-p0": None})
     study.add({"alpha-again": 1.0}, "bob")
     assert study.cells() == {}
-    assert "3 answers of the blind review will count once" in " ".join(study.report().scorecard.notes)
+    assert "3 answers of the blind review will count once" in " ".join(read_scorecard_notes(study.report()))
     study.add({"alpha-again": 4.0, "alpha-p1": None, "beta-p1": None})
     assert study.cells() == {"alpha": ("2/3", "≥ 7.5 s"), "beta": ("0/2", "≥ 12.0 s")}  # Each prompt counts once.
     assert study.report().review.scope == "2 prompts, 1 reviewer"
@@ -206,7 +207,7 @@ def test_answers_follow_the_content_of_a_video(study):
 def test_an_answer_covers_only_the_frames_that_the_reviewer_saw(study):
     study.add({"alpha-p0": 2.0, "beta-p0": None}, frames=6)
     assert study.cells() == {}
-    assert "cover only the start" in " ".join(study.report().scorecard.notes)
+    assert "cover only the start" in " ".join(read_scorecard_notes(study.report()))
     assert study.cells(seconds=3) == {"alpha": ("1/1", "2.0 s"), "beta": ("0/1", "≥ 3.0 s")}
     assert study.cells(seconds=1.5)["alpha"] == ("0/1", "≥ 1.5 s")
 
@@ -225,7 +226,7 @@ def test_short_videos_without_a_failure_do_not_lose_to_long_ones(tmp_path):
     study.records[:8] = [replace(video, num_frames=8, source="short.mp4") for video in study.records[:8]]
     study.add({video.key: 9.0 if video.method == "beta" else None for video in study.records})
     assert study.cells() == {"alpha": ("0/8", "≥ 4.0 s"), "beta": ("8/8", "9.0 s")}
-    assert not any(row.leads for row in study.report().review.rows.values())
+    assert not study.report().review.ranking.leaders
 
 
 @pytest.mark.slow
@@ -242,7 +243,7 @@ def test_the_review_gets_the_same_test_and_changes_no_automatic_result(tmp_path,
     for column in ("prompts", "difference", "p"):
         assert after.review.comparisons[column].tolist() == automatic[column].tolist()
     assert after.review.claim == "Alpha lasts significantly longest"
-    assert [method for method, row in after.review.rows.items() if row.leads] == ["alpha"]
+    assert after.review.ranking.leaders == ["alpha"]
 
 
 @pytest.mark.parametrize("num_models", [3, 9, 14])
@@ -250,15 +251,14 @@ def test_the_scorecard_fits_a_screen_and_counts_each_kind_of_disagreement(tmp_pa
     videos = [CLEAN, stability_scores(2.0), stability_scores(2.0), stability_scores(2.0)]
     study = Study(tmp_path, {f"self_forcing_{number}": videos for number in range(num_models)})
     study.add({video.key: (5.0, None, 5.5, 5.0)[int(video.prompt.id[1])] for video in study.records})
-    scorecard = study.report().scorecard
-    assert scorecard.review_sentences[1] == (
+    report = study.report()
+    assert report.review.agreement == (
         f"Review and checks agree on {num_models} of {4 * num_models} videos; {num_models} fail only in the review, "
         f"{num_models} fail only in the checks, {num_models} fail over 3 s apart."
     )
-    text = format_scorecard(scorecard, Screen(80, details=False, height=24))
+    text = format_summary(report, Screen(80, details=False))
     assert "4 prompts, 1 reviewer" in text
     assert re.search(r"3/4 +≥ 4.5 s +3/4, ≥ 6.9 s", text)
-    assert len(text.splitlines()) <= 20
     assert max(map(len, text.splitlines())) <= 80
 
 
@@ -379,5 +379,5 @@ def test_the_table_of_a_review_says_that_its_models_are_toys(tmp_path):
     study = Study(tmp_path, {"a": [CLEAN], "b": [CLEAN]})
     study.info = replace(study.info, settings={"methods": {name: {"weights": "mini:svd"} for name in "ab"}})
     study.add({"a-p0": 2.0, "b-p0": None})
-    (caption,) = re.findall(r"(.*)\n\\label\{tab:stability-review\}", format_stability_latex(study.report()))
+    (caption,) = re.findall(r"(.*)\n\\label\{tab:stability-review\}", build_text_files(study.report())["stability.tex"])
     assert "Toy models" in caption

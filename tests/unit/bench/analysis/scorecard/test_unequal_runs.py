@@ -17,10 +17,11 @@ from bench.analysis.loader import LoadedResults
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from bench.reporting.tables.comparison_text import list_comparison_notes
-from bench.reporting.tables.paper_table import format_paper_table
+from bench.reporting.tables.paper_table import build_paper_table
 from bench.store.records import StoredScore
 from tests.support.reports import make_sources
 from tests.support.stable_runs import stability_run, stability_scores
+from tests.support.tables import read_scorecard_notes
 
 pytestmark = pytest.mark.slow
 
@@ -142,11 +143,11 @@ def check_leaders(report, run, has_old_rules):
     p = {(a, b): p_of_win(pair_times(run[a], run[b], has_old_rules, limit)) for a, b in product(run, repeat=2)}
     strict_level = LEVEL / len(p)  # Below this, a win survives any correction.
     verdict = report.scorecard.verdict
-    leaders = {row.model.title for row in report.scorecard.rows if row.leads}
+    leaders = {row.title for row in report.rows if row.method in report.rankings["time_to_failure"].leaders}
     means = {row.model.title: float(row.time_text.split()[-2]) for row in report.scorecard.rows}
 
-    bold = re.findall(r"^(\w+)[^&]* & [^&]*textbf", format_paper_table(report), re.MULTILINE)
-    assert {*bold} == leaders
+    times = {row.cells[0].text.split()[0]: row.cells[1] for row in build_paper_table(report).rows}
+    assert not leaders or leaders == {name for name, cell in times.items() if cell.mark == "best" or "≈" in cell.signs}
     for first, second in product(leaders, repeat=2):
         assert len(run[first].keys() & run[second].keys()) >= MIN_PROMPTS
     if leaders:
@@ -213,5 +214,5 @@ def test_the_sentence_the_bold_cells_the_evidence_and_the_gate_follow_from_the_v
     report = build_run_report(LoadedResults(sources))
     check_evidence(report, run, bool(old_models))
     check_leaders(report, run, bool(old_models))
-    check_note_on_older_scores(report.scorecard.notes, run, old_models)
+    check_note_on_older_scores(read_scorecard_notes(report), run, old_models)
     check_gate(sources, run, old_models)

@@ -12,8 +12,7 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.scorecard.findings import Finding, select_for_table_1
-from bench.reporting.tables.paper_table import format_paper_table
-from bench.reporting.terminal.scorecard import format_scorecard
+from bench.reporting.tables.scorecard import build_scorecard_table
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.terminal.summary import format_summary
 from bench.store.records import StoredScore
@@ -22,13 +21,14 @@ from tests.support.rankings import FAR, GROUPS, find_row, with_metrics
 from tests.support.reports import CLIP, MAWE, make_report, make_sources, report_from_scores
 from tests.support.sample_run import FPS, NUM_FRAMES
 from tests.support.stable_runs import stability_report, stability_run, stability_scores
+from tests.support.tables import format_paper_table, read_column_marks, read_scorecard_notes
 
 HOLDS = stability_scores()
 STAGNATES = stability_scores(stagnation=4.0)
 EARLY = stability_scores(2.0)
 LATE = stability_scores(6.0, "noise")
 
-TERMINAL = Screen(width=80, details=False, height=24)
+TERMINAL = Screen(width=80, details=False)
 
 
 def with_motion(scores, difference, contrast=0.2):
@@ -106,10 +106,10 @@ def test_a_few_mild_failures_are_counted_and_not_excused(seconds):
 @pytest.mark.parametrize("few", [HOLDS, LATE, EARLY], ids=["best", "between", "worst"])
 def test_a_model_with_too_few_videos_neither_leads_nor_is_beaten(few):
     videos = {"good": [HOLDS] * 11 + [LATE], "bad": [stability_scores(4.0)] * 12, "few": [few]}
-    scorecard = stability_report(videos).scorecard
-    assert scorecard.verdict.startswith("Good lasts significantly longer than Bad; Few is not ranked")
-    assert [row.model.title for row in scorecard.rows if row.leads] == ["Good"]
-    assert "Few has too few prompts for a test: this table needs 7." in scorecard.notes
+    report = stability_report(videos)
+    assert report.scorecard.verdict.startswith("Good lasts significantly longer than Bad; Few is not ranked")
+    assert report.rankings["time_to_failure"].leaders == ["good"]
+    assert "Few has too few prompts for a test: this table needs 7." in read_scorecard_notes(report)
 
 
 def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
@@ -121,13 +121,15 @@ def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
     scorecard = stability_report(videos).scorecard
     assert scorecard.verdict.startswith("Calm and Lively tie for the lead, but Lively moves 4.0 times as much as Calm")
     assert [row.motion_text for row in scorecard.rows] == ["0.5×", "2.0×", "1.0×"]
-    assert "longer videos" in scorecard.notes[0]
+    assert "longer videos" in scorecard.notes[0].text
 
 
 def test_the_advice_on_longer_videos_says_what_sets_its_models_apart():
     scorecard = stability_report({"a": [HOLDS] * 3, "b": [HOLDS] * 3, "c": [STAGNATES] * 3}).scorecard
     assert [row.failed_text for row in scorecard.rows] == ["0/3"] * 3
-    assert scorecard.notes[0] == "A and B have no failure and no other finding. Use longer videos to tell them apart."
+    assert (
+        scorecard.notes[0].text == "A and B have no failure and no other finding. Use longer videos to tell them apart."
+    )
 
 
 @pytest.mark.parametrize(
@@ -139,7 +141,7 @@ def test_a_model_with_a_cut_or_a_loss_of_quality_is_not_said_to_have_no_finding(
     clean = [with_motion(HOLDS, 4.0)] * 3
     scorecard = stability_report({"a": clean, "b": clean, "c": [flawed] * 3}).scorecard
     assert [row.failed_text for row in scorecard.rows] == ["0/3"] * 3
-    (note,) = [note for note in scorecard.all_notes if "no other finding" in note]
+    (note,) = [note.text for note in scorecard.notes if "no other finding" in note.text]
     assert note.startswith("A and B have")
 
 
@@ -156,9 +158,9 @@ def test_the_legend_says_when_the_average_motion_leaves_out_a_model():
     motions = {"a": 2.0, "b": 8.0, "short": 40.0}
     info, records = stability_run({name: [with_motion(HOLDS, motion)] * 3 for name, motion in motions.items()})
     records = [replace(record, num_frames=4) if record.method == "short" else record for record in records]
-    scorecard = make_report(info, records).scorecard
-    assert [row.motion_text for row in scorecard.rows if row.model.ranked] == ["0.5×", "2.0×"]
-    assert scorecard.legend.endswith("Motion: 1× is the average ranked model.")
+    report = make_report(info, records)
+    assert [row.motion_text for row in report.scorecard.rows if row.model.ranked] == ["0.5×", "2.0×"]
+    assert "Motion: 1× is the average ranked model." in build_scorecard_table(report).legend
 
 
 def test_the_paper_table_has_the_motion_of_the_scorecard_which_ignores_broken_videos():
@@ -174,9 +176,9 @@ def test_the_paper_table_has_the_motion_of_the_scorecard_which_ignores_broken_vi
 @pytest.mark.slow
 def test_a_note_says_what_a_leader_lacks():
     slow = {"slow": [with_motion(HOLDS, 1.0)] * 8, "fast": [with_motion(LATE, 4.0)] * 8}
-    assert stability_report(slow).scorecard.notes[0] == "Slow has 75% less motion than Fast."
+    assert read_scorecard_notes(stability_report(slow))[0] == "Slow has 75% less motion than Fast."
     pale = {"pale": [with_motion(HOLDS, 2.0, contrast=0.1)] * 8, "rich": [with_motion(HOLDS, 4.0)] * 8}
-    assert stability_report(pale).scorecard.notes[0] == "Pale has 50% less contrast than Rich."
+    assert read_scorecard_notes(stability_report(pale))[0] == "Pale has 50% less contrast than Rich."
 
 
 def test_a_changing_subject_is_a_finding():
@@ -191,36 +193,26 @@ def make_models(count, prefix="model"):
 
 
 @pytest.mark.parametrize("count", [1, 5, 15])
-def test_the_scorecard_and_the_next_step_fit_on_the_screen(count):
+def test_few_lines_surround_the_rows_of_a_scorecard(count):
     report = make_models(count)
     lines = format_summary(report, TERMINAL).splitlines()
-    assert report.scorecard.verdict.startswith(lines[0])
-    assert len(lines) <= 20
+    assert report.scorecard.verdict in " ".join(lines)
+    assert len(lines) <= count + 9
     assert lines[-1].endswith("--details")
 
 
 @pytest.mark.parametrize("details", [False, True])
 @pytest.mark.parametrize("width", [40, 80])
 def test_no_line_is_wider_than_the_terminal(width, details):
-    text = format_summary(make_models(5, "a-model-with-a-very-long-name-" * 2), Screen(width, details, height=24))
-    assert max(map(len, text.splitlines())) <= width
+    text = format_summary(make_models(5, "a-model-with-a-very-long-name-" * 2), Screen(width, details))
+    assert max(len(line) for line in text.splitlines() if " " in line) <= width  # A single word stays whole.
 
 
-def test_a_long_finding_is_abbreviated_instead_of_splitting_the_table():
-    scorecard = make_models(2).scorecard
-    finding = "jumps in contrast by 10% every 48 frames, at the joins between chunks"
-    rows = tuple(replace(row, findings=(finding,), brief_finding="jumps in contrast") for row in scorecard.rows)
-    lines = format_scorecard(replace(scorecard, rows=rows), TERMINAL).splitlines()
-    assert [line.endswith(" s  jumps in contrast") for line in lines if line.startswith("Model")] == [True, True]
-
-
-def test_details_precede_the_scorecard_and_have_every_note():
+def test_details_have_all_scores_and_every_note():
     report = make_models(5)
-    before, verdict, after = format_summary(report).partition(report.scorecard.verdict)
-    assert verdict
-    assert "Stagnation ↓" in before
-    assert all(note in before for note in report.scorecard.further_notes)
-    assert after.endswith("\n".join(report.scorecard.notes))
+    text = format_summary(report)
+    assert "Stagnation ↓" in text
+    assert all(note in text for note in read_scorecard_notes(report))
     assert "Stagnation ↓" not in format_summary(report, TERMINAL)
 
 
@@ -243,7 +235,7 @@ def test_a_table_without_the_time_to_failure_has_a_verdict_that_hides_no_failure
 def test_the_scorecard_names_only_a_sole_winner_and_the_baseline_that_beats_it() -> None:
     scorecard = report_from_scores(FAR, GROUPS).scorecard
     assert scorecard.verdict.startswith("No clear winner on MAWE")
-    assert scorecard.notes == (*scorecard.warnings, "The trivial baseline Pan beats every model on MAWE.")
+    assert [note.text for note in scorecard.notes] == ["The trivial baseline Pan beats every model on MAWE."]
     alone = report_from_scores({"svd": FAR["svd"], "seine": FAR["seine"]})
     assert alone.scorecard.verdict.startswith("Seine is significantly best on MAWE")
 
@@ -286,8 +278,8 @@ def test_a_better_mean_over_easier_prompts_is_no_win(scores, missing, lucky, bet
     """The lucky model has the better mean, but the other one is better on every shared prompt."""
     data = report_from_scores(scores, without=("b", missing))
     assert find_row(data, lucky).scores["mawe"].mean < find_row(data, better).scores["mawe"].mean
-    assert not any(row.marks for row in data.rows)
-    assert not find_row(data, better).tied
+    assert not any(map(read_column_marks, data.rankings.values()))
+    assert not data.rankings["mawe"].is_tied(better)
     assert not find_row(data, "b").flags
     assert data.scorecard.verdict.startswith(verdict)
     assert "best" not in data.scorecard.verdict
@@ -302,12 +294,11 @@ def test_verdict_for_a_single_model_and_for_diagnostic_columns() -> None:
 
 def test_only_baselines_that_beat_every_model_are_named() -> None:
     scores = {"svd": [3.0] * 8, "seine": [4.0] * 8, "still": [0.0] * 8, "pan": [0.0] * 8}
-    assert (
-        "The trivial baselines Pan and Still beat every model on MAWE."
-        in report_from_scores(scores, GROUPS).scorecard.notes
+    assert "The trivial baselines Pan and Still beat every model on MAWE." in read_scorecard_notes(
+        report_from_scores(scores, GROUPS)
     )
     level = scores | {"still": [3.0 + 1e-12] * 8, "pan": [3.0] * 8}
-    assert not any("baseline" in sentence for sentence in report_from_scores(level, GROUPS).scorecard.all_notes)
+    assert not any("baseline" in sentence for sentence in read_scorecard_notes(report_from_scores(level, GROUPS)))
 
 
 def test_the_only_model_with_a_score_is_not_a_winner() -> None:
@@ -320,22 +311,13 @@ def test_the_only_model_with_a_score_is_not_a_winner() -> None:
     assert make_report(info, scored).scorecard.verdict.startswith("Svd is significantly best on MAWE (")
 
 
-@pytest.mark.parametrize(
-    ("width", "cell"),
-    [
-        (120, "resets at 50.1 s (2/2), stagnant 2/2, +1 more"),
-        (80, "resets at 50.1 s (2/2), +2 more"),
-        (56, "reset 2/2 …"),
-    ],
-)
-def test_a_cell_shows_that_it_omits_findings_and_the_details_name_them(width, cell):
-    scorecard = stability_report({"a": [stability_scores(2.0)] * 2}).scorecard
-    findings = ("resets at 50.1 s (2/2)", "stagnant 2/2")
-    row = replace(scorecard.rows[0], findings=findings, brief_finding="reset 2/2", other_events=("pauses",))
-    scorecard, screen = replace(scorecard, rows=(row,)), replace(TERMINAL, width=width)
-    assert f"  {cell}\n" in format_scorecard(scorecard, screen)
-    assert ("findings (…)" in format_scorecard(scorecard, screen)) == cell.endswith("…")
-    assert "pauses" in format_scorecard(scorecard, replace(screen, details=True))
+def test_a_cell_shows_that_it_omits_findings_and_the_details_name_them():
+    report = stability_report({"a": [stability_scores(2.0)] * 2})
+    row = replace(report.scorecard.rows[0], findings=("resets (2/2)", "stagnant 2/2"), other_events=("pauses",))
+    vars(report)["scorecard"] = replace(report.scorecard, rows=(row,))
+    table = build_scorecard_table(report)
+    assert table.get_cell("a", "Main finding").text == "resets (2/2), stagnant 2/2, +1 more"
+    assert "All findings of A: resets (2/2), stagnant 2/2, pauses." in table.remarks
 
 
 @pytest.mark.parametrize(("is_widespread", "cell"), [(True, "blur 2/2 …"), (False, "blur 2/2")])
@@ -345,15 +327,6 @@ def test_table_1_shows_that_most_videos_have_a_further_fault(is_widespread, cell
     assert [finding.brief for finding in select_for_table_1(row.model, row.stability, findings)] == [cell]
 
 
-def test_a_brief_scorecard_drops_minor_notes_but_no_warning():
-    scorecard = stability_report({"a": [stability_scores(2.0)] * 2, "b": [stability_scores()] * 2}).scorecard
-    assert "6 shared prompts" in format_scorecard(scorecard, TERMINAL)
-    assert "6 shared prompts" not in format_scorecard(scorecard, TERMINAL, brief=True)
-    warnings = tuple(f"Warning {number}." for number in range(5))
-    scorecard = replace(scorecard, warnings=warnings, all_notes=(*warnings, *scorecard.all_notes))
-    assert format_scorecard(scorecard, replace(TERMINAL, height=14), brief=True).count("Warning") == 5
-
-
 @pytest.mark.parametrize("videos", [{"a": [HOLDS]}, {"a": [HOLDS] * 2}, {"a": [HOLDS] * 2, "b": [HOLDS] * 2}])
 def test_blank_videos_never_read_as_free_of_failures(videos):
     sound = stability_report(videos)
@@ -361,4 +334,4 @@ def test_blank_videos_never_read_as_free_of_failures(videos):
     blank = make_report(sound.info, records)
     assert "no failure found" in format_summary(sound).lower()
     assert "no failure found" not in format_summary(blank).lower()
-    assert blank.scorecard.rows[0].brief_finding.startswith("blank ")
+    assert blank.scorecard.rows[0].findings[0].startswith("blank ")

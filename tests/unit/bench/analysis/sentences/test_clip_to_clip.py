@@ -10,6 +10,7 @@ from bench.analysis.leaderboard.protocol.answer import write_protocol_answer
 from bench.analysis.records.imported_scores import save_imports
 from bench.store.records import StoredScore
 from tests.support.protocol_runs import NAMES, build_report, write_long_files, write_unscored_run
+from tests.support.tables import read_warnings
 
 WITH_UNDERSCORE = [f"{name}_ema" for name in NAMES]
 
@@ -26,7 +27,7 @@ def import_models(folder, **options_by_model):
 
 
 def list_warnings(report):
-    return [warning for warning in report.warnings if "clip-to-clip" in warning]
+    return [warning for warning in read_warnings(report) if "clip-to-clip" in warning]
 
 
 @pytest.mark.parametrize(
@@ -40,7 +41,7 @@ def test_a_model_without_the_score_is_not_compared(tmp_path, options, cause):
     assert write_protocol_answer(report).startswith("No overall winner")
     ranking = report.protocol.ranking
     assert ranking.rows["base"].incomparable == {"subject_consistency", "background_consistency", "quality"}
-    assert "quality" not in ranking.rows["ours"].marks
+    assert not ranking.columns["quality"].get_mark("ours")
     assert ranking.comparisons["p"].tolist() == [2 / 2**8]
 
 
@@ -57,7 +58,7 @@ def test_equal_conditions_have_a_winner(tmp_path, dev_flag, num_warnings):
     )
     assert write_protocol_answer(report).startswith("Ours leads")
     assert len(list_warnings(report)) == num_warnings
-    assert "cannot be compared" not in "".join(report.warnings)
+    assert "cannot be compared" not in "".join(read_warnings(report))
 
 
 def test_an_import_is_also_held_against_a_measured_row(tmp_path):
@@ -74,7 +75,7 @@ def test_results_of_renamed_copies_are_checked(tmp_path):
     save_imports([f"base={write_long_files(tmp_path / 'base', WITH_UNDERSCORE)}", f"ours={tmp_path / 'ours'}"], store)
     report = build_report(store)
     assert "of Base, because" in list_warnings(report)[0]
-    assert "quality" not in report.protocol.ranking.rows["ours"].marks
+    assert not report.protocol.ranking.columns["quality"].get_mark("ours")
 
 
 @pytest.mark.slow

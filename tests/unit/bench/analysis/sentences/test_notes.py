@@ -8,12 +8,10 @@ import pytest
 
 from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.selection import select_models
-from bench.analysis.sentences.caveats import write_caveats
+from bench.analysis.sentences.caveats import warn_about_scores
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.config.prompt import Prompt
-from bench.reporting.tables.latex import build_score_table, format_results_latex
-from bench.reporting.tables.paper_table import format_paper_table
-from bench.reporting.templates import format_results_markdown
+from bench.reporting.tables.scores import build_scores_table
 from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import build_text_files
 from bench.store.records import StoredScore
@@ -22,12 +20,21 @@ from tests.support.curve_runs import describe_run, make_video
 from tests.support.rankings import FAR, GROUPS, find_row
 from tests.support.reports import CLIP, make_report, report_from_scores
 from tests.support.table_1 import build_from_videos, make_scored_video, make_scored_videos, write_formats
+from tests.support.tables import (
+    format_paper_table,
+    format_scores_latex,
+    format_scores_markdown,
+    read_caption,
+    read_notes,
+    read_scorecard_notes,
+    read_warnings,
+)
 
 
 def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
     scores = {"a": [*map(float, range(12))], "b": [*map(float, range(12))]}
-    assert "too narrow" not in " ".join(report_from_scores(scores).notes)
-    assert "too narrow with 4 prompts" in " ".join(report_from_scores(scores, without=("b", range(4, 12))).notes)
+    assert "too narrow" not in " ".join(read_notes(report_from_scores(scores)))
+    assert "too narrow with 4 prompts" in " ".join(read_notes(report_from_scores(scores, without=("b", range(4, 12)))))
 
 
 @pytest.mark.parametrize(
@@ -43,17 +50,17 @@ def test_intervals_of_a_ranked_heavy_tailed_mawe_are_called_too_narrow(model, ra
     ]
     report = build_from_videos(videos)
     texts = write_formats(report) | build_text_files(report)
-    for name in ("page", "scores.tex", "table1.tex"):
+    for name in ("page", "scores.tex"):
         assert ("too narrow for MAWE" in texts[name]) == warns, name
-    without_mawe = build_score_table(replace(report, columns=report.columns[1:]), "scores")
-    assert "intervals over prompts." in without_mawe.caption
+    without_mawe = build_scores_table(report, report.columns[1:3], detailed=True)
+    assert "intervals over prompts." in read_caption(without_mawe)
 
 
 def test_mawe_that_varies_only_between_seeds_or_is_zero_has_no_heavy_tail():
     videos = make_scored_videos("seine", (0.0, 0.0, 0.0, 30.0))
     for number in range(12):
         videos += [make_scored_video("svd", number, (number + 500.0**seed,) * 4, seed=seed) for seed in (0, 1)]
-    assert "Brackets: 95% bootstrap confidence intervals over prompts." in build_from_videos(videos).notes
+    assert "Brackets: 95% bootstrap confidence intervals over prompts." in read_notes(build_from_videos(videos))
 
 
 @pytest.mark.parametrize("flow", ["dis", "raft_large"])
@@ -63,23 +70,14 @@ def test_every_table_names_a_nonstandard_flow_estimator(flow: str) -> None:
         replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"flow": flow})}) for r in data.results.records
     ]
     data = make_report(data.info, records)
-    for text in (format_summary(data), format_results_markdown(data), format_results_latex(data)):
+    for text in (format_summary(data), format_scores_markdown(data), format_scores_latex(data)):
         assert ("MAWE uses the optical flow" in text) == (flow == "dis")
-
-
-def test_pending_videos_are_not_called_excluded() -> None:
-    data = report_from_scores({"a": [1.0] * 3, "b": [2.0] * 3})
-    assert format_summary(data).splitlines()[0].split() == ["model", "MAWE", "↓"]
-    rows = [replace(row, planned=row.planned + 2 * (row.method == "b")) for row in data.rows]
-    head, first, second, *_ = format_summary(replace(data, rows=tuple(rows))).splitlines()
-    assert head.endswith("↓  pending")
-    assert (first.split()[2], second.split()[2]) == ("0", "2")
 
 
 def test_equal_models_on_many_prompts_get_no_sample_size_warning() -> None:
     same = [*range(30)]
     data = report_from_scores({"a": same, "b": same[::-1], "c": same})
-    notes = " ".join(data.notes)
+    notes = " ".join(read_notes(data))
     assert "no difference can be significant" not in notes
 
 
@@ -87,8 +85,8 @@ def test_equal_values_have_no_interval_and_the_notes_say_why() -> None:
     data = report_from_scores({"a": [0.0] * 4, "b": [0.0, 1.0, 2.0, 5.0]})
     assert (find_row(data, "a").scores["mawe"].low, find_row(data, "a").scores["mawe"].high) == (None, None)
     assert find_row(data, "b").scores["mawe"].low is not None
-    assert "bootstrap confidence intervals" in " ".join(data.notes)
-    assert "[0.00, 0.00]" not in format_results_markdown(data)
+    assert "bootstrap confidence intervals" in " ".join(read_notes(data))
+    assert "[0.00, 0.00]" not in format_scores_markdown(data)
 
 
 def test_the_scorecard_names_a_toy_network_by_the_title_of_its_column() -> None:
@@ -97,18 +95,18 @@ def test_the_scorecard_names_a_toy_network_by_the_title_of_its_column() -> None:
     score = StoredScore(0.0, {}, {}, "2", "", {"flow_weights": "mini:raft"})
     records = [replace(record, scores={"stillness": score}) for record in data.results.records]
     new_report = make_report(replace(data.info, metrics=(stillness,)), records)
-    assert new_report.scorecard.notes[0] == "Toy networks in Frozen frames: not comparable with papers."
+    assert read_scorecard_notes(new_report)[0] == "Toy networks in Frozen frames: not comparable with papers."
 
 
 def test_every_format_warns_about_toy_models() -> None:
     data = report_from_scores({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
     new_report = make_report(replace(data.info, settings=settings), data.results.records)
-    assert new_report.scorecard.notes[0] == "Toy models: not comparable with papers."
-    assert "Toy models: not comparable with papers." in format_results_latex(new_report)
+    assert read_scorecard_notes(new_report)[0] == "Toy models: not comparable with papers."
+    assert "Toy models: not comparable with papers." in format_scores_latex(new_report)
     settings["methods"]["seine"] = {"weights": "hub:seine"}
     new_report = make_report(replace(data.info, settings=settings), data.results.records)
-    assert new_report.caveats[0] == "Toy models (Svd): not comparable with papers."
+    assert read_warnings(new_report)[0] == "Toy models (Svd): not comparable with papers."
 
 
 def test_a_selection_of_models_counts_only_their_prompts() -> None:
@@ -121,12 +119,15 @@ def test_a_selection_of_models_counts_only_their_prompts() -> None:
 def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
     exposure = replace(report_from_scores(FAR, GROUPS).columns[0], name="exposure", title="Exposure")
     rows = report_from_scores(FAR, GROUPS).rows
-    (said,) = [sentence for sentence in write_caveats(rows, [exposure], []) if "frozen frames" in sentence]
+    (said,) = [note.text for note in warn_about_scores(rows, [exposure], []) if "frozen frames" in note.text]
     assert "Exposure change. Add `stillness` to `--metrics`" in said
     stillness = replace(exposure, name="stillness")
     for score, is_warned in ((rows[0].scores["mawe"], False), (NO_SUMMARY, True)):
         scored = [replace(row, scores={"stillness": score}) for row in rows]
-        assert any("frozen frames" in text for text in write_caveats(scored, [exposure, stillness], [])) == is_warned
+        assert (
+            any("frozen frames" in note.text for note in warn_about_scores(scored, [exposure, stillness], []))
+            == is_warned
+        )
 
 
 TOY_PROMPTS = ("a red circle", "a red square")
@@ -150,7 +151,9 @@ def test_every_format_names_a_substitute_clip_model(settings: dict[str, str], sa
         replace(video, prompt=replace(video.prompt, text=text))
         for video, text in zip(records, TOY_PROMPTS, strict=True)
     ]
-    assert [sentence[: len(said)] for sentence in make_report(data.info, records).caveats] == ([said] if said else [])
+    assert [sentence[: len(said)] for sentence in read_warnings(make_report(data.info, records))[-1:]] == (
+        [said] if said else []
+    )
 
 
 def build_toy_report(text, *, model="hub:svd", first_chunk="hub:modelscope", clip="", **changes):
@@ -173,14 +176,14 @@ def build_toy_report(text, *, model="hub:svd", first_chunk="hub:modelscope", cli
     ],
 )
 def test_unknown_words_are_a_caveat_only_if_a_toy_has_read_them(text, options, is_warned):
-    assert any("vocabulary" in caveat for caveat in build_toy_report(text, **options).caveats) == is_warned
+    assert any("vocabulary" in caveat for caveat in read_warnings(build_toy_report(text, **options))) == is_warned
 
 
 @pytest.mark.slow
 def test_every_format_says_once_that_the_toys_lack_a_word_and_no_caption_quotes_it():
     formats = write_formats(build_toy_report("A red 虎", model="mini:svd", clip="mini:clip_score"))
-    latex = ("mawe-scuts-clip.tex", "paper-table.tex", "table1.tex", "scores.tex")
-    for name in ("terminal", "pipe", "page", "table1.md", "mawe-scuts-clip.md", *latex):
+    latex = ("table1.tex", "paper-table.tex", "table1.tex", "scores.tex")
+    for name in ("terminal", "pipe", "page", "table1.md", "table1.md", *latex):
         assert " ".join(formats[name].split()).count("outside the vocabulary") == 1, name
     assert [name for name in latex if "虎" in formats[name]] == []
     assert "'虎'" in formats["terminal"]
@@ -189,9 +192,9 @@ def test_every_format_says_once_that_the_toys_lack_a_word_and_no_caption_quotes_
 def test_videos_without_any_value_are_not_called_unscored() -> None:
     data = report_from_scores({"a": [1.0, 2.0]})
     records = [replace(r, scores={"mawe": StoredScore(None, reason="nothing moves")}) for r in data.results.records]
-    assert make_report(data.info, records).scorecard.notes == (
-        "No model in this table has a score for MAWE: nothing moves.",
-    )
+    assert read_warnings(make_report(data.info, records)) == [
+        "No model in this table has a score for MAWE: nothing moves."
+    ]
 
 
 @pytest.mark.parametrize(
@@ -210,7 +213,7 @@ def test_every_table_names_a_skipped_check_for_stills_once(num_frames, has_still
     if not has_stillness:
         del videos[-1].scores["stillness"]
     formats = write_formats(build_from_videos(videos))
-    for name in ("terminal", "pipe", "page", "mawe-scuts-clip.tex", "paper-table.tex", "scores.tex", "table1.tex"):
+    for name in ("terminal", "details", "page", "table1.tex", "paper-table.tex", "scores.tex", "table1.md"):
         text = " ".join(formats[name].split())
         assert text.count("stills and loops") == bool(warning), name
         assert warning in text, name
@@ -241,5 +244,5 @@ def test_every_table_says_that_clip_cannot_read_a_prompt(score_prompt: str) -> N
         data.results.records[0], prompt=prompt, scores={"clip": StoredScore(23.0, settings={"model": "ViT-B-32"})}
     )
     data = make_report(replace(data.info, metrics=(CLIP,), prompts=(prompt,)), [record])
-    for write in (format_summary, format_results_markdown, format_results_latex, format_paper_table):
+    for write in (format_summary, format_scores_markdown, format_scores_latex, format_paper_table):
         assert ("trained on English" in write(data)) == (not score_prompt)

@@ -31,6 +31,7 @@ from metrics.registry import resolve_metrics
 from metrics.scoring import VideoScorer
 from tests.support.reports import make_sources
 from tests.support.stores import info, record
+from tests.support.tables import read_marks
 
 FPS, NUM_FRAMES = 8.0, 96
 SWITCHES = (32, 64)
@@ -162,7 +163,10 @@ def run(tmp_path_factory):
 def test_the_model_that_obeys_wins_and_keeps_its_published_score(run):
     assert load(run.path).query("metric == 'scuts' and method == 'obeys'")["value"].unique().tolist() == [2.0]
     report = build_short_report(Results(LoadedResults(gather([run], "ignores,obeys")).whole))
-    assert {row.method: [name for name, mark in row.marks.items() if mark == "best"] for row in report.rows} == {
+    assert {
+        row.method: [name for name, mark in read_marks(report, row.method).items() if mark == "best"]
+        for row in report.rows
+    } == {
         "ignores": [],
         "obeys": ["cuts_made"],
     }

@@ -9,8 +9,8 @@ import pytest
 
 import bench
 from bench.analysis.records.imported_scores import save_imports
-from bench.reporting.tables.protocol import format_protocol_latex, lay_out_protocol
 from tests.support.protocol_runs import NAMES, build_report, write_protocol_run, write_unscored_run
+from tests.support.tables import format_protocol_latex
 
 pytestmark = pytest.mark.usefixtures("workdir")
 
@@ -39,7 +39,7 @@ def report_videos(*models):
     store = write_unscored_run(Path("run"), models, "vbench")
     save_imports([f"{model}={model}" for model in models], store)
     report = build_report(store)
-    return format_protocol_latex(lay_out_protocol(report), report)
+    return format_protocol_latex(report)
 
 
 def read_counts(tex):
@@ -60,7 +60,7 @@ def test_a_row_and_the_caption_have_one_count(build):
 def test_measured_rows_and_the_answer_have_one_count():
     levels = {"tiny": np.full(8, 0.9), "small": np.full(9, 0.5), "big": np.full(12, 0.4)}
     report = build_report(write_protocol_run(Path("run"), {name: {"look": x, "move": x} for name, x in levels.items()}))
-    tex = format_protocol_latex(lay_out_protocol(report), report)
+    tex = format_protocol_latex(report)
     expected = [("tiny", "8", "12"), ("small", "9", "12")]
     assert read_counts(tex) == (expected, expected)
     assert "But Tiny has only 8/12 videos." in tex
@@ -88,7 +88,7 @@ def test_a_model_that_lacks_videos_is_labeled_beside_color():
     write_files("better", color=COLORED[6:], subject_consistency=PEOPLE)
     tex = report_files("base", "better")
     assert read_counts(tex) == ([("base", "13", "15")], [("base", "13", "15")])
-    assert re.findall(r"% - (.*prompt.*)", tex)[:2] == [
+    assert re.findall(r"% Deviation: (.*prompt.*)\.", tex)[:2] == [
         "7 prompts, not 944",
         "base: 3 and 5 videos of each prompt, not 5",
     ]
@@ -106,4 +106,4 @@ def test_a_missing_dimension_or_a_mean_alone_is_no_lack_of_videos():
 def test_a_prompt_may_lose_all_its_videos_to_color(num_prompts, deviations):
     Path("mine.toml").write_text(f'extends = "vbench"\nname = "mine"\n[table.asked]\nnumber = {num_prompts}\n')
     write_files("base", color=COLORED[1:], subject_consistency=PEOPLE)
-    assert re.findall(r"% - (.*prompts?, not.*)", report_files("base", profile="mine.toml")) == deviations
+    assert re.findall(r"% Deviation: (.*prompts?, not.*)\.", report_files("base", profile="mine.toml")) == deviations

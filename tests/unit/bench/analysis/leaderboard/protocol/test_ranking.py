@@ -9,17 +9,19 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bench.analysis.leaderboard.protocol.answer import build_protocol_lead, write_protocol_answer
+from bench.analysis.leaderboard.protocol.answer import write_protocol_answer
 from bench.analysis.records.sources import gather
 from bench.analysis.result_files.saved_imports import save_results
 from bench.analysis.stats.significance import paired_tests
 from bench.config.profile import load_profile
 from bench.reporting.export.data_files import tabulate_comparisons, tabulate_mean_scores
+from bench.reporting.tables.protocol import build_protocol_table
 from bench.store.records import StoredScore
 from metrics.aggregation.helios import THRESHOLDS
 from metrics.vbench.flickering import Flickering
 from tests.conftest import shared_data
 from tests.support.protocol_runs import TABLE, build_report, draw_scores, import_long_results, write_protocol_run
+from tests.support.tables import read_column_marks
 
 PAIR = {"base": draw_scores(0), "ours": draw_scores(1, shift=0.02)}
 WITH_IMPORT = {
@@ -29,7 +31,7 @@ WITH_IMPORT = {
 
 
 def read_marks(report, column):
-    return {method: row.marks[column] for method, row in report.protocol.ranking.rows.items() if column in row.marks}
+    return read_column_marks(report.protocol.ranking.columns[column])
 
 
 def read_test(report, total="total"):
@@ -237,15 +239,14 @@ def test_a_metric_with_the_name_of_a_total_keeps_its_rows(tmp_path):
 )
 def test_the_protocol_leads_unless_only_other_metrics_are_chosen(tmp_path, options, leads):
     scores = {model: {**by_metric, "other": np.arange(12.0)} for model, by_metric in PAIR.items()}
-    lead = build_protocol_lead(build_report(write_protocol_run(tmp_path / "a", scores), **options))
-    assert (lead is not None) == leads
+    assert build_report(write_protocol_run(tmp_path / "a", scores), **options).leads_with_protocol == leads
 
 
 def test_table_1_keeps_its_own_ranking(tmp_path):
     scores = {model: dict.fromkeys(("mawe", "scuts", "clip"), by_metric["look"]) for model, by_metric in PAIR.items()}
     report = build_report(write_protocol_run(tmp_path / "a", scores, load_profile("table1").table))
     assert report.protocol.ranking is None
-    assert build_protocol_lead(report) is None
+    assert not report.leads_with_protocol
 
 
 def test_the_published_gain_of_commit_forcing_is_reproduced(tmp_path):
@@ -289,7 +290,7 @@ def test_every_window_of_a_video_counts_in_the_test_of_a_total(tmp_path):
 def test_the_lead_says_if_frozen_videos_would_go_unnoticed(tmp_path, is_checked):
     names = ["subject_consistency_long", "dynamic_degree_long", *(["stillness"] if is_checked else [])]
     scores = {model: dict.fromkeys(names, by_metric["look"]) for model, by_metric in PAIR.items()}
-    lead = build_protocol_lead(
+    lead = build_protocol_table(
         build_report(write_protocol_run(tmp_path / "a", scores, load_profile("vbench-long").table))
     )
     assert any("not checked for frozen frames" in warning for warning in lead.warnings) != is_checked
@@ -311,7 +312,7 @@ def test_a_total_is_tested_on_the_common_duration(tmp_path, extra_frames, has_no
     assert (base - ours > 1) == has_note
     assert read_test(report, "total").difference == pytest.approx(0, abs=1e-9)
     assert write_protocol_answer(report).startswith("No clear winner")
-    assert ("common duration" in " ".join(build_protocol_lead(report).warnings)) == has_note
+    assert ("common duration" in " ".join(build_protocol_table(report).warnings)) == has_note
 
 
 @pytest.mark.parametrize(("metrics", "totals"), [("", ["total"]), ("other", []), ("other,total", ["total"])])

@@ -8,8 +8,8 @@ import pytest
 
 import bench
 from bench.analysis.records.imported_scores import save_imports
-from bench.reporting.tables.protocol import format_protocol_latex, format_protocol_markdown, lay_out_protocol
 from tests.support.protocol_runs import NAMES, build_report, write_unscored_run
+from tests.support.tables import format_protocol_latex, format_protocol_markdown
 
 pytestmark = pytest.mark.usefixtures("workdir")
 
@@ -39,8 +39,7 @@ def report_videos(profile, imports):
     store = write_unscored_run(Path("run"), profile=profile)
     save_imports(imports, store)
     report = build_report(store)
-    layout = lay_out_protocol(report)
-    return format_protocol_latex(layout, report), format_protocol_markdown(layout)
+    return format_protocol_latex(report), format_protocol_markdown(report)
 
 
 @pytest.mark.parametrize("build", [report_files, report_videos])
@@ -67,8 +66,8 @@ def report_videos(profile, imports):
 def test_the_title_and_the_deviations_name_the_suite(build, profile, base, ours, title, deviations):
     tex, markdown = build(profile, write_files(base, ours))
     assert re.search(r"\\caption\{(.*?)( \(|\. )", tex)[1] == title
-    assert markdown.startswith(f"# {title}\n")
-    assert re.findall(r"(?m)^% - (?:\w+: )?(.* computed with VBench.*)", tex) == deviations
+    assert markdown.startswith((f"# {title}\n", f"# {title} ("))
+    assert re.findall(r"(?m)^% Deviation: (?:\w+: )?(.* computed with VBench.*)\.$", tex) == deviations
 
 
 def test_the_caption_and_the_page_say_which_scores_are_plain():

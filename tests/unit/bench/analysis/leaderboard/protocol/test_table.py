@@ -27,7 +27,7 @@ from bench.config.settings import score_settings
 from bench.errors import ConfigError
 from bench.inputs import known_lists
 from bench.reporting import write_report
-from bench.reporting.tables.protocol import describe_comparability, lay_out_protocol
+from bench.reporting.tables.protocol import build_paper_protocol_table, build_protocol_table
 from bench.store.records import ChunkTime, StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
@@ -92,7 +92,8 @@ def test_a_run_without_a_finished_video_is_not_called_comparable(tmp_path: Path)
     store = write_scored_run(tmp_path / "a", "reward-forcing-60s")
     for file in (store.path / "cells").rglob("*.json"):
         file.unlink()
-    assert describe_comparability(table(store)) == "No model in this run has a finished video."
+    report = build_full_report(load_results([store]), ReportOptions())
+    assert "No model in this run has a finished video." in build_paper_protocol_table(report).warnings
 
 
 def test_every_deviation_is_listed(tmp_path: Path) -> None:
@@ -246,10 +247,10 @@ def test_a_custom_protocol_without_deviations(tmp_path: Path) -> None:
     )
     report = store.path / "report"
     assert (report / "protocol.csv").read_text().splitlines() == [
-        "system,source,imaging,both,imported",
-        "Theirs,a paper,,80.0,",
-        '"My model, large",measured,62.0,78.5,',
-        "Svd,measured,62.0,78.5,",
+        "system,source,imaging,both,imported,ranked,not_compared,videos",
+        "Theirs,a paper,,80.0,,,,",
+        '"My model, large",measured,62.0,78.5,,True,,3',
+        "Svd,measured,62.0,78.5,,True,,3",
     ]
     assert "Sharpness" in (report / "protocol.tex").read_text()
     assert "follow every known detail" in (report / "table1.txt").read_text()
@@ -271,7 +272,7 @@ def test_models_and_columns_follow_the_selection(tmp_path: Path) -> None:
     assert result is not None
     assert [list(rows.rows) for rows in result.protocol.published] == [["LongLive"]]
     assert [column.title for column in result.columns.values()] == ["Drift", "Beauty"]
-    assert "No Total for Base and Ours (1.3B). Missing scores: " in " ".join(lay_out_protocol(report).legend)
+    assert "No Total for Base and Ours (1.3B). Missing scores: " in " ".join(build_protocol_table(report).warnings)
     with pytest.raises(ConfigError, match=r"--metrics beauty: unknown name\. Available: total, subject_consistency"):
         build_full_report(LoadedResults(sources), ReportOptions(metrics="beauty"))
     with pytest.raises(ConfigError, match=r"--methods LongLive: selects no model of this run\. Available: ours, base"):

@@ -12,7 +12,7 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting.export import data_files
 from bench.reporting.export.csv_text import format_csv
-from bench.reporting.templates import format_drift_markdown
+from bench.reporting.tables.over_time import format_drift_markdown
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
@@ -22,6 +22,7 @@ from metrics.alignment.clip import ClipScore
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
 from tests.support.reports import make_report
+from tests.support.tables import read_marks, read_notes
 
 PROMPTS = tuple(Prompt(f"p{i}", f"prompt {i}") for i in range(4))
 METHODS = ("steady", "falling")
@@ -117,8 +118,7 @@ def test_csv_has_all_definitions(run):
 def test_drifts_take_the_place_of_scores(run):
     data = read(*run, reading="std_2s")
     assert [column.name for column in data.columns] == [column_name("clip", "std_2s")]
-    marks = {row.method: row.marks for row in data.rows}
-    assert marks["steady"] == {"clip@std_2s": "best"}
+    assert read_marks(data, "steady") == {"clip@std_2s": "best"}
     with pytest.raises(ConfigError, match="start_end_15"):
         read(*run, reading="start-end")
 
@@ -172,7 +172,7 @@ def test_segments_follow_prompt_changes_or_last_ten_seconds(run):
     others = found[found["prompt"] == PROMPTS[1].id]
     assert set(others[["start", "stop"]].itertuples(index=False, name=None)) == {(0, 100), (100, 200)}
     assert len(rows_of(found)) == len(METHODS) * len(PROMPTS) * 2
-    assert "segment 2" in format_drift_markdown(data)
+    assert "Segment 2" in format_drift_markdown(data)
 
 
 def test_table_on_vbenchs_scale(run):
@@ -205,9 +205,9 @@ def test_a_note_names_motion_metrics_for_columns_that_frozen_videos_win(run):
         ((SubjectConsistency.info,), "beside a measure of motion"),
     ):
         scored = [replace(r, scores={metric.name: StoredScore(1.0) for metric in metrics}) for r in records]
-        notes = make_report(replace(info, metrics=metrics), scored).notes
+        notes = read_notes(make_report(replace(info, metrics=metrics), scored))
         assert any(words in note for note in notes)
-    assert not any("A frozen video scores well" in note for note in make_report(info, records).notes)
+    assert not any("A frozen video scores well" in note for note in read_notes(make_report(info, records)))
 
 
 def test_a_drift_over_fewer_videos_shows_their_count(survivors):
@@ -237,7 +237,7 @@ def test_a_pair_without_a_test_is_not_counted_among_the_tests(run):
     apart = [without(r, 0) if (r.method == "steady") == e else r for r, e in zip(records, early, strict=True)]
     data = read(info, apart)
     text = format_drift_markdown(data)
-    assert f"| *significant pairs*{' | 0 of 0' * len(DRIFTS)} |" in text
+    assert f"| Significant pairs{' | 0 of 0' * len(DRIFTS)} |" in text
 
 
 def test_first_and_last_windows_cover_five_seconds_at_each_end(run):
@@ -277,7 +277,7 @@ def test_a_metric_that_fails_on_its_series_gives_a_note(run):
 
     data = read(*run, Broken)
     assert set(data.summary["reading"]) == {"video"}
-    assert any("No scores over time for CLIP" in note for note in data.notes)
+    assert any("No scores over time for CLIP" in note for note in read_notes(data))
 
 
 def cut_at(prompt, **cuts):

@@ -54,7 +54,7 @@ def list_captions(weights, num_pending):
             assert len(tables) == source.count(r"\begin{table") > 0, name
             captions |= {label: caption for caption, label in tables}
     assert captions.keys() >= {
-        "mawe-scuts-clip",
+        "table1",
         "scores-2",
         "paper-table-2",
         "costs-playback",

@@ -1,0 +1,72 @@
+"""Collect the notes that a table needs for its own columns."""
+
+from collections.abc import Iterator, Sequence
+
+from bench.analysis.leaderboard.content import Report
+from bench.analysis.leaderboard.fidelity import warn_of_uncompared
+from bench.analysis.metric_names import STABILITY_METRICS, is_time_to_failure
+from bench.analysis.records.time_to_failure import list_limiting_scores
+from bench.analysis.sentences import footnotes
+from bench.analysis.sentences.caveats import warn_about_scores
+from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations, explain_formulas
+from bench.analysis.sentences.names import format_metric_list
+from bench.analysis.sentences.notes import Note, make_remarks, make_warnings
+from bench.analysis.sentences.scope import describe_toys
+from bench.analysis.temporal.derived_scores import describe_context
+from bench.analysis.temporal.windows import column_metric
+from bench.store.records import Record
+from metrics.api import MetricInfo
+
+
+def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
+    """Yield the notes on a table that shows these columns of a report, the most important first."""
+    rows, results, records = report.rows, report.results, report.results.records
+    metrics = [column_metric(column.name) for column in columns]
+    yield from make_warnings(describe_toys(rows, columns, records), in_caption=True)
+    yield from warn_about_scores(rows, columns, records)
+    yield from (note for note in report.notes if not note.metrics or not {*note.metrics}.isdisjoint(metrics))
+    yield from make_warnings(*warn_of_uncompared(results), *describe_unscored(report, columns))
+    yield from make_warnings(*describe_context(records, metrics))
+    if any(map(is_time_to_failure, columns)):
+        yield from make_warnings(*list_limiting_scores(results.sources))
+    yield from make_warnings(report.shortening_note, in_caption=True)
+    yield from make_remarks(report.length_note, in_caption=True)
+    if citations := cite_formulas(columns, records):
+        unusual_units = explain_formulas(columns, records)
+        yield Note(unusual_units or citations, is_warning=bool(unusual_units), caption=citations)
+
+    excuses = footnotes.explain_excused_degradation(rows, columns)
+    yield from make_remarks(describe_mawe_deviations(columns, records), *excuses, in_caption=True)
+    if len(report.comparisons):
+        yield from make_remarks(footnotes.describe_tests(report.comparisons))
+    yield from make_remarks(
+        *footnotes.describe_frozen_winners(columns),
+        *footnotes.explain_settings(rows, columns, records),
+        *footnotes.explain_flags(rows),
+        "" if {*STABILITY_METRICS}.isdisjoint(metrics) else report.detector,
+        *results.series_errors,
+    )
+
+
+def describe_unscored(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
+    """Return a sentence on the columns in which no model has a value, for each reason that their scores give."""
+    columns_by_reason: dict[str, list[MetricInfo]] = {}
+    for column in columns:
+        if not any(row.scores[column.name].n for row in report.rows):
+            reason = _find_common_reason(report.results.records, column.name)
+            columns_by_reason.setdefault(reason, []).append(column)
+    notes = []
+    for reason, unscored in columns_by_reason.items():
+        note = f"No model in this table has a score for {format_metric_list(unscored)}"
+        notes.append(f"{note}: {reason}." if reason else f"{note}.")
+    return notes
+
+
+def _find_common_reason(records: Sequence[Record], metric: str) -> str:
+    """Return why a metric has no value, if all of its scores give the same reason, and otherwise ""."""
+    reasons = set()
+    for record in records:
+        score = record.scores.get(metric)
+        if score is not None and score.status == "ok":
+            reasons.add(score.reason)
+    return reasons.pop() if len(reasons) == 1 else ""

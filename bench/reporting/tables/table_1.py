@@ -1,0 +1,74 @@
+"""StreamingT2V's Table 1: MAWE, SCuts and CLIP. On the screen and the page, the drift and a finding follow them."""
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from bench.analysis.leaderboard.content import Report
+from bench.analysis.leaderboard.stability_curves import find_shared_seconds
+from bench.analysis.leaderboard.table_1 import Table1Analysis
+from bench.analysis.scorecard.verdict import describe_scope
+from bench.analysis.sentences.names import format_range
+from bench.analysis.sentences.notes import order_notes
+from bench.reporting.tables.display import label_toy_models
+from bench.reporting.tables.drift import format_drift, scale_curves
+from bench.reporting.tables.scorecard import FINDING_COLUMN
+from bench.reporting.tables.scores import describe_sample, tabulate_means
+from bench.reporting.tables.table import Cell, Column, Table
+
+
+def build_table_1(report: Report, *, detailed: bool = False, linked: Collection[str] = ()) -> Table:
+    """Return Table 1 for the screen or, if `detailed`, for the page. The findings of the `linked` methods are links."""
+    table = _add_drifts(_tabulate(report, detailed=detailed), report)
+    return _add_findings(replace(table, notes=order_notes([*table.notes, *report.scorecard.notes])), report, linked)
+
+
+def build_paper_table_1(report: Report) -> Table:
+    """Return Table 1 for `table1.tex` and `table1.md`. Toy models are labeled, because the files get shared."""
+    frames = [record.num_frames for record in report.results.records if record.status == "ok"]
+    length = f"{format_range(str(min(frames)), str(max(frames)))} frames"
+    return replace(_tabulate(label_toy_models(report)), caption=describe_sample(report, length))
+
+
+def _get_analysis(report: Report) -> Table1Analysis:
+    assert report.table_1 is not None
+    return report.table_1
+
+
+def _tabulate(report: Report, *, detailed: bool = False) -> Table:
+    analysis = _get_analysis(report)
+    table = tabulate_means(report, analysis.columns, detailed=detailed, with_tests=False)  # Its answer has one.
+    toys = "toy models, " if any(row.is_toy and row.ok for row in report.rows) else ""
+    return replace(
+        table,
+        name="table1",
+        title=f"Table 1 ({toys}{describe_scope(report.results)})",
+        answer=analysis.answer,
+        notes=order_notes([*table.notes, *analysis.notes]),
+    )
+
+
+def _add_drifts(table: Table, report: Report) -> Table:
+    analysis = _get_analysis(report)
+    drifts = analysis.curves.drifts
+    heights = scale_curves(drifts)
+    start = ", after the shared first chunk" if find_shared_seconds(report.results) else ""
+    legend = f"CLIP drift: the last of a video's {analysis.drift_windows} minus the first{start}."
+    cells = {
+        method: Cell(format_drift(curve), value=curve[-1] - curve[0], curve=tuple(heights[method]))
+        for method, curve in drifts.items()
+    }
+    return table.add_column(Column("CLIP drift", legend=legend), cells)
+
+
+def _add_findings(table: Table, report: Report, linked: Collection[str]) -> Table:
+    rows = [row for row in report.scorecard.rows if row.table_1_findings]
+    meanings = [*dict.fromkeys(finding.meaning for row in rows for finding in row.table_1_findings if finding.meaning)]
+    if meanings:
+        caveat = "; the checks are untested on toys" if any(row.is_toy for row in report.rows) else ""
+        meanings.append(f"Only faults of most videos are listed{caveat}.")
+
+    cells = {}
+    for row in rows:
+        method = row.model.method
+        cells[method] = Cell(row.table_1_finding_text, link=f"#failures-{method}" if method in linked else "")
+    return table.add_column(replace(FINDING_COLUMN, legend=" ".join(meanings)), cells)

@@ -1,0 +1,14 @@
+"""Tables of words fit the width of a terminal."""
+
+import re
+
+import pytest
+
+from bench.reporting.terminal.screen import Screen
+
+
+@pytest.mark.parametrize("lay_out", [Screen.format_table, Screen.fit_table])
+def test_long_names_that_differ_in_their_middle_stay_distinct_and_keep_whole_numbers(lay_out):
+    names = [f"checkpoint=/data/runs/first_try/step_{step}/weights/ema/model.safetensors" for step in (500, 5000)]
+    _, first, second = lay_out(Screen(40), [("model", "MAWE"), *((name, "1.00") for name in names)]).splitlines()
+    assert (re.findall(r"\d{3,}", first), re.findall(r"\d{3,}", second)) == (["500"], ["5000"])
