@@ -71,6 +71,7 @@ nav:
       - guides/train-streaming-t2v.md
       - guides/human-evaluation.md
       - guides/paper-table.md
+      - guides/ablation-table.md
       - guides/published-tables.md
       - guides/measure-vbench-long.md
       - guides/add-a-metric.md

@@ -320,6 +320,7 @@ def report(
     compact: bool = False,
     profile: str | Path = "",
     names: str = "",
+    baseline: str = "",
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -346,6 +347,7 @@ def report(
         seconds: The same in seconds, such as `[30, 60, 120]`. With `profile`, `{seconds}` in each path stands for the
             length.
         title: The heading of the page. Defaults to the name of the results folder.
+        baseline: A model to test all others against, for `ablation.tex`. `comparisons.csv` then has only these pairs.
         highlight: A model to emphasize in the figures.
         filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
@@ -374,6 +376,7 @@ def report(
         xlsx=xlsx,
         all_videos=all_videos,
         title=title,
+        baseline=baseline,
         highlight=highlight,
         filmstrip=filmstrip,
         review_prompts=review_prompts,

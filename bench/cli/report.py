@@ -34,6 +34,7 @@ def _parse_lengths(
     examples=[
         "report",
         "report results/scores",
+        "report results/ablation --baseline base",
         "report results/ours results/baselines --out comparison",
         "report --profile vbench-long-quality eval/* --out tables",
         "report results/scores --metrics time_to_failure,scuts --highlight ours --filmstrip 'red balloon'",
@@ -65,6 +66,13 @@ def _parse_lengths(
 )
 @click.option(
     "--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in order, with optional titles. Default: all."
+)
+@click.option(
+    "--baseline",
+    default="",
+    metavar="MODEL",
+    help="Write an ablation table: each other model's differences from this one, with intervals and significance. "
+    "One correction covers the shown models and metrics.",
 )
 @click.option(
     "--drift",

@@ -11,6 +11,7 @@ from bench.reporting.figures.curves import group_curves, list_means, select_curv
 TABLE_1_FILE = "table1.tex"
 
 PAPER_FILES = {
+    "ablation.tex": "the ablation table, with the differences from the baseline",
     TABLE_1_FILE: "Table 1, with the paper's three metrics",
     "curves.pdf": "its stability curves, two columns wide",
     "curves-column.pdf": "the same curves, one column wide",

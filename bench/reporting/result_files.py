@@ -2,11 +2,12 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import fields
+from dataclasses import fields, replace
 from pathlib import Path
 
 from bench._system.console import count_noun, escape_text, join_words, log_message, pluralize
 from bench._system.containers import group_by
+from bench.analysis.leaderboard.ablation import build_ablation
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.protocol.values import get_import_scale
@@ -27,10 +28,21 @@ from bench.reporting.export.csv_text import format_csv
 from bench.reporting.folder import ReportFolder, lock_report_folder
 from bench.reporting.html.page import render_protocol_page
 from bench.reporting.progress import SILENT, ReportProgress
+from bench.reporting.tables.ablation import build_ablation_table
 from bench.reporting.tables.protocol import build_paper_protocol_table, tabulate_protocol
 from bench.reporting.write import format_table_files, log_rejected_characters
 
-SUPPORTED_OPTIONS = ("imports", "methods", "metrics", "sort", "title", "plugins", "seconds", "shorter_lengths")
+SUPPORTED_OPTIONS = (
+    "imports",
+    "methods",
+    "metrics",
+    "sort",
+    "baseline",
+    "title",
+    "plugins",
+    "seconds",
+    "shorter_lengths",
+)
 """The fields of `ReportOptions` that need no videos."""
 
 
@@ -82,6 +94,7 @@ def write_result_file_report(
             f"--profile {profile.name}: the selected models and metrics have no value in its table. Remove --methods "
             f"and --metrics, or select among its columns: {', '.join(protocol.columns)}"
         )
+    report = replace(report, ablation=build_ablation(report, options))
 
     for samples in merge_by_length({length: [_describe_samples(own)] for length, own in by_length.items()}):
         log_message(f"note: {samples}")
@@ -129,6 +142,7 @@ def _list_arguments(
     values += [("--plugin", plugin) for plugin in options.plugins]
     values.append(("--seconds", ",".join(f"{length:g}" for length in lengths)))
     values += [("--metrics", options.metrics), ("--sort", options.sort), ("--title", options.title)]
+    values.append(("--baseline", options.baseline))
     arguments = ["--profile", profile_name, *folders]
     for option, value in values:
         if value:
@@ -165,6 +179,7 @@ def _describe_samples(sources: Sources) -> str:
 def _format_files(report: Report, title: str) -> dict[str, str]:
     return {
         **format_table_files(build_paper_protocol_table(report)),
+        **(format_table_files(build_ablation_table(report)) if report.ablation else {}),
         "protocol.csv": format_csv(tabulate_protocol(report)),
         "scores.csv": format_csv(data_files.tabulate_mean_scores(report)),
         "comparisons.csv": format_csv(data_files.tabulate_comparisons(report)),

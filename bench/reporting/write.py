@@ -11,6 +11,7 @@ import pandas as pd
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message, muted_messages
 from bench._system.portability import make_relative
+from bench.analysis.leaderboard.ablation import build_ablation
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.lengths import add_shorter_lengths
@@ -51,8 +52,14 @@ from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.renderers.tex_characters import find_rejected_characters
 from bench.reporting.saved_options import encode_options
+from bench.reporting.tables.ablation import build_ablation_table
 from bench.reporting.tables.costs import build_cost_tables
-from bench.reporting.tables.display import arrange_for_display, arrange_for_figures, select_scored_columns
+from bench.reporting.tables.display import (
+    arrange_for_display,
+    arrange_for_figures,
+    label_toy_models,
+    select_scored_columns,
+)
 from bench.reporting.tables.over_time import build_first_seconds_tables, format_drift_markdown
 from bench.reporting.tables.paper_table import build_paper_table
 from bench.reporting.tables.protocol import build_paper_protocol_table, tabulate_protocol
@@ -89,6 +96,7 @@ def write_report_files(
         raise ConfigError(f"{error}\nnote: {table_1_note}") from error
     report = add_shorter_lengths(report, unshortened, options)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
+    report = replace(report, ablation=build_ablation(report, options))
     filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
 
     with lock_report_folder(path):  # The bundle copies the report's files, so it needs the lock too.
@@ -279,6 +287,8 @@ def build_text_files(report: Report) -> dict[str, str]:
     }
     if report.has_table_1:
         texts |= format_table_files(build_paper_table_1(report))
+    if report.ablation is not None:
+        texts |= format_table_files(build_ablation_table(label_toy_models(report)))
     if report.protocol is not None:
         texts |= format_table_files(build_paper_protocol_table(report))
     if report.stability:

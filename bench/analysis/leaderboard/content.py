@@ -10,6 +10,7 @@ import pandas as pd
 
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
+from bench.analysis.leaderboard.ablation import Ablation
 from bench.analysis.leaderboard.main_columns import (
     find_table_1_columns,
     has_own_main_table,
@@ -74,6 +75,7 @@ class Report:
         has_row_order: Whether the user chose the order of the rows, or the rows are steps of a training run.
         has_column_order: Whether the user chose the order of the columns.
         title: The heading of the page. Empty for the name of the run.
+        ablation: The tests against the user's baseline, or None without one.
         highlight: The method that the figures emphasize, or empty.
         duration_note: The caveat that the videos were cut to their common duration, or empty.
         uncut_results: The results before that cut, or None if there was no cut.
@@ -100,6 +102,7 @@ class Report:
     has_row_order: bool = False
     has_column_order: bool = False
     title: str = ""
+    ablation: Ablation | None = None
     highlight: str = ""
     duration_note: str = ""
     uncut_results: Results | None = None

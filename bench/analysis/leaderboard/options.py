@@ -38,6 +38,7 @@ class ReportOptions:
     all_videos: bool = False
     plugins: Sequence[str] = ()
     title: str = ""
+    baseline: str = ""
     highlight: str = ""
     filmstrip: str = ""
     frames: int | None = None

@@ -190,13 +190,16 @@ def _describe_totals(report: Report, method: str) -> Iterator[dict[str, object]]
 def tabulate_comparisons(report: Report) -> pd.DataFrame:
     """Return `comparisons.csv`: the tests of the metrics, then of a blind review, and then of a protocol's totals.
 
-    The models' titles come last, because programs read the other columns by position.
+    With a baseline, it has the tests of the ablation instead. The models' titles come last, because programs read the
+    other columns by position.
     """
     further = [report.review.comparisons] if report.review else []
     if report.protocol is not None and (ranking := report.protocol.ranking):
         names = [total.name for total in ranking.data_columns]
         further.append(ranking.comparisons[ranking.comparisons["metric"].isin(names)])
     table = pd.concat([report.comparisons, *(tests for tests in further if len(tests))], ignore_index=True)
+    if report.ablation is not None:
+        table = report.ablation.comparisons
     titles = {row.method: row.title for row in report.rows}
     return table.assign(first_title=table["first"].map(titles), second_title=table["second"].map(titles))
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.metric_names import is_time_to_failure
+from bench.reporting.tables.ablation import build_ablation_table
 from bench.reporting.tables.costs import build_cost_tables
 from bench.reporting.tables.display import split_columns
 from bench.reporting.tables.over_time import build_first_seconds_tables, build_prompt_segment_tables
@@ -18,7 +19,9 @@ from bench.reporting.tables.table_1 import build_table_1
 
 def build_page_tables(report: Report, with_failures: Collection[str] = ()) -> dict[str, list[Table]]:
     """Return the tables of each part of the page. `with_failures` has the methods whose failures the page lists."""
-    parts: dict[str, list[Table]] = {"table_1": [], "main": [], "protocol": []}
+    parts: dict[str, list[Table]] = {"ablation": [], "table_1": [], "main": [], "protocol": []}
+    if report.ablation is not None:
+        parts["ablation"] = [build_ablation_table(report)]
     if report.has_table_1:
         parts["table_1"] = [build_table_1(report, detailed=True, linked=with_failures)]
     if report.leads_with_protocol:

@@ -9,6 +9,7 @@ from bench.analysis.loader import Selection, load_results
 from bench.analysis.metric_names import STABILITY_METRICS, is_time_to_failure
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.reporting.renderers.text import to_text
+from bench.reporting.tables.ablation import build_ablation_table
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
 from bench.reporting.tables.over_time import build_first_seconds_tables, build_prompt_segment_tables
 from bench.reporting.tables.protocol import build_protocol_table
@@ -109,6 +110,9 @@ def list_summary_tables(report: Report, requested: Collection[str] = (), *, deta
 
 def _list_main_tables(report: Report, *, details: bool) -> tuple[list[Table], set[str]]:
     """Return the tables with which a report opens, and the names of the metrics that they show."""
+    if report.ablation is not None:
+        return [build_ablation_table(report)], {column.info.name for column in report.ablation.columns}
+
     if report.table_1 is not None:
         failures = [build_scorecard_table(report)] if details and report.scorecard.shows_failures else []
         return [build_table_1(report), *failures], {column.name for column in report.table_1.columns}

@@ -214,15 +214,16 @@ def test_paper_table() -> None:
     assert 'id="scorecard"' in Path("results/checked/report/index.html").read_text(encoding="utf-8")
 
 
-def test_a_report_of_one_pair_has_a_smaller_p_value() -> None:
+def test_an_ablation_is_corrected_for_fewer_pairs() -> None:
     for model, gain in {**GAINS, "other": -0.01}.items():
         write_long_files(f"eval/{model}", [str(number) for number in range(8)], gain=gain)
     follow_table_guide(r" eval/\*")
+    follow("docs/guides/ablation-table.md", skip="results/scores")
     p_values = {}
-    for folder in ("tables", "table-pair"):
+    for folder in ("tables", "ablation"):
         tests = pd.read_csv(f"{folder}/comparisons.csv").query("metric == 'quality'")
         (p_values[folder],) = tests[(tests["first"] != "other") & (tests["second"] != "other")].p_adjusted
-    assert p_values == {"tables": 3 * 2 / 2**8, "table-pair": 2 / 2**8}
+    assert p_values == {"tables": 3 * 2 / 2**8, "ablation": 2 * 2 / 2**8}
 
 
 def test_paper_table_from_one_folder_for_all_models() -> None:

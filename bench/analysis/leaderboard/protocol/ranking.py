@@ -46,6 +46,7 @@ class ProtocolRanking:
         notes: Why a total has no test, or no rows in the data files.
         data_columns: The totals that the data files list. A metric of the same name takes precedence.
         tested_rows: `rows` with the totals on the common duration of the videos, which the tests cover.
+        terms: The tested values of each column's terms as [terms, videos], by column and method.
         untested: The titles of the models that get no mark in some column, because they have too few videos to lose.
     """
 
@@ -56,6 +57,7 @@ class ProtocolRanking:
     notes: tuple[str, ...]
     data_columns: tuple[MetricInfo, ...]
     tested_rows: Mapping[str, TableRow]
+    terms: Mapping[str, Mapping[str, Array]]
     untested: tuple[str, ...] = ()
 
 
@@ -94,6 +96,7 @@ def rank_protocol(
     prompts = prompt_codes(results.scores_with(()))
 
     summaries: dict[str, dict[str, Summary]] = {row.method: {} for row in rows}
+    terms = {}
     pairs = {}
     obstacles = {}
     for name, column_sum in sums.items():
@@ -109,8 +112,9 @@ def rank_protocol(
             if infos[name] in totals and column_sum.formula is not None and method in by_method:
                 summary = _summarize_total(column_sum.formula, by_method[method], prompts)
             by_column[name] = replace(summary, mean=means[method].get(name))
-        competitors = [row for row in testable if _competes(row, name)]
-        pairs[name] = _split_pairs(column_sum, _align_models(results, competitors, tested.videos, column_sum), prompts)
+        terms[name] = _align_models(results, testable, tested.videos, column_sum)
+        competitors = {row.method: terms[name][row.method] for row in testable if _competes(row, name)}
+        pairs[name] = _split_pairs(column_sum, competitors, prompts)
     comparisons = compare_values(pairs, prompts)
 
     decimals = {name: columns[name].decimals for name in sums}
@@ -135,6 +139,7 @@ def rank_protocol(
         notes=tuple(notes),
         data_columns=tuple(total for total in totals if total.name not in metric_names),
         tested_rows={row.method: _with_means(row, tested.means[row.method]) for row in rows},
+        terms=terms,
         untested=tuple(
             row.title for row in rows if any(own.best and row.method in own.untested for own in rankings.values())
         ),

@@ -1,0 +1,180 @@
+"""Test each model of a report against one baseline, for `report --baseline`.
+
+One Westfall-Young correction covers the shown models and metrics. Each total of a protocol has its own correction, over
+the models. The report's other tables keep their rankings.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+import numpy as np
+import pandas as pd
+
+from bench._system.console import escape_text
+from bench.analysis.dataframes.comparisons import (
+    as_tested,
+    compare_values,
+    compare_with_baseline,
+    pair_scores,
+    pair_values,
+    prompt_codes,
+)
+from bench.analysis.leaderboard.main_columns import find_table_1_columns
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.protocol.table import ProtocolTable
+from bench.analysis.leaderboard.protocol.values import expand_column
+from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
+from bench.analysis.ranking.rows import TableRow, has_any_mean
+from bench.analysis.records.selection import find_shown_model, list_selected_names
+from bench.analysis.results import Results
+from bench.analysis.stats.joint_test import PairedScores
+from bench.analysis.stats.totals import split_for_paired_test
+from bench.analysis.temporal.windows import column_metric, column_reading
+from bench.analysis.titles import list_column_titles
+from bench.errors import ConfigError
+from metrics.api import MetricInfo
+
+if TYPE_CHECKING:
+    from bench.analysis.leaderboard.content import Report
+
+
+@dataclass(frozen=True)
+class AblationColumn:
+    """A metric, or a column of a protocol.
+
+    Attributes:
+        info: Its description.
+        rows: The rows that have its means, by method.
+        scores: The scores of each model that can be tested against the baseline, by method.
+        scale: The factor from the unit of the tests to that of the means.
+        is_from_protocol: Whether it is a column of the report's protocol.
+        is_total: Whether it is a protocol's total.
+    """
+
+    info: MetricInfo
+    rows: Mapping[str, TableRow]
+    scores: Mapping[str, PairedScores] = field(repr=False)
+    scale: float = 1.0
+    is_from_protocol: bool = False
+    is_total: bool = False
+
+
+@dataclass(frozen=True, eq=False)
+class Ablation:
+    """A baseline, the other models, and their paired tests, in which `second` is always the baseline."""
+
+    baseline: TableRow
+    variants: tuple[TableRow, ...]
+    columns: tuple[AblationColumn, ...]
+    comparisons: pd.DataFrame
+
+
+def build_ablation(report: Report, options: ReportOptions) -> Ablation | None:
+    """Return the ablation that the options ask for, if any.
+
+    Raises:
+        ConfigError: The baseline is unknown or has no video, or there is nothing to compare with it.
+    """
+    if not options.baseline:
+        return None
+    baseline, variants = _select_models(report, options)
+    columns = list(_list_columns(report, baseline, variants, options.metrics))
+    if not columns:
+        raise ConfigError("--baseline needs a metric that ranks models. Score one, or name it in --metrics")
+
+    prompts = prompt_codes(report.results.scores_with(()))
+    family = [pair for column in columns if not column.is_total for pair in column.scores.items()]
+    totals = {
+        column.info.name: {
+            (method, baseline.method): np.stack([paired.new, paired.old])
+            for method, paired in column.scores.items()
+            if paired.num_pairs
+        }
+        for column in columns
+        if column.is_total
+    }
+    tests = [compare_with_baseline(family, baseline.method, prompts), compare_values(totals, prompts)]
+    return Ablation(baseline, tuple(variants), tuple(columns), pd.concat(tests, ignore_index=True))
+
+
+def _select_models(report: Report, options: ReportOptions) -> tuple[TableRow, list[TableRow]]:
+    """Return the baseline and the other models. Trivial baselines and the ground truth need `--methods`."""
+    rows = report.ordered_rows
+    titles = [(row.method, row.title) for row in rows]
+    method = find_shown_model(options.baseline, titles, report.results.sources.stored_titles)
+    baseline = next((row for row in rows if row.method == method), None)
+    option = f"--baseline {escape_text(options.baseline)}"
+    if baseline is None:
+        problem = "not among the models of --methods" if options.methods else "unknown model"
+        raise ConfigError(f"{option}: {problem}. Available: {', '.join(row.method for row in rows)}")
+    if not baseline.ok:
+        raise ConfigError(f"{option}: this model has no finished video. Finish its run, or choose another baseline")
+
+    variants = [row for row in rows if row is not baseline and (row.is_model or options.methods)]
+    if not any(row.ok for row in variants):
+        raise ConfigError(
+            f"{option}: no other model has a finished video. Add its results folder, or name it in --methods"
+        )
+    return baseline, variants
+
+
+def _list_columns(
+    report: Report, baseline: TableRow, variants: Sequence[TableRow], selection: str
+) -> Iterator[AblationColumn]:
+    """Yield the columns of `--metrics`, or else those of the protocol or of Table 1, or else all ranking metrics."""
+    metrics = [column for column in report.columns if has_any_mean([baseline, *variants], column)]
+    if report.leads_with_protocol and report.protocol is not None:
+        yield from _list_protocol_columns(report.protocol, report.results, baseline, variants)
+        shown = {*report.protocol.columns, *(column.metric for column in report.protocol.columns.values())}
+        named = list_selected_names(selection, list_column_titles(report.info)) - shown
+        metrics = [column for column in metrics if column_metric(column.name) in named]
+    elif not selection:
+        ranking_metrics = [column for column in metrics if column.better != "neither"]
+        metrics = list(find_table_1_columns(report.results, report.columns)) if report.has_table_1 else ranking_metrics
+
+    results = report.results
+    table = results.scores_with({column_reading(column.name) for column in metrics})
+    for metric in metrics:
+        scores = {}
+        for method in _list_comparable(metric, baseline, variants):
+            pair = (baseline.method, method)
+            paired = pair_scores(table, as_tested(metric), pair, results.durations)
+            scores[method] = tie_broken_pairs(paired, find_broken_pairs(results, pair))
+        yield AblationColumn(metric, {row.method: row for row in (baseline, *variants)}, scores)
+
+
+def _list_protocol_columns(
+    table: ProtocolTable, results: Results, baseline: TableRow, variants: Sequence[TableRow]
+) -> Iterator[AblationColumn]:
+    """Yield the columns of a protocol. A total is tested in the table's unit, and any other in that of its metric."""
+    ranking = table.ranking
+    assert ranking is not None
+    rows = ranking.tested_rows
+    scored = [rows[row.method] for row in variants if row.method in rows]
+    own_values = next(row.columns for row in table.rows if row.method == baseline.method)
+    prompts = prompt_codes(results.scores_with(()))
+
+    for name, terms in ranking.terms.items():
+        info = ranking.columns[name].column
+        is_total = info in ranking.totals
+        scale = abs(own_values[name].scale) if name in own_values and not is_total else 1.0
+        formula = expand_column(table.protocol, name).formula
+        scores = {}
+        for method in _list_comparable(info, rows[baseline.method], scored):
+            if formula is None or not {baseline.method, method} <= terms.keys():
+                continue
+            values = np.stack([terms[baseline.method], terms[method]])
+            values = split_for_paired_test(formula, values, prompts) if is_total else values[:, 0] / scale
+            broken_pairs = find_broken_pairs(results, (baseline.method, method))
+            scores[method] = tie_broken_pairs(pair_values(info, values), broken_pairs)
+        yield AblationColumn(info, rows, scores, scale, is_from_protocol=True, is_total=is_total)
+
+
+def _list_comparable(column: MetricInfo, baseline: TableRow, variants: Sequence[TableRow]) -> list[str]:
+    """Return the methods that can be tested against the baseline. A diagnostic metric has no tests."""
+    if column.better == "neither" or not baseline.is_compared_on(column.name):
+        return []
+    return [row.method for row in variants if row.is_compared_on(column.name)]

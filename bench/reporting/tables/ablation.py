@@ -1,0 +1,171 @@
+"""A paper's ablation table: each model's means, and their differences from those of a baseline."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+import pandas as pd
+
+from bench._system.console import count_noun, join_words, pluralize
+from bench.analysis.dataframes.comparisons import HOLM, significant_pairs
+from bench.analysis.leaderboard.ablation import Ablation, AblationColumn
+from bench.analysis.leaderboard.content import Report
+from bench.analysis.leaderboard.notes import list_notes
+from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings
+from bench.analysis.ranking.marks import Ranking, get_sign
+from bench.analysis.ranking.precision import widen_decimals
+from bench.analysis.ranking.rows import TableRow
+from bench.analysis.sentences.notes import Note, make_warnings, order_notes
+from bench.analysis.sentences.signs import NOT_COMPARED, SIGNIFICANT
+from bench.analysis.stats.joint_test import MIN_PROMPTS
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
+from bench.analysis.titles import display_title
+from bench.reporting.tables.formatting import explain_signs, format_name, format_score
+from bench.reporting.tables.scores import describe_sample, list_standing_warnings
+from bench.reporting.tables.table import MISSING, MODEL_COLUMN, Cell, Column, Row, Table
+from metrics.api import MetricInfo
+
+MAX_NAMED_MODELS = 4
+"""The answer lists the significant differences of this many models, and otherwise counts the models."""
+
+
+def build_ablation_table(report: Report) -> Table:
+    """Return the table of a report that has a baseline. Each column of means is followed by its differences."""
+    ablation = report.ablation
+    assert ablation is not None
+    by_method = {row.method: row for row in report.rows}  # These have the titles that the caller chose.
+    models = [by_method[row.method] for row in (ablation.baseline, *ablation.variants)]
+    baseline = models[0]
+
+    headers = [MODEL_COLUMN]
+    cells = {row.method: [format_name(row)] for row in models}
+    for column in ablation.columns:
+        for header, own_cells in _format_column(ablation, column, list(cells)):
+            headers.append(header)
+            for method, cell in zip(cells, own_cells, strict=True):
+                cells[method].append(cell)
+
+    metrics = [column.info for column in ablation.columns if not column.is_from_protocol]
+    meaning = f"Δ: the paired difference from {baseline.title}, with its 95% confidence interval."
+    return Table(
+        name="ablation",
+        title=f"Ablation against {baseline.title}",
+        columns=headers,
+        groups={"": [Row(row.method, cells[row.method], is_muted=not row.ok) for row in models]},
+        caption=describe_sample(report),
+        answer=_write_answer(ablation, models),
+        notes=order_notes(
+            [*make_warnings(meaning, _describe_tests(ablation), in_caption=True), *_list_notes(report, models, metrics)]
+        ),
+        signs={
+            **explain_signs(models, metrics),
+            SIGNIFICANT: f"{SIGNIFICANT} Significant (p < {SIGNIFICANCE_LEVEL:g}).",
+        },
+    )
+
+
+def _format_column(
+    ablation: Ablation, column: AblationColumn, methods: Sequence[str]
+) -> Iterator[tuple[Column, list[Cell]]]:
+    """Yield the means of the baseline and the other methods, and then the differences, unless it is a diagnostic."""
+    info = column.info
+    means = [_format_mean(column, method) for method in methods]
+    yield Column(display_title(info), info.better, definition=info.definition), means
+    if info.better == "neither":
+        return
+
+    decimals = len(means[0].text.partition(".")[2])
+    differences = _format_differences(_select_tests(ablation, column), column.scale, decimals)
+    yield Column(f"Δ {display_title(info)}"), [Cell(), *(differences.get(method, MISSING) for method in methods[1:])]
+
+
+def _format_mean(column: AblationColumn, method: str) -> Cell:
+    row = column.rows.get(method)
+    name = column.info.name
+    if row is None or (mean := row.scores[name].mean) is None:
+        return MISSING
+    if not column.is_from_protocol:
+        return format_score(row, Ranking(column.info))
+    return Cell(f"{mean:.{row.decimals[name]}f}", signs="" if row.is_compared_on(name) else NOT_COMPARED, value=mean)
+
+
+def _format_differences(tests: pd.DataFrame, scale: float, decimals: int) -> dict[str, Cell]:
+    """Return each tested method's difference. A significant one and its interval get the decimals to differ from 0."""
+    tests = tests.set_index("first")
+    numbers = tests[["difference", "low", "high"]] * scale
+    significant = significant_pairs(tests).index
+    decimals = widen_decimals(decimals, [(value, 0.0) for value in numbers.loc[significant].stack().dropna()])
+
+    def format_number(value: float) -> str:
+        return f"{value:+.{decimals}f}" if round(value, decimals) else f"{0:.{decimals}f}"
+
+    return {
+        method: Cell(
+            format_number(difference),
+            signs=SIGNIFICANT if method in significant else "",
+            interval="" if pd.isna(low) else f"[{format_number(low)}, {format_number(high)}]",
+            value=difference,
+        )
+        for method, difference, low, high in numbers.itertuples()
+    }
+
+
+def _select_tests(ablation: Ablation, column: AblationColumn) -> pd.DataFrame:
+    return ablation.comparisons[ablation.comparisons["metric"] == column.info.name]
+
+
+def _describe_tests(ablation: Ablation) -> str:
+    """Name the test and its corrections."""
+    tests = ablation.comparisons
+    is_total = tests["correction"] == HOLM
+    joint, totals = tests[~is_total], tests[is_total]
+    test = "Paired sign-flip test over prompts"
+    if len(joint) > 1:
+        counts = {"model": joint["first"].nunique(), "metric": joint["metric"].nunique()}
+        family = join_words([count_noun(count, noun) for noun, count in counts.items() if count > 1])
+        test += f", with one Westfall-Young correction for {family}"
+    titles = [column.info.title for column in ablation.columns if column.info.name in {*totals["metric"]}]
+    if not titles:
+        return f"{test}."
+    correction = ", with Holm's correction for the models" if (totals["family_size"] > 1).any() else ""
+    return f"{test}. {join_words(titles)} {pluralize(len(titles), 'is', 'are each')} tested alone{correction}."
+
+
+def _write_answer(ablation: Ablation, models: Sequence[TableRow]) -> str:
+    """Say which models differ significantly from the baseline, which is the first of `models`."""
+    baseline, *variants = models
+    tests = ablation.comparisons
+    if tests.empty:
+        return f"No model has scores that can be paired with those of {baseline.title}."
+    if tests["prompts"].max() < MIN_PROMPTS:
+        return f"Too few prompts to tell: a test and an interval need at least {MIN_PROMPTS}."
+
+    findings = {row.title: finding for row in variants if (finding := _describe_model(ablation, row))}
+    if not findings:
+        return f"No model differs significantly from {baseline.title}."
+    if len(findings) > MAX_NAMED_MODELS:
+        return f"{len(findings)} of {len(variants)} models differ significantly from {baseline.title}."
+    return " ".join(f"{title} {finding}." for title, finding in findings.items())
+
+
+def _describe_model(ablation: Ablation, row: TableRow) -> str:
+    """Return a model's significant differences as a predicate, or "". An unranked model is never called better."""
+    titles: dict[str, list[str]] = {"better": [], "worse": []}
+    for column in ablation.columns:
+        tests = significant_pairs(_select_tests(ablation, column))
+        for difference in tests.loc[tests["first"] == row.method, "difference"]:
+            titles["worse" if get_sign(column.info) * difference > 0 else "better"].append(display_title(column.info))
+    if titles["better"] and not row.ranked:
+        return "differs significantly, but is not ranked"
+    clauses = [f"{verdict} in {join_words(own)}" for verdict, own in titles.items() if own]
+    return f"is significantly {', but '.join(clauses)}" if clauses else ""
+
+
+def _list_notes(report: Report, models: Sequence[TableRow], metrics: Sequence[MetricInfo]) -> Iterator[Note]:
+    """Yield the report's notes on the shown models and columns, without those on its tests of all pairs."""
+    yield from list_standing_warnings(report, metrics)
+    if report.leads_with_protocol and report.protocol is not None and report.protocol.ranking is not None:
+        yield from make_warnings(*report.protocol.ranking.notes)
+        yield from list_protocol_warnings(report)
+        yield from make_warnings(report.shortening_note, in_caption=True)
+    if metrics:
+        yield from list_notes(replace(report, rows=tuple(models), comparisons=report.comparisons[:0]), metrics)

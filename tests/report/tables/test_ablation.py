@@ -1,0 +1,132 @@
+"""`report --baseline` tests each model against one baseline, and shows the differences."""
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from bench import compare, report
+from bench.analysis.leaderboard.ablation import build_ablation
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.sentences.signs import NOT_COMPARED, SIGNIFICANT, UNRANKED_SIGN
+from bench.errors import ConfigError
+from bench.reporting.export.data_files import tabulate_comparisons
+from bench.reporting.tables.ablation import build_ablation_table
+from metrics.vbench.totals import QUALITY
+from tests.conftest import shared_data
+from tests.support.protocol_runs import build_report, draw_scores, write_protocol_run
+from tests.support.table_1 import build_from_videos, make_scored_video, save_run
+
+
+def draw_videos(model, cuts=0.0, num_prompts=8, **options):
+    """Return videos with random scores. `cuts` is added to a number of cuts that depends only on the prompt."""
+    noise = np.random.default_rng(list(model.encode())).normal(size=(num_prompts, 3))
+    return [
+        make_scored_video(model, number, (20 + mawe, 8 + script, 5 + number + cuts, 30 + clip), **options)
+        for number, (mawe, script, clip) in enumerate(noise.tolist())
+    ]
+
+
+def add_ablation(content, baseline="base", **options):
+    return replace(content, ablation=build_ablation(content, ReportOptions(baseline=baseline, **options)))
+
+
+def ablate_store(store, **options):
+    return add_ablation(build_report(store, **options), **options)
+
+
+def test_each_model_is_tested_only_against_the_baseline_in_one_family():
+    videos = [*draw_videos("fewer", -2), *draw_videos("base"), *draw_videos("more", 1), *draw_videos("still", -5)]
+    content = add_ablation(build_from_videos(videos), baseline="Base")
+    tests = tabulate_comparisons(content)
+    assert {*zip(tests["first"], tests["second"], strict=True)} == {("fewer", "base"), ("more", "base")}
+    assert {*zip(tests["correction"], tests["family_size"], strict=True)} == {("Westfall-Young", 6)}
+
+    table = build_ablation_table(content)
+    assert [row.key for row in table.rows] == ["base", "fewer", "more"]
+    assert [table.get_cell(model, "SCuts").text for model in ("base", "fewer")] == ["8.50", "6.50"]
+    difference = table.get_cell("fewer", "Δ SCuts")
+    assert (difference.text, difference.interval, difference.signs) == ("-2.00", "[-2.00, -2.00]", SIGNIFICANT)
+    assert table.get_cell("fewer", "Δ CLIP").signs == ""
+    assert table.answer == "Fewer is significantly better in SCuts. More is significantly worse in SCuts."
+    assert any("Westfall-Young correction for 2 models and 3 metrics" in note.caption for note in table.notes)
+
+
+@pytest.mark.parametrize("num_prompts", [8, pytest.param(20, marks=pytest.mark.slow)])
+def test_one_other_model_gets_the_p_values_of_compare(tmp_path, num_prompts):
+    base, ours = draw_videos("base", 0, num_prompts), draw_videos("ours", 0.1, num_prompts)
+    for videos in (base, ours):
+        videos[0] = replace(videos[0], broken="blank")
+    store = save_run(tmp_path, [*base, *ours[:-1]])
+    tests = ablate_store(store, metrics="mawe,clip").ablation.comparisons.set_index("metric")
+    compared = compare(f"{tmp_path}:base", f"{tmp_path}:ours", metrics="mawe,clip").table.set_index("metric")
+    assert tests["p_adjusted"].to_dict() == compared.loc[["mawe", "clip"], "p_adjusted"].to_dict()
+
+
+def test_a_frozen_model_is_not_called_better_and_other_settings_are_not_tested():
+    videos = [*draw_videos("base"), *draw_videos("frozen", -3, flag="frozen")]
+    for video in draw_videos("other", -3):
+        videos.append(video.with_scores({"scuts": replace(video.scores["scuts"], settings={"threshold": 9})}))
+    table = build_ablation_table(add_ablation(build_from_videos(videos)))
+    assert table.answer == "Frozen differs significantly, but is not ranked."
+    assert table.get_cell("frozen", "Model").signs == UNRANKED_SIGN
+    assert (table.get_cell("other", "SCuts").signs, table.get_cell("other", "Δ SCuts").text) == (NOT_COMPARED, "–")
+
+
+def test_five_prompts_give_a_difference_but_no_interval_and_no_star():
+    table = build_ablation_table(add_ablation(build_from_videos([*draw_videos("base", 0, 5), *draw_videos("a", 1, 5)])))
+    difference = table.get_cell("a", "Δ SCuts")
+    assert (difference.text, difference.interval, difference.signs) == ("+1.00", "", "")
+    assert table.answer.startswith("Too few prompts")
+
+
+@pytest.mark.parametrize(
+    ("options", "problem"),
+    [
+        ({"baseline": "bsae"}, "unknown model. Available: base, ours"),
+        ({"baseline": "base", "methods": "ours"}, "not among the models of --methods"),
+        ({"baseline": "base", "methods": "base"}, "no other model"),
+    ],
+)
+def test_a_baseline_without_a_pair_is_refused_before_any_file_is_written(tmp_path, options, problem):
+    store = save_run(tmp_path / "run", [*draw_videos("base"), *draw_videos("ours")])
+    with pytest.raises(ConfigError, match=problem):
+        report(store.path, out=tmp_path / "out", **options)
+    assert not (tmp_path / "out").exists()
+
+
+def test_a_total_is_corrected_only_for_the_models(tmp_path):
+    scores = {"base": draw_scores(0), "a": draw_scores(1, shift=0.02), "b": draw_scores(2)}
+    content = ablate_store(write_protocol_run(tmp_path / "run", scores))
+    tests = content.ablation.comparisons
+    totals, columns = tests.query("metric == 'total'"), tests.query("metric != 'total'")
+    assert {*zip(totals["correction"], totals["family_size"], strict=True)} == {("Holm", 2)}
+    assert {*zip(columns["correction"], columns["family_size"], strict=True)} == {("Westfall-Young", len(columns))}
+    table = build_ablation_table(content)
+    for means in table.columns[1::2]:
+        difference = table.get_cell("a", means.title).value - table.get_cell("base", means.title).value
+        assert table.get_cell("a", f"Δ {means.title}").value == pytest.approx(difference)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("workdir")
+def test_result_files_give_the_published_gain_of_commit_forcing():
+    """Source: Dwell-Jing/commit-forcing 5ed65921. Its authors report 83.97, 84.69 and +0.72."""
+    scores = pd.read_csv(shared_data("inputs", "paper-table", "commit-forcing.csv"))
+    for (model, dimension), rows in scores.melt(["model", "prompt"], QUALITY).groupby(["model", "variable"]):
+        scale = 100 if dimension == "imaging_quality" else 1
+        videos = [{"video_path": f"{row.prompt}.mp4", "video_results": scale * row.value} for row in rows.itertuples()]
+        Path(model).mkdir(exist_ok=True)
+        content = {dimension: [rows["value"].mean(), videos, videos]}
+        Path(model, f"{dimension}_eval_results.json").write_text(json.dumps(content))
+    page = report("ours", "base", profile="vbench-long-quality", baseline="base", out="tables")
+
+    tests = pd.read_csv("tables/comparisons.csv").set_index("metric")
+    assert tests.loc["quality", "difference"] == pytest.approx(0.72, abs=0.005)
+    assert tests.loc["quality", "p_adjusted"] == pytest.approx(0.044, abs=0.003)  # The sampling error is 0.0015.
+    assert tests.loc["subject_consistency", "difference"] == pytest.approx(0.0027, abs=0.0001)
+    for path in (page, Path("tables/ablation.tex"), Path("tables/ablation.md")):
+        assert "+0.72" in path.read_text(encoding="utf-8")
