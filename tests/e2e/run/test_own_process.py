@@ -16,6 +16,7 @@ import pytest
 
 from bench.config.catalog import find_plugins
 from bench.config.method_source import locate_method
+from bench.errors import ConfigError
 from bench.execution.method_process import MethodProcess, Setup
 from bench.execution.methods import Attempt, AttemptFailed
 from bench.store.store import Store
@@ -156,14 +157,14 @@ def test_a_setting_may_have_a_type_that_the_plugin_defines():
 
 
 @pytest.mark.slow
-def test_a_setting_whose_default_is_a_path_can_be_set_and_is_watched(capsys):
+def test_a_setting_whose_default_is_a_path_can_be_set_and_is_watched():
     body = "level = int(self.checkpoint.read_text())"
     source = define_method("mine", body, "from pathlib import Path\n", "checkpoint: Path = Path('first.pt')")
     write({"mine.py": source, "first.pt": "100", "second.pt": "70"})
     assert get_means(run("mine", "mine.py")) == {"mine": 100}
     write({"first.pt": "90"})
-    run("mine", "mine.py")
-    assert "warning: first.pt changed" in capsys.readouterr().err
+    with pytest.raises(ConfigError, match=r"first.pt changed"):
+        run("mine", "mine.py")
     for path in ("second.pt", Path("second.pt")):
         assert get_means(run("mine", "mine.py", set={"methods.mine.checkpoint": path})) == {"mine": 70}
 
