@@ -162,7 +162,7 @@ def test_external_model_of_another_length_is_not_ranked(workdir: Path, capsys: p
         flags = {row["title"]: (row["flags"], row["ranked"]) for row in csv.DictReader(file)}
     assert flags["Long"] == ("other length", "False")
     assert flags["Ours"] == ("", "True")
-    score(("long.mkv", CIRCLE, "Long", ""), options=("--frames", "12"))
+    assert score(("long.mkv", CIRCLE, "Long", ""), options=("--frames", "12", "--redo", "all")) == 0
     assert call("report", "--out", "out") == 0
     assert "other length" not in Path("out/report/table1.csv").read_text()
 
