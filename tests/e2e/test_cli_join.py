@@ -91,8 +91,9 @@ def test_external_videos_are_scored_with_changing_prompts(workdir: Path) -> None
     later = [changing[0], {"at": 7, "text": SQUARE}]
     Path("p.jsonl").write_text(f"{json.dumps(changing)}\n{json.dumps(later)}\n")
     Path("plugin.py").write_text(Path("plugin.py").read_text() + READER)
+    shutil.rmtree("out/cells")
     assert run("still", "p.jsonl", "--set", "run.metrics=['reader']") == 0
-    (stored, *_) = Store("out").records()
+    stored = next(record for record in Store("out").records() if record.prompt.changes)
     again = (str(Store("out").video_path(stored)), stored.prompt.id, "Again", "")
     assert score(again, options=("--metrics", "reader")) == 0
     both = [

@@ -4,14 +4,12 @@ A folder contributes every model that it has for the prompts, seeds and video le
 videos, and interim saves, are hidden unless they are requested. See `bench.store.findings.hidden_videos`.
 """
 
-from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import NamedTuple
 
-from bench._system.console import escape_surrogates, pluralize, to_one_line
-from bench.analysis.inline_code import without_backticks
+from bench._system.console import escape_surrogates, to_one_line
 from bench.analysis.records.reference_scores import drop_outdated_scores
 from bench.analysis.records.setting_titles import RowDefinition, define_rows
 from bench.analysis.result_files.imports import name_suites
@@ -71,7 +69,7 @@ def read_results_folder(store: Store, *, all_runs: bool = False, hidden_rows: Co
     info = replace(info, name=escape_surrogates(info.name), prompt_set=escape_surrogates(info.prompt_set))
 
     places = {record.key: (store, record) for record in records}
-    notes = (*selection.corruption_notes, *outdated_notes, *_describe_hidden_videos(selection.hidden))
+    notes = (*selection.corruption_notes, *outdated_notes)
     definitions = define_rows(info, shown, selection.included)
     return RunRecords(info, shown, places, notes, hidden=tuple(selection.hidden), definitions=definitions)
 
@@ -231,12 +229,3 @@ def _add_unlisted_records(info: RunInfo, records: Sequence[Record]) -> RunInfo:
         cells=info.cells + tuple(record.cell_name for record in records),
         method_infos={**info.method_infos, **{name: external_method_info(name, titles[name]) for name in external}},
     )
-
-
-def _describe_hidden_videos(videos: Sequence[HiddenVideo]) -> Iterator[str]:
-    """Yield a note for each model and reason."""
-    counts = Counter((video.record.title, video.reason, bool(video.record.source)) for video in videos)
-    for (title, reason, is_external), count in counts.items():
-        origin = f"{'scored' if is_external else 'generated'} with {reason}"
-        note = f"{title}: {count} of its videos {pluralize(count, 'is', 'are')} not shown ({origin})."
-        yield without_backticks(to_one_line(note))

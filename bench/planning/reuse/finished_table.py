@@ -114,8 +114,8 @@ def check_metric_settings(grid: Grid, kept: Sequence[Record], catalog: Catalog, 
 
 
 def list_scored(record: Record | None) -> set[str]:
-    """Return the names of the metrics for which a record has a score."""
-    return set() if record is None else {name for name, score in record.scores.items() if score.status == "ok"}
+    """Return the names of the metrics for which a record has a value."""
+    return set() if record is None else {name for name, score in record.scores.items() if score.value is not None}
 
 
 def count_videos(records: Sequence[Record]) -> str:

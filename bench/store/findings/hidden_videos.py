@@ -48,11 +48,6 @@ class HiddenVideo:
     settings: Mapping[str, Any] | None = None
     changed_settings: tuple[str, ...] = ()
 
-    @property
-    def reason(self) -> str:
-        """All differences from the videos of the report, including settings."""
-        return join_words(_list_reasons([self]))
-
 
 def _list_reasons(videos: Sequence[HiddenVideo]) -> list[str]:
     """Return the distinct differences of some videos. All of their changed settings form one item."""

@@ -141,6 +141,15 @@ def test_external_videos_are_scored_with_the_active_prompt(workdir: Path, capsys
 
 
 @pytest.mark.slow
+def test_other_prompts_need_the_metrics_that_have_read_the_earlier_ones(capsys: pytest.CaptureFixture[str]) -> None:
+    command = ["score", "a.mkv", "--plugin", "plugin.py", "--out", "out"]
+    assert call(*command, "--prompts", "a red fox", "--metrics", "words") == 0
+    assert call(*command, "--prompts", "an owl", "--metrics", "scuts") == 2
+    assert "--metrics scuts,words" in capsys.readouterr().err
+    assert call(*command, "--prompts", "an owl", "--metrics", "scuts,words") == 0
+
+
+@pytest.mark.slow
 def test_manifest_cell_may_list_several_prompts(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The list may be JSON, or formatted as pandas writes a column of lists."""
     Path("m.csv").write_text("""path;prompts\na.mkv;"[""rain"", ""sun""]"\nb.mkv;['a', 'b']\n""")

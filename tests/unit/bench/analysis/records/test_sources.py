@@ -138,9 +138,8 @@ def test_videos_with_other_prompts_seeds_or_length_are_omitted_with_a_note(tmp_p
     rows = rows_by_title(data)
     assert list(rows) == ["Svd", "Pan"]
     assert (rows["Pan"].ok, rows["Pan"].planned, rows["Pan"].scores["wobble"].mean) == (2, 2, 1.5)
-    text = "\n".join(read_notes(data))
-    assert "Pan: 1 of its videos is not shown (generated with other prompts)." in text
-    assert "Naive: 2 of its videos are not shown (generated with another length (48 frames))." in text
+    (note,) = gather([store]).hidden_notes
+    assert all(part in note for part in ("3 stored videos", "other prompts", "another length (48 frames)"))
 
 
 @pytest.mark.parametrize("made_first", [True, False])
@@ -269,7 +268,7 @@ def test_prompt_sequences_that_differ_later_are_different_prompts(tmp_path: Path
     store = run(tmp_path / "a", info("a", ["svd"], prompts=[snow]), {"svd": 4.0})
     data = build_report(store)
     assert [row.title for row in data.rows] == ["Svd"]
-    assert "Pan: 1 of its videos is not shown (generated with other prompts)." in read_notes(data)
+    assert "1 stored video of Pan, with other prompts" in gather([store]).hidden_notes[0]
 
 
 @pytest.mark.parametrize(
