@@ -17,7 +17,11 @@ from bench.store.bundles import BUNDLE_FORMAT, LISTING_FILE
 from bench.store.own_files import find_free_path
 from generators.paths import exists, is_dir, is_file
 
-MARKDOWN_PATTERN = r"### .+ against .+\n\n(.+\n\n){1,2}\| metric \| old \| new \|.*\n(\|.*\n)+\n*(- .*\n)*"
+MARKDOWN_PATTERN = (
+    r"### .+ against .+\n\n(.+\n\n){1,3}"  # The title and the verdict.
+    r"\| metric \| old \| new \|.*\n(\|.*\n)+(\n[^#\n].*\n)?"  # The table and its legend.
+    r"(\n|- .*\n|</?details>.*\n)*"  # The notes.
+)
 """The whole text of `compare --markdown`. A document that only quotes a comparison does not match."""
 
 JUNIT_PATTERN = r'(?s)<\?xml[^>]*>\n<testsuite name="[^"]* against (?!.*<testcase (?!classname="bench\.compare")).*'

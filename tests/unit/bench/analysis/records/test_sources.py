@@ -139,7 +139,7 @@ def test_videos_with_other_prompts_seeds_or_length_are_omitted_with_a_note(tmp_p
     assert list(rows) == ["Svd", "Pan"]
     assert (rows["Pan"].ok, rows["Pan"].planned, rows["Pan"].scores["wobble"].mean) == (2, 2, 1.5)
     (note,) = gather([store]).hidden_notes
-    assert all(part in note for part in ("3 stored videos", "other prompts", "another length (48 frames)"))
+    assert all(part in note for part in ("4 stored videos", "other prompts", "another length (48 frames)"))
 
 
 @pytest.mark.parametrize("made_first", [True, False])
