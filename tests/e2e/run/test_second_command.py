@@ -13,6 +13,7 @@ import pandas as pd
 import pytest
 
 from bench import compare, load
+from bench.execution.phases import Phases
 from tests.support.commands import call
 
 pytestmark = pytest.mark.usefixtures("workdir")
@@ -100,6 +101,19 @@ def test_a_trial_that_would_replace_the_table_is_refused_with_a_command_that_wor
     assert Path("out/run.json").read_bytes() == before
     assert call(*shlex.split(re.search("python -m bench (.*)", message)[1])) == 0
     assert count_videos("out-2")
+
+
+@pytest.mark.slow
+def test_a_command_that_begins_before_the_first_has_a_video_hides_nothing(monkeypatch):
+    def run_after_another_command(phases, *arguments):
+        monkeypatch.setattr(Phases, "run", original)
+        run("--seeds 1")
+        return original(phases, *arguments)
+
+    original = Phases.run
+    monkeypatch.setattr(Phases, "run", run_after_another_command)
+    run()
+    assert sorted(load("out").seed) == [0, 0, 1, 1]
 
 
 @pytest.mark.slow

@@ -75,7 +75,7 @@ def test_invalid_file_name_is_rejected_and_leaves_nothing(
 def test_another_file_is_refused_and_an_empty_one_is_not(kind, content):
     path = Path(f"mine{kind.extension}")
     path.write_bytes(content)
-    with pytest.raises(ConfigError, match=f"pass {kind.option} mine-2"):
+    with pytest.raises(ConfigError, match=r"not an output of .*mine-2"):
         check_output(path, kind)
     for empty in (b"", b"\n"):
         path.write_bytes(empty)
