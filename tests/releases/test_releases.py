@@ -131,7 +131,7 @@ def recorded_opencv_versions(folder: Path) -> set[str]:
 def test_scores_are_reused_or_recomputed_with_a_reason(sample: Path) -> None:
     said = bench(*COMMANDS["scores"], "--dry-run").output
     if not (sample / "scores/run.json").is_file():
-        assert "2 videos were scored by release 0.1.0 (d6e5b39)" in said
+        assert "2 videos to score" in said  # These scores have no settings, so no command can match them.
     elif recorded_opencv_versions(sample / "scores") - {cv2.__version__}:
         assert "the settings of mawe changed" in said  # its optical flow depends on OpenCV's version
     else:
@@ -170,8 +170,10 @@ def test_larger_results_open_with_every_stored_score(release: Path, tmp_path: Pa
         loaded = load(folder).set_index(["record", "metric"])["value"]
         for file in folder.glob("cells/*/*.json"):
             for metric, score in json.loads(file.read_text())["scores"].items():
+                has_script_formula = metric == "mawe" and score["settings"].get("mode", "official") == "official"
+                name = "mawe_script" if has_script_formula and score["version"] in ("1", "2") else metric
                 if score["value"] is not None:
-                    assert loaded[str(file), metric] == score["value"], (file, metric)
+                    assert loaded[str(file), name] == score["value"], (file, metric)
 
 
 def find_earlier_keys(profile, methods, overrides=()):
