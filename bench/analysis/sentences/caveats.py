@@ -194,7 +194,8 @@ def write_warnings(
     yield from _warn_of_skipped_checks(models, columns, finished, scoring)
 
     if not any(row.is_toy for row in models):
-        for column in columns:
+        has_mawe = any(column.name == MAWE for column in columns)  # `mawe_script` has the same flow.
+        for column in [column for column in columns if column.name != MAWE_SCRIPT or not has_mawe]:
             yield from make_warnings(
                 *_describe_substitute_models(column, scoring.computed[column.name]), in_caption=True
             )
