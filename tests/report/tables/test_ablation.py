@@ -58,8 +58,8 @@ def test_each_model_is_tested_only_against_the_baseline_in_one_family():
 @pytest.mark.parametrize("num_prompts", [8, pytest.param(20, marks=pytest.mark.slow)])
 def test_one_other_model_gets_the_p_values_of_compare(tmp_path, num_prompts):
     base, ours = draw_videos("base", 0, num_prompts), draw_videos("ours", 0.1, num_prompts)
-    for videos in (base, ours):
-        videos[0] = replace(videos[0], broken="blank")
+    base[0] = make_scored_video("base", 0, (100.0, 8.0, 0.0, 1.0), broken="blank")
+    ours[0] = make_scored_video("ours", 0, (200.0, 8.0, 0.0, 9.0), broken="blank")
     store = save_run(tmp_path, [*base, *ours[:-1]])
     tests = ablate_store(store, metrics="mawe,clip").ablation.comparisons.set_index("metric")
     compared = compare(f"{tmp_path}:base", f"{tmp_path}:ours", metrics="mawe,clip").table.set_index("metric")

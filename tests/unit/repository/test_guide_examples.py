@@ -220,10 +220,10 @@ def test_an_ablation_is_corrected_for_fewer_pairs() -> None:
     follow_table_guide(r" eval/\*")
     follow("docs/guides/ablation-table.md", skip="results/scores")
     p_values = {}
-    for folder in ("tables", "ablation"):
+    for folder in ("tables", "ablation-vbench"):
         tests = pd.read_csv(f"{folder}/comparisons.csv").query("metric == 'quality'")
         (p_values[folder],) = tests[(tests["first"] != "other") & (tests["second"] != "other")].p_adjusted
-    assert p_values == {"tables": 3 * 2 / 2**8, "ablation": 2 * 2 / 2**8}
+    assert p_values == {"tables": 3 * 2 / 2**8, "ablation-vbench": 2 * 2 / 2**8}
 
 
 def test_paper_table_from_one_folder_for_all_models() -> None:
