@@ -110,7 +110,7 @@ def format_readme_table_1(report: Report) -> str:
     """Return the paper's models and two baselines as Markdown: the three ranked means, and the published ones."""
     assert report.table_1 is not None
     rows = tuple(row for row in report.rows if row.published or row.method in README_BASELINES)
-    table = tabulate_means(replace(report, rows=rows, original=report), report.table_1.columns, with_tests=False)
+    table = tabulate_means(replace(report, rows=rows, original=report), report.table_1.columns, is_table_1=True)
     toy_columns = [replace(column, title=f"Toy {column.title}") for column in table.columns[1:]]
     table = replace(table, columns=[MODEL_COLUMN, *toy_columns], answer=report.table_1.answer)
     for column in report.table_1.columns:

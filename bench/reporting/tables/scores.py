@@ -28,7 +28,7 @@ MAX_ROWS_WITH_INTERVALS = 24
 
 
 def tabulate_means(
-    report: Report, columns: Sequence[MetricInfo], *, detailed: bool = False, with_tests: bool = True
+    report: Report, columns: Sequence[MetricInfo], *, detailed: bool = False, is_table_1: bool = False
 ) -> Table:
     """Return the marked means in some columns, with their notes. The caller adds a name and a title.
 
@@ -36,20 +36,19 @@ def tabulate_means(
         report: The report.
         columns: Some of its columns.
         detailed: Whether to add the confidence intervals, medians, counts and flags in small print.
-        with_tests: Whether to show which models share a significant lead.
+        is_table_1: Whether to omit the shared leads and the flags that its answer and findings replace.
     """
     rows = report.ordered_rows
     shared_flags = find_shared_flags(rows)
+    omitted = {FlagKind.FEWER_VIDEOS, FlagKind.STATIC} if is_table_1 else {FlagKind.FEWER_VIDEOS}
     cells = []
     for row in rows:
         name = format_name(row)
-        if detailed:
-            own_flags = [
-                flag for flag in row.flags if flag not in shared_flags and flag.kind is not FlagKind.FEWER_VIDEOS
-            ]
+        if detailed and (row.is_model or not is_table_1):
+            own_flags = [flag for flag in row.flags if flag not in shared_flags and flag.kind not in omitted]
             name = replace(name, details=(", ".join(flag.label for flag in own_flags),) if own_flags else ())
         means = [format_score(row, report.rankings[column.name], detailed=detailed) for column in columns]
-        if not with_tests:
+        if is_table_1:
             means = [replace(cell, signs=cell.signs.replace(SHARED_LEAD, "")) for cell in means]
         cells.append((row, [name, *means]))
 
@@ -98,7 +97,10 @@ def build_appendix_table(report: Report, columns: Sequence[MetricInfo], name: st
     """Return `build_scores_table` with as much small print as fits on a page."""
     num_median_rows = sum(any(row.scores[column.name].is_skewed for column in columns) for row in report.rows)
     has_room = len(report.rows) + num_median_rows / 2 <= MAX_ROWS_WITH_INTERVALS
-    return replace(build_scores_table(report, columns, detailed=has_room), name=name)
+    table = build_scores_table(report, columns, detailed=has_room)
+    opening = f"Profile {report.chosen_profile}; seeds" if report.chosen_profile else "Seeds"
+    origin = make_remarks(f"{opening} {', '.join(map(str, report.results.seeds))}.")
+    return replace(table, name=name, notes=[*table.notes, *origin])
 
 
 def select_stability_columns(columns: Iterable[MetricInfo]) -> list[MetricInfo]:

@@ -36,7 +36,7 @@ def _get_analysis(report: Report) -> Table1Analysis:
 
 def _tabulate(report: Report, *, detailed: bool = False) -> Table:
     analysis = _get_analysis(report)
-    table = tabulate_means(report, analysis.columns, detailed=detailed, with_tests=False)  # Its answer has one.
+    table = tabulate_means(report, analysis.columns, detailed=detailed, is_table_1=True)
     toys = "toy models, " if any(row.is_toy and row.ok for row in report.rows) else ""
     return replace(
         table,

@@ -89,7 +89,7 @@ def test_every_table_labels_its_first_seconds_columns(rows: Path, blank_figures:
     for metrics, shown in (("psnr", True), ("scuts", False)):
         folder = Path(report(rows / "out", metrics=metrics)).parent
         for name in ("index.html", "table1.txt", "scores.tex"):
-            text = (folder / name).read_text().replace("--", "–")
+            text = (folder / name).read_text().replace("--", "–").replace("\u00a0", " ")
             assert ("PSNR 0–2 s" in text, "SSIM 0–2 s" in text) == (shown, False), name
 
 
@@ -207,7 +207,7 @@ def test_video_shorter_than_a_second_can_diverge(tmp_path: Path, blank_figures: 
     video(tmp_path / "far" / "fox", added=50, frames=12)
     scored(tmp_path, "far", reference=tmp_path / "bf16", fps=16)
     table_text = (report(tmp_path / "out").parent / "table1.txt").read_text()
-    assert table_text.split()[:4] == ["model", "PSNR", "0–0.8", "s"]
+    assert "PSNR 0–0.8 s" in table_text
     assert "far diverges from bf16 in the first second" in table_text
 
 

@@ -228,7 +228,7 @@ def test_results_are_printed_even_if_the_json_cannot_be_written(
         raise StoreError("all.json: cannot be written (No space left on device)")
 
     monkeypatch.setattr("bench.reporting.terminal.scores_table.write_results", full)
-    score("a.mkv", code=4)
+    score("a.mkv", "--details", code=4)
     captured = capsys.readouterr()
     assert "a.mkv" in captured.out
     assert "No space left" in captured.err

@@ -50,7 +50,7 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
         "error: clips/model9/clip1.mkv",
         "error: clips/model10/clip0.mkv (brightness)",
     ]
-    assert sum(bool(re.match(r"model\d+  ", line)) for line in lines) == 10
+    assert sum(bool(re.match(r"model\d+( \(.*\))?  ", line)) for line in lines) == 11
     assert any(line.startswith("model9 (1/2 videos)  ") for line in lines)
     assert max(len(line) for line in lines if " " in line) <= 80
     assert lines[-1] == "Next: python -m bench report results/scores"
@@ -61,14 +61,11 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
     assert table.count(".mkv") == 22
 
 
-@pytest.mark.slow
-def test_a_pipe_gets_every_video_and_then_the_scorecard(capsys):
+def test_a_pipe_gets_the_scorecard_and_names_the_file_with_every_video(capsys):
     score_all()
-    videos, models, *_, scorecard = capsys.readouterr().out.split("\n\n")
-    assert videos.startswith("video ")
-    assert videos.count(".mkv") == 22
-    assert models.split()[:4] == ["model", "videos", "scored", "excluded"]
-    assert scorecard.startswith("Too few prompts to name a winner")
+    output = capsys.readouterr().out
+    assert "Too few prompts to name a winner" in output
+    assert "Scores of each video: results/scores/scores-per-video.txt" in output
     assert Path("results/scores/scores-per-video.txt").read_text().count(".mkv") == 22
 
 
@@ -76,7 +73,7 @@ def test_a_pipe_gets_every_video_and_then_the_scorecard(capsys):
 def test_a_terminal_lists_videos_only_with_details(monkeypatch, capsys):
     use_terminal(monkeypatch)
     score("clips/model0")
-    assert capsys.readouterr().out.startswith("\nScores of model0 (2 prompts, 0.5 s).")
+    assert capsys.readouterr().out.count(".mkv") == 0
     score("clips/model0", "--details")
     assert capsys.readouterr().out.count(".mkv") == 2
 
@@ -87,7 +84,7 @@ def test_the_scorecard_shows_only_the_videos_of_the_command(monkeypatch, capsys)
     score("clips/model0")
     capsys.readouterr()
     score("clips/model1/clip0.mkv")
-    assert capsys.readouterr().out.splitlines()[3:5] == ["model   Brightness ↑", "model1          2.00"]
+    assert capsys.readouterr().out.splitlines()[1:3] == ["Model   Brightness ↑", "model1          2.00"]
 
 
 def test_the_plan_is_one_table_and_no_line_is_too_wide(monkeypatch, capsys):
@@ -150,7 +147,7 @@ def test_the_plan_mentions_table_1_only_if_the_results_get_one(run_command, comm
     Path("p.txt").write_text("a red fox\na gray fox\n")
     plan = " ".join(run_command(f"{command} --dry-run").err.split())
     assert "too few to rank models" in plan
-    assert ("Table 1 can name a clear winner" in plan) == has_table_1
+    assert ("a clear winner in Table 1" in plan) == has_table_1
 
 
 @pytest.mark.parametrize(("longer", "is_cut"), [(21, True), (30, False)])
