@@ -44,7 +44,7 @@ def index(tmp_path_factory):
 def test_the_first_screen_names_the_best_and_the_worst_model_and_when_it_fails(browser, index, width):
     page = open_page(browser, index, width=width)
     assert texts(page, ".model .who") == ["Steady", "Garish", "Blurry"]
-    assert texts(page, ".model [data-header=Failed]") == ["0/2", "2/2", "2/2"]
+    assert texts(page, ".model [data-header=Faulty]") == ["0/2", "2/2", "2/2"]
     assert texts(page, ".model [data-header^=Mean]") == ["≥ 12.0 s", "8.0 s", "4.5 s"]
     assert texts(page, ".model .finding") == ["stagnant 1/2", "oversaturation 2/2", "blur 2/2"]
     assert page.execute_script("return document.querySelector('.lanes').getBoundingClientRect().bottom") < 550
@@ -93,7 +93,7 @@ def test_the_filmstrips_follow_the_prompt_selector(browser, index):
 def test_the_table_is_sorted_by_time_to_failure_and_explains_its_columns(browser, index):
     page = open_page(browser, index)
     assert texts(page, "table.scores tbody th") == ["Steady", "Garish", "Blurry"]
-    heads = page.find_elements("css selector", "table.scores th[data-better]")
+    heads = page.find_elements("css selector", "table.scores th[data-better]:not(.text)")
     assert heads[0].get_attribute("title").startswith("Seconds until")
     page.execute_script("arguments[0].querySelector('button').click()", heads[3])
     assert texts(page, "table.scores tbody th")[-1] == "Steady"

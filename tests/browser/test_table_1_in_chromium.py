@@ -47,7 +47,7 @@ def test_no_column_is_cut_off_and_the_curves_suit_the_width(browser, page_file, 
     assert table["right"] <= width
     visible = page.find_element("css selector", ".table1").text
     assert page.find_element("css selector", ".table1 tbody th").size["width"] > 90
-    assert "median 0.11" in visible
+    assert "median 1.00" in visible
     assert "1/3 videos" in visible
     source = page.execute_async_script(
         "const image = document.querySelector('.panels img'); image.decode().then(() => arguments[0](image.currentSrc))"
@@ -93,7 +93,7 @@ def test_every_output_has_the_ranked_mawe_with_the_same_digits(browser, tmp_path
     latex = (index.parent / "table1.tex").read_text(encoding="utf-8")
     assert find_row(latex, "Ours").startswith(rf"Ours & \textbf{{{number}}}")
     comparison = repr(compare(f"{store.path}:theirs", f"{store.path}:ours"))
-    assert re.findall(r"(?m)^MAWE ↓ +50.00 +(\S+)", comparison) == [number]
+    assert re.findall(r"(?m)^MAWE ↓ +50.00 +(\S+)", comparison) == [number, number]
 
 
 def test_the_videos_of_a_row_line_up_below_titles_of_any_length(browser, page_file):

@@ -74,4 +74,4 @@ def test_job_passes_for_equal_and_fails_for_worse_versions(tmp_path: Path) -> No
         assert suite.attrib["failures"] == str(len(failed))
         # The brightening also raises degradation by about its limit, so that verdict may go either way.
         assert set(failed) - {"degradation"} == ({"exposure"} if code else set())
-    assert "**worse**" in (tmp_path / "summary.md").read_text("utf-8")
+    assert "| worse (fails) |" in (tmp_path / "summary.md").read_text("utf-8")

@@ -44,7 +44,6 @@ COMPARISONS = st.builds(
     new=NUMBERS,
     videos=COUNTS,
     test=st.builds(PairedTest, NUMBERS, NUMBERS, NUMBERS, PROBABILITIES, COUNTS, st.booleans()),
-    p=PROBABILITIES,
     smallest=NUMBERS,
     missing=REASONS,
     obstacle=st.sampled_from(["", "an obstacle"]),

@@ -89,6 +89,7 @@ def test_plain_table_names_the_detector_if_a_column_depends_on_it():
 @pytest.mark.slow
 def test_plain_table_spans_both_columns_only_if_it_must():
     report = make_contest(3)
+    report = replace(report, columns=(report.by_name["time_to_failure"], report.by_name["stagnation"]))
     assert r"\begin{table}" in format_paper_table(report)
     rows = tuple(replace(row, title=row.title * 8) for row in report.rows)
     assert r"\begin{table*}" in format_paper_table(replace(report, rows=rows))
