@@ -54,7 +54,7 @@ def test_the_player_shows_the_prompt_that_applies_to_the_current_frame(browser, 
     page.find_element("id", "back").click()
     assert texts(page, "#active") == ["Prompt 1 of 3 noon"]
     assert texts(page, ".schedule .active > span") == ["noon"]
-    assert texts(page, "#segments thead th")[1:] == ["0–4 s", "4–8 s", "8–12 s"]
+    assert texts(page, "#segments thead th")[1:] == ["0–4 s ↓", "4–8 s ↓", "8–12 s ↓"]
 
 
 def test_the_track_marks_switches_and_ends_the_degraded_span_at_the_recovery(browser, index):
