@@ -1,4 +1,4 @@
-"""Detect videos that are broken from their start (blank, noise or unrelated frames), and blank stretches in others.
+"""Detect videos that are broken from their start (blank, noise or unrelated frames), and blank or frozen stretches.
 
 The stability metrics compare a video with its own beginning, so they cannot see these failures. This check needs no
 reference and no weights. It splits the first three seconds into half-second segments, and skips the first segment,
@@ -34,6 +34,7 @@ from metrics.content_evidence import (
     find_unrelated_pairs,
     is_blank_frame,
 )
+from metrics.frozen_spans import FrozenSpanSearch, Span
 
 CHECK_VERSION = 2
 """Records store this with the verdict. Version 1 also took flicker, fast motion, stars and rain for broken videos."""
@@ -97,12 +98,14 @@ class ContentFindings:
         suspect: A key of `SUSPICIONS` if the evidence is too weak to call the video broken, otherwise "".
         blank_spans: The first frame of each blank stretch, and the frame after its last. Empty for a broken video.
         broken_continuation: How the frames after the given ones are broken, or "" if they are not or none was given.
+        frozen_spans: The stretches that show one picture; see `metrics.frozen_spans`. Empty for a broken video.
     """
 
     broken: BrokenKind | None = None
     suspect: SuspectKind = ""
-    blank_spans: tuple[tuple[int, int], ...] = ()
+    blank_spans: tuple[Span, ...] = ()
     broken_continuation: BrokenKind = ""
+    frozen_spans: tuple[Span, ...] = ()
 
     def list_warnings(self, fps: float) -> list[str]:
         """Return the findings that change no score, each as a predicate for the subject "the video".
@@ -134,7 +137,8 @@ class ContentCheck:
         self._thumbnails: list[Thumbnail] = []
         self._is_intact = False
         self._num_frames = 0
-        self._blank_spans: list[tuple[int, int]] = []
+        self._blank_spans: list[Span] = []
+        self._frozen = FrozenSpanSearch(fps)
         self._continuation = ContentCheck(fps) if num_given else None
 
     def update(self, frames: Frames) -> None:
@@ -147,6 +151,7 @@ class ContentCheck:
         for frame in frames:
             if not is_small and not self._is_intact and self._num_frames < NUM_SEGMENTS * self._segment_frames:
                 self._add_to_opening(frame)
+            self._frozen.add(frame)
             is_blank = has_one_color(frame) if is_small else is_blank_frame(frame)
             if is_blank:
                 self._add_blank_frame(self._num_frames)
@@ -169,7 +174,8 @@ class ContentCheck:
             return findings
         if self._continuation is not None:
             findings = replace(findings, broken_continuation=self._continuation.compute().broken or "")
-        return replace(findings, blank_spans=tuple(span for span in self._blank_spans if self._is_long(*span)))
+        blank_spans = tuple(span for span in self._blank_spans if self._is_long(*span))
+        return replace(findings, blank_spans=blank_spans, frozen_spans=self._frozen.list_spans())
 
     def _add_to_opening(self, frame: NDArray[np.uint8]) -> None:
         self._thumbnails.append(Thumbnail.of(frame))

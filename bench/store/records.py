@@ -37,6 +37,7 @@ from generators.seeds import LARGEST_SEED
 from generators.supervision.video_context import ProgramCall
 from metrics.api import Score, check_switches
 from metrics.content import CHECK_VERSION, BrokenKind, ContentFindings, SuspectKind
+from metrics.frozen_spans import is_frozen
 from metrics.decoding import FrameFormat
 from metrics.errors import SettingError
 from metrics.packed_series import PackedSeries
@@ -227,6 +228,7 @@ class Record:
         by_position: See `bench.store.cell.ExternalVideo`. None for generated videos and in earlier releases.
         broken: How the video is broken from its start (see `metrics.content`), "" if it is not, or None if unchecked.
         suspect, blank_spans: The findings of that check that change no score. See `metrics.content.ContentFindings`.
+        frozen_spans: The stretches in which that check found one picture, or None if it has not looked for them.
         check_version: The version of that check.
         broken_continuation: Like `broken`, for the frames after the shared first chunk. It changes no score. Read it
             through `broken_output`, because earlier releases did not store it.
@@ -299,6 +301,7 @@ class Record:
     broken_continuation: BrokenKind = ""
     outdated: tuple[str, ...] = ()
     earlier_weights: str = ""
+    frozen_spans: tuple[tuple[Count, Count], ...] | None = None
 
     @property
     def cell_name(self) -> str:
@@ -334,6 +337,7 @@ class Record:
             suspect=findings.suspect,
             blank_spans=findings.blank_spans,
             broken_continuation=findings.broken_continuation,
+            frozen_spans=None if findings.broken is None else findings.frozen_spans,
             check_version=CHECK_VERSION,
         )
 
@@ -357,6 +361,11 @@ class Record:
         first = self.first_generated_frame
         is_blank = any(start <= first and stop >= self.num_frames for start, stop in self.blank_spans)
         return "blank" if is_blank else ""
+
+    @property
+    def is_frozen(self) -> bool:
+        """True if the check of the content found most of the first `num_frames` frames frozen."""
+        return is_frozen(self.frozen_spans or (), self.num_frames)
 
     @property
     def first_generated_frame(self) -> int:

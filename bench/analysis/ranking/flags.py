@@ -269,14 +269,15 @@ def _video_flags(finished: Sequence[Record]) -> Iterator[Flag]:
 
 
 def detect_static(record: Record) -> str | None:
-    """Return how a video is static, "" if it is not, and None if no score can tell.
+    """Return how a video is static, "" if it is not, and None if it was not checked.
 
     A static video is "frozen", "nearly static", a "loop" or a "moving still". A nearly static video, such as a quiet
     scene, has mostly frozen frame pairs but no freeze. It does not fail, yet it must not win: it scores like a frozen
     video on most metrics, and no score tells it from a frozen picture with a ticking clock.
 
-    Without a `stillness` score, a video counts as frozen if at least half of its adjacent frames have the same
-    brightness, saturation and contrast.
+    The check of the content finds frozen videos with any metrics, and also under grain. Without a `stillness` score, a
+    video also counts as frozen if at least half of its adjacent frames have the same brightness, saturation and
+    contrast.
     """
     score = record.scores.get(STILLNESS)
     exposure = record.scores.get(EXPOSURE)
@@ -284,9 +285,12 @@ def detect_static(record: Record) -> str | None:
         if float(score.parts.get("moving_still_share") or 0) >= MIN_STATIC_FRACTION:
             return "moving still"
         flag = str(score.parts.get("flag") or "")
-        return "nearly static" if flag == "frozen" and _is_free_of_freezes(record) else flag
+        if flag or not record.is_frozen:
+            return "nearly static" if flag == "frozen" and _is_free_of_freezes(record) else flag
+    if record.is_frozen:
+        return "frozen"
     if exposure is None or not all(has_values(exposure.series, name) for name in APPEARANCE_SERIES):
-        return None
+        return None if record.frozen_spans is None else ""
     appearance = np.array([to_array(exposure.series, name) for name in APPEARANCE_SERIES])
     is_unchanged = np.abs(np.diff(appearance)).max(axis=0) <= FROZEN_TOLERANCE
     if len(is_unchanged) and is_unchanged.mean() >= MIN_STATIC_FRACTION:

@@ -161,6 +161,8 @@ def _merge_records(first: Record, other: Record) -> Record:
     if first.video_sha256 == other.video_sha256 and other.broken is not None and is_other_verdict_better:
         merged = replace(merged, broken=other.broken, suspect=other.suspect, blank_spans=other.blank_spans)
         merged = replace(merged, check_version=other.check_version, broken_continuation=other.broken_continuation)
+    if first.video_sha256 == other.video_sha256 and first.frozen_spans is None:
+        merged = replace(merged, frozen_spans=other.frozen_spans)
     return merged
 
 
