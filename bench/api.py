@@ -412,8 +412,8 @@ def compare(
         old: A results folder, an s3:// address or a bundle. Append ":MODEL" to select a model: "results/ours:svd".
             A plain model name selects that model in the latest results folder under results/.
         new: The new version, in the same form.
-        metrics: The metrics to compare. Defaults to all metrics in `old` that rank models. A protocol's total, such as
-            "quality", affects the gate only if `metrics` or `margin` names it.
+        metrics: The metrics to compare. Defaults to all that either version has and that rank models. A protocol's
+            total, such as "quality", affects the gate only if `metrics` or `margin` names it.
         margin: The largest acceptable loss per metric, such as {"mawe": "5%", "clip": 0.5}.
         fail_if_worse: Whether metrics without a margin can fail the gate. Defaults to True if there are no margins.
         allow_missing: Whether the gate passes despite missing or failed scores.
@@ -422,7 +422,8 @@ def compare(
         all_runs: Whether to include the prompts and seeds that a report does not show.
 
     Returns:
-        A comparison with the gate's verdict in `passed`, the reasons in `failures`, and the numbers in `table`.
+        A comparison with the gate's verdict in `passed`, the reasons in `failures`, and the numbers in `table`. An
+        `inconclusive` result has not passed either.
 
     Raises:
         BenchError: A run cannot be read, a model or metric is unknown, or the versions have no videos in common.
@@ -443,9 +444,7 @@ def compare(
     if reference:
         comparison = compare_videos(str(old), str(new), options)
     else:
-        comparison = compare_versions(
-            open_versions(str(old), str(new), named=options.named, all_runs=all_runs), options
-        )
+        comparison = compare_versions(open_versions(str(old), str(new), all_runs=all_runs), options)
     return PrintableComparison(**vars(comparison))
 
 

@@ -69,6 +69,9 @@ _NETWORK_ERRNOS = (
 TRANSIENT_ERRNOS = frozenset(_DISK_ERRNOS + _RESOURCE_ERRNOS + _NETWORK_ERRNOS)
 """Operating system errors that may go away by themselves, so that a retry can succeed."""
 
+INCONCLUSIVE_EXIT_CODE = 5
+"""The exit code of a regression gate that has measured a large loss, but has too few prompts to confirm it."""
+
 
 class BenchError(Exception):
     """The base class of errors that are shown to the user as a message. The command exits with `exit_code`."""

@@ -82,17 +82,22 @@ class LoadedResults:
         stored: The selected videos with their stored scores, as a bundle keeps them.
         plugins: The plugin files that the user has named.
         list_pairs: If the table compares two versions video by video, the function that pairs their videos.
+        uncut: The videos before `shorten`, in which the failures are found.
     """
 
     stored: Sources
     plugins: Sequence[str] = ()
     list_pairs: Callable[[Results], Sequence[Sequence[Record]]] | None = None
+    uncut: Sequence[Record] = ()
 
     @cached_property
     def whole(self) -> Sources:
         """The videos at their own lengths, with the time to failure."""
         stored = self.stored
-        metrics, records = add_time_to_failure(stored.info.metrics, stored.records, paired=self.list_pairs is not None)
+        uncut = {record.key: record for record in self.uncut}
+        metrics, records = add_time_to_failure(
+            stored.info.metrics, stored.records, load_whole=lambda record: uncut.get(record.key, record)
+        )
         return replace(stored, info=replace(stored.info, metrics=metrics), records=records)
 
     @cached_property
@@ -105,10 +110,12 @@ class LoadedResults:
     def shorten(self, frames: int | None, seconds: float | None) -> LoadedResults:
         """Return the results as if each longer video ended after some frames or, without `frames`, seconds."""
         if frames is not None:
-            return replace(self, stored=keep_first_frames(self.stored, frames, self._load_metric_classes()))
-        if seconds is not None:
-            return replace(self, stored=keep_first_seconds(self.stored, seconds, self._load_metric_classes()))
-        return self
+            shortened = keep_first_frames(self.stored, frames, self._load_metric_classes())
+        elif seconds is not None:
+            shortened = keep_first_seconds(self.stored, seconds, self._load_metric_classes())
+        else:
+            return self
+        return replace(self, stored=shortened, uncut=self.uncut or self.stored.records)
 
     def tabulate(self, sources: Sources) -> Results:
         """Return the DataFrames of one of the steps, including scores over time. This imports the plugins."""

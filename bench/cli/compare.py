@@ -9,7 +9,7 @@ import click
 from bench._system.console import split_commas
 from bench.cli.help import Command
 from bench.cli.options import details_option
-from bench.errors import BenchError, ConfigError
+from bench.errors import INCONCLUSIVE_EXIT_CODE, BenchError, ConfigError
 
 STANDARD_OUTPUT = "-"
 """The file name that stands for standard output."""
@@ -31,14 +31,14 @@ STANDARD_OUTPUT = "-"
     "--metrics",
     default="",
     metavar="A,B",
-    help="Metrics to compare. Default: all metrics in OLD that rank models. "
+    help="Metrics to compare. Default: all metrics in OLD or NEW that rank models. "
     "A protocol's total, such as total under vbench-long, affects the result only if this option or --margin names it.",
 )
 @click.option(
     "--fail-if-worse",
     is_flag=True,
-    help="Exit with 1 if NEW is significantly worse, has newly broken videos, or lacks scores. "
-    "An inconclusive result exits with 0, unless there are too few prompts to detect any loss.",
+    help="Exit with 1 if NEW is significantly worse, has newly broken videos, or if only one version has a metric. "
+    "Exit with 5 if the result is inconclusive: a loss is large, but not significant.",
 )
 @click.option(
     "--margin",
@@ -130,7 +130,7 @@ def compare(
     if reference:
         result = compare_videos(old, new, options)
     else:
-        result = compare_versions(open_versions(old, new, named=options.named, all_runs=all_runs), options)
+        result = compare_versions(open_versions(old, new, all_runs=all_runs), options)
     used_stdout = False
     for _, name, formatter in files:
         if name == STANDARD_OUTPUT:
@@ -141,4 +141,4 @@ def compare(
     print_table = log_message if used_stdout else print_output  # Keep machine-readable output free of the table.
     print_table(format_comparison_text(result, is_gate, screen))
     if is_gate and not result.passed:
-        sys.exit(BenchError.exit_code)
+        sys.exit(INCONCLUSIVE_EXIT_CODE if result.inconclusive else BenchError.exit_code)

@@ -129,7 +129,7 @@ def _score(request: Request, videos: Sequence[VideoEntry], *, explain: bool = Fa
     if has_all_inputs(names):
         names.append(TIME_TO_FAILURE.name)
         metrics, records = add_time_to_failure(
-            metrics, records, load_series=lambda record: work.store.find(record) or record
+            metrics, records, load_whole=lambda record: work.store.find(record) or record
         )
         failed_fractions = _count_failures(records)
     step_means = {name: summary.mean for (name, _), summary in summarize_records(records, metrics).items()}

@@ -7,7 +7,7 @@ from dataclasses import replace
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo, count_pipeline_frames
 from baselines.adapters.independent_calls import makes_independent_calls
 from baselines.adapters.program.command import Command, count_program_frames
-from bench.analysis.metric_names import EXPOSURE, STILLNESS
+from bench.analysis.metric_names import STILLNESS
 from bench.analysis.protocols.deviations import predict_deviations
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import table_rows
@@ -84,7 +84,7 @@ def _plan_scoring(work: PreparedWork, methods: list[str]) -> Scoring:
         attempted=settings,
         computed=settings,
         methods=dict.fromkeys(metrics, methods),
-        detects_static=STILLNESS in metrics or EXPOSURE in metrics,
+        detects_static=True,
         with_stillness=methods if STILLNESS in metrics else (),
     )
 

@@ -37,9 +37,9 @@ from generators.seeds import LARGEST_SEED
 from generators.supervision.video_context import ProgramCall
 from metrics.api import Score, check_switches
 from metrics.content import CHECK_VERSION, BrokenKind, ContentFindings, SuspectKind
-from metrics.frozen_spans import is_frozen
 from metrics.decoding import FrameFormat
 from metrics.errors import SettingError
+from metrics.frozen_spans import is_frozen
 from metrics.packed_series import PackedSeries
 
 Status = Literal["ok", "failed", "skipped"]

@@ -48,7 +48,6 @@ Trait = Literal[
     "counts_cuts",
     "published_with_raft",
     "shares_dinov2",
-    "added_default",
 ]
 """A fact about a metric that decides when it is scored and how reports rank it.
 
@@ -61,7 +60,6 @@ Trait = Literal[
 - counts_cuts: A cut worsens the score, so it is not ranked if a prompt requests one.
 - published_with_raft: Papers compute it with RAFT's optical flow.
 - shares_dinov2: It reads the DINOv2 features of `degradation`, so `score` and `breaks` add it at no further cost.
-- added_default: It became a default after the first release of `compare`, so an older baseline may lack it.
 """
 
 

@@ -12,19 +12,17 @@ Example: a video of 10 fps that freezes at frame 21.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial
 from types import MappingProxyType
 
-from metrics.continuity.opening import OPENING_SERIES
 from metrics.failures.events import find_events, list_checkable_events
 from metrics.failures.findings import LOOP, RESET, Finding, Kind, SeriesByMetric
 from metrics.failures.freezes import find_lasting_freeze
 from metrics.failures.jumps import CUT_DETECTORS
 from metrics.failures.motion import find_flagged_loop
 from metrics.failures.switches import NO_SWITCHES, Switches
-from metrics.motion.local_change import LOCAL_CHANGE
 from metrics.stability import DEGRADATION, STABLE_TIME, reports_onset
 from metrics.stability.persistence import find_degraded_spans
 from metrics.stability.severity import summarize_severity
@@ -53,13 +51,6 @@ RECURRENCE_SECONDS = 30.0
 SAME_EVENT_SECONDS = 1.0
 """Findings that are closer than this describe one event, such as the start and the end of a flash."""
 
-OPTIONAL_SERIES = (
-    (STILLNESS, LOCAL_CHANGE),
-    (STILLNESS, "thumbnail_difference"),
-    *(("collapse", name) for name in OPENING_SERIES),
-)
-"""The series, as (metric, name), that make a rule more accurate but are not required. Older results lack some."""
-
 IGNORED_METRICS = ("seams", *CUT_DETECTORS)
 """Metrics that the rules never read. The time to failure is therefore the same with and without them."""
 
@@ -75,7 +66,7 @@ class ScoredVideo:
         is_broken: Whether `metrics.content` found the video broken from its start.
         switches: The prompt switches.
         shared_frames: The length of the first chunk, if all models were given the same one and did not generate it.
-        ignored_series: Entries of `OPTIONAL_SERIES` to leave out, because other videos of a comparison lack them.
+        frozen_from: The first frozen frame, if `metrics.content` found the video frozen.
     """
 
     scores: Mapping[str, ScoreLike]
@@ -84,16 +75,12 @@ class ScoredVideo:
     is_broken: bool = False
     switches: Switches = NO_SWITCHES
     shared_frames: int = 0
-    ignored_series: Collection[tuple[str, str]] = ()
+    frozen_from: int | None = None
 
     @cached_property
     def series(self) -> SeriesByMetric:
         """The series by metric, without `IGNORED_METRICS`."""
-        series = {name: score.series for name, score in self.scores.items() if name not in IGNORED_METRICS}
-        for metric, ignored in self.ignored_series:
-            if metric in series:
-                series[metric] = {name: values for name, values in series[metric].items() if name != ignored}
-        return series
+        return {name: score.series for name, score in self.scores.items() if name not in IGNORED_METRICS}
 
     @cached_property
     def events(self) -> list[Finding]:
@@ -114,14 +101,12 @@ class Failures:
         checked: The kinds of failure for which the video has the required scores.
         num_frames: The number of scored frames.
         fps: The frame rate.
-        optional_series: The entries of `OPTIONAL_SERIES` that the rules read.
     """
 
     first_frames: Mapping[str, int]
     checked: tuple[str, ...]
     num_frames: int
     fps: float
-    optional_series: frozenset[tuple[str, str]] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -220,7 +205,7 @@ def _find_first_event(kind: Kind, video: ScoredVideo) -> int | None:
 def _find_lasting_freeze(video: ScoredVideo) -> int | None:
     """Return the first repeated frame of the first lasting freeze, or 0 if the video is frozen from its start."""
     if not _has_frame_differences(video):
-        return None
+        return None if video.frozen_from is None else max(video.frozen_from, video.shared_frames)
     # Frame pair i consists of frames i and i + 1. Start at the pair that ends at the first generated frame.
     last_shared_frame = max(0, video.shared_frames - 1)
     pair_index = find_lasting_freeze(video.series, video.fps, first_pair=last_shared_frame)
@@ -314,12 +299,9 @@ See `time_to_failure.score_failures`.
 def find_failures(video: ScoredVideo) -> Failures:
     """Return the first frame of each kind of failure. A video that is broken from its start has only that failure."""
     checked = tuple(name for name, kind in FAILURE_KINDS.items() if kind.can_check(video))
-    optional_series = frozenset(
-        (metric, name) for metric, name in OPTIONAL_SERIES if name in video.series.get(metric, {})
-    )
     if video.is_broken:
         first_frames = {BROKEN: 0}
     else:
         results = {name: kind.find(video) for name, kind in FAILURE_KINDS.items()}
         first_frames = {name: frame for name, frame in results.items() if frame is not None}
-    return Failures(first_frames, checked, video.num_frames, video.fps, optional_series)
+    return Failures(first_frames, checked, video.num_frames, video.fps)

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from metrics.api import AssumedFps, MetricInfo, Part, Score
-from metrics.failures.rules import FAILURE_KINDS, SAME_EVENT_SECONDS, Failures, ScoredVideo, find_failures
+from metrics.failures.rules import SAME_EVENT_SECONDS, Failures, ScoredVideo, find_failures
 from metrics.registry import GROUPS
 from metrics.stability import DEGRADATION
 from metrics.stability.variants import ScoreLike
@@ -50,50 +50,37 @@ def score_video(scores: Mapping[str, ScoreLike], num_frames: int, fps: float, *,
     return score_failures(failures)
 
 
-def score_failures(failures: Failures, checks: Collection[str] | None = None) -> Score:
+def score_failures(failures: Failures) -> Score:
     """Return the seconds until a video first fails, or its duration if it never does.
 
     `parts` contains:
 
-    - `onset_frame` and `onset_seconds`: The time of the first failure that counts, or None.
+    - `onset_frame` and `onset_seconds`: The time of the first failure, or None.
     - `cause`: The kind of that failure, as a key of `FAILURE_KINDS`, or "".
-    - `capped`: True if no failure counts, so that the score is the duration.
-    - `checks`: The kinds of failure that count, comma-separated.
+    - `capped`: True if the video does not fail, so that the score is the duration.
+    - `checks`: The kinds of failure for which the video was checked, comma-separated.
     - For each kind of failure that was found, its first frame under the name of the kind.
-
-    Args:
-        failures: The result of `find_failures`.
-        checks: The kinds of failure that count. None for all that were checked.
     """
-    checks = failures.checked if checks is None else checks
-    counted = {name: frame for name, frame in failures.first_frames.items() if name in checks}
-    onset = min(counted.values(), default=None)
+    found = failures.first_frames
+    onset = min(found.values(), default=None)
     seconds = failures.num_frames / failures.fps
     cause = ""
     if onset is not None:
         seconds = onset / failures.fps
         # One event may be detected as several kinds of failure. The kind that `FAILURE_KINDS` lists first is the cause.
-        at_onset = [name for name, frame in counted.items() if frame - onset < SAME_EVENT_SECONDS * failures.fps]
-        cause = at_onset[0]  # `find_failures` fills `first_frames` in that order, and `counted` keeps the order.
+        at_onset = [name for name, frame in found.items() if frame - onset < SAME_EVENT_SECONDS * failures.fps]
+        cause = at_onset[0]  # `find_failures` fills `first_frames` in that order.
     parts: dict[str, Part] = {
         "onset_frame": onset,
         "onset_seconds": None if onset is None else seconds,
         "capped": onset is None,
-        "checks": ",".join(checks),
+        "checks": ",".join(failures.checked),
     }
-    return Score(seconds, {**parts, **failures.first_frames, "cause": cause})
+    return Score(seconds, {**parts, **found, "cause": cause})
 
 
 def read_checks(score: ScoreLike | None) -> tuple[str, ...]:
-    """Return the kinds of failure that counted toward a score of `score_failures`, or () for any other score."""
+    """Return the kinds of failure that were checked for a score of `score_failures`, or () for any other score."""
     if score is None or not {"cause", "checks"} <= score.parts.keys():
         return ()
     return tuple(str(score.parts["checks"]).split(","))
-
-
-def read_uncounted_failures(score: ScoreLike) -> tuple[str, ...]:
-    """Return the kinds of failure that were found in a video, but did not count toward its score."""
-    checks = read_checks(score)
-    if not checks:
-        return ()
-    return tuple(name for name in FAILURE_KINDS if name in score.parts and name not in checks)

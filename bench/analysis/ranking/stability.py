@@ -35,8 +35,8 @@ class ModelStability(StabilityStatistics):
 
     @property
     def can_win(self) -> bool:
-        """False if the model may last only because it does not move, or because some failures are not counted."""
-        if self.is_static or self.moving_rivals or self.uncounted:
+        """False if the model may last only because it does not move, or because it was not checked for degradation."""
+        if self.is_static or self.moving_rivals:
             return False
         return all(video.has_degradation_score for video in self.videos.values())
 

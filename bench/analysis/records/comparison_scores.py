@@ -8,10 +8,10 @@ from bench.analysis.records.sources import Sources
 from bench.analysis.temporal.derived_scores import BLUR, BREAKS, NOISE, with_breaks, with_noise_and_blur
 from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS, with_motion_and_contrast
 from bench.store.records import Record
-from metrics.cards import metrics_with_trait
+from metrics.stability import DEGRADATION, STAGNATION
 
 NO_NOISE_AND_BLUR_NOTE = (
-    "Noise and blur are not compared: they need `exposure` scores, which are missing or outdated for some videos. "
+    "Noise and blur are not compared: they need `exposure` scores, which are outdated for both versions. "
     "Score both versions into new folders, with `exposure` among the metrics."
 )
 """The warning for a comparison that cannot detect added noise or blur."""
@@ -27,10 +27,9 @@ NO_MOTION_NOTE = "Motion and contrast are not compared: they need the metrics st
 
 
 def add_derived_metrics(versions: Sources) -> Sources:
-    """Add each of these metrics if it can be derived for every finished video.
+    """Add each of these metrics if it can be derived for any video, so that a gate fails for the others.
 
-    Otherwise add a note, because a noisy or frozen version could pass unnoticed. Runs that never scored `exposure` are
-    returned unchanged.
+    Otherwise add a note. Runs that never scored `exposure` are returned unchanged.
     """
     if not any(EXPOSURE in record.scores for record in versions.records):
         return versions
@@ -43,7 +42,7 @@ def add_derived_metrics(versions: Sources) -> Sources:
         if any(metric.name in existing_names for metric in metrics):
             continue  # a plugin metric has this name
         records = tuple(derive(versions.records))
-        if all(metrics[0].name in record.scores for record in records if record.status == "ok"):
+        if any(metrics[0].name in record.scores for record in records):
             info = replace(versions.info, metrics=(*versions.info.metrics, *metrics))
             versions = replace(versions, info=info, records=records)
         else:
@@ -51,7 +50,7 @@ def add_derived_metrics(versions: Sources) -> Sources:
     return versions
 
 
-def list_versions(records: Sequence[Record], metric: str) -> list[str]:
+def _list_versions(records: Sequence[Record], metric: str) -> list[str]:
     """Return the versions of a metric that computed the scores of these videos."""
     scores = (record.scores.get(metric) for record in records if record.status == "ok")
     return sorted({score.version for score in scores if score is not None and score.status == "ok"})
@@ -59,5 +58,5 @@ def list_versions(records: Sequence[Record], metric: str) -> list[str]:
 
 def _add_breaks(records: Sequence[Record]) -> list[Record]:
     """Count the breaks without the metrics whose versions differ, so that all videos follow the same rules."""
-    mixed = {name for name in metrics_with_trait("added_default") if len(list_versions(records, name)) > 1}
+    mixed = {name for name in (DEGRADATION, STAGNATION) if len(_list_versions(records, name)) > 1}
     return with_breaks(records, mixed)

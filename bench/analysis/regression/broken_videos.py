@@ -6,7 +6,6 @@ from bench.analysis.broken import list_broken_videos
 from bench.analysis.regression import runs
 from bench.analysis.regression.metric_comparison import MetricComparison, Verdict, compare_counts
 from bench.analysis.results import Results
-from bench.store.records import Record
 from metrics.api import MetricInfo
 
 BROKEN_VIDEOS = MetricInfo(
@@ -21,11 +20,11 @@ HOW_BROKEN_PAIRS_COUNT = "If both videos of a pair are broken, both get the wors
 def compare_broken_videos(results: Results) -> MetricComparison | None:
     """Return the numbers of broken videos among the pairs as a comparison, or None if there are none."""
     pairs = runs.pair_finished_videos(results)
-    old_broken = [old for old, new in pairs if old.broken or _is_same_broken_file(old, new)]
+    old_broken = [old for old, new in pairs if old.broken or (new.broken and runs.is_same_file(old, new))]
     new_broken = [new for _, new in pairs if new.broken]
     if not old_broken and not new_broken:
         return None
-    added = [(old, new) for old, new in pairs if new.broken and not old.broken and not _is_same_broken_file(old, new)]
+    added = [(old, new) for old, new in pairs if new.broken and not old.broken and not runs.is_same_file(old, new)]
     failures = []
     if added:
         failure = f"broken only in the new version: {list_broken_videos([new for _, new in added])}"
@@ -55,8 +54,3 @@ def describe_unpaired_broken_videos(results: Results) -> list[str]:
             version = runs.version_title(results, side)
             notes.append(f"{version}: broken, but not judged for lack of a partner: {list_broken_videos(broken)}.")
     return notes
-
-
-def _is_same_broken_file(old: Record, new: Record) -> bool:
-    """Return whether a new broken video has the same content as an old one, which may never have been checked."""
-    return bool(new.broken and new.video_sha256) and new.video_sha256 == old.video_sha256

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple, Self
 import numpy as np
 import pandas as pd
 
-from bench._system.console import abbreviate, join_words, split_commas
+from bench._system.console import abbreviate, join_words, pluralize, split_commas
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, name_video
 from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes
 from bench.analysis.loader import LoadedResults
@@ -27,7 +27,6 @@ from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import list_limiting_scores
 from bench.analysis.regression import runs
-from bench.analysis.regression.added_metrics import drop_unusable
 from bench.analysis.regression.broken_videos import (
     HOW_BROKEN_PAIRS_COUNT,
     compare_broken_videos,
@@ -35,17 +34,18 @@ from bench.analysis.regression.broken_videos import (
 )
 from bench.analysis.regression.metric_comparison import Change, Margin, MetricComparison
 from bench.analysis.regression.new_events import compare_model_events
-from bench.analysis.regression.new_failures import compare_failure_counts, describe_causes, describe_omitted_checks
+from bench.analysis.regression.new_failures import compare_failure_counts, compare_frozen_videos, describe_causes
 from bench.analysis.regression.overview import Overview, build_overview
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.totals import Totals, compare_totals, find_totals, list_compared_titles
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
 from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
-from bench.analysis.sentences.detector import warn_about_bars
+from bench.analysis.sentences.detector import describe_checks, warn_about_bars
 from bench.analysis.sentences.formulas import explain_formulas
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.temporal.switch_scores import find_excused_metrics
+from bench.analysis.titles import display_title
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
 from metrics.cards import metrics_for_question
@@ -151,7 +151,7 @@ class VersionComparison:
             frame-by-frame comparison, which needs none.
         overview: The failed videos and the motion of both versions.
         length_note: The note on videos that shortened their pairs, or "".
-        rules_notes: The notes on scores of one version that change the checks of the other.
+        rules_notes: The notes on scores that allow fewer checks than those of the other version.
         scope_notes: The notes on broken or stored videos that the comparison does not cover.
         formula_notes: The notes on the rows whose name papers use for another formula.
         totals: The comparisons on the totals of the protocol. Only those that were requested are also in `table`.
@@ -188,18 +188,18 @@ class VersionComparison:
 
     @property
     def failures(self) -> dict[str, tuple[str, ...]]:
-        """The reasons why the gate fails, by metric. Empty if it passes."""
+        """The reasons why the gate fails, by metric. Empty if it passes or is inconclusive."""
         return {row.metric: row.failures for row in self.rows if row.failures}
 
     @property
     def passed(self) -> bool:
-        """True if there is no newly broken video, visibly worse metric, missed margin or missing score."""
-        return not self.failures
+        """True if everything was compared, and the gate neither fails nor is inconclusive."""
+        return not self.failures and not self.inconclusive
 
     @property
     def inconclusive(self) -> bool:
-        """True if the gate passes, but a large loss was measured that is not significant."""
-        return self.passed and any(row.inconclusive for row in self.rows)
+        """True if nothing fails the gate, but a large loss was measured that is not significant."""
+        return not self.failures and any(row.inconclusive for row in self.rows)
 
 
 def compare_versions(versions: Sources, options: CompareOptions) -> VersionComparison:
@@ -226,7 +226,7 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
 
 
 class _AlignedVersions(NamedTuple):
-    """Two versions whose paired videos have the same duration and the same checks for failures.
+    """Two versions whose paired videos have the same duration.
 
     `truncated` is the result of `_describe_truncated_videos`. `VersionComparison` documents the notes.
     """
@@ -261,7 +261,8 @@ def _test_versions(aligned: _AlignedVersions, options: CompareOptions) -> _TestR
     results = aligned.results
     totals = find_totals(results)
     named_totals = [name for name in options.named if name in totals.columns]
-    selected, omission_notes = drop_unusable(results, choose_metrics(results, options, totals.columns), options.named)
+    selected = choose_metrics(results, options, totals.columns)
+    omission_notes = [] if options.metrics else _describe_skipped_metrics(results, selected)
     if not selected and not named_totals:
         raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *omission_notes)))
     no_gain_note = _explain_no_gain(results)
@@ -269,11 +270,28 @@ def _test_versions(aligned: _AlignedVersions, options: CompareOptions) -> _TestR
 
     if _includes_failure_kinds(options):
         rows = [*_compare_failure_kinds(results, options), *rows]
+    if not any(row.metric.name == "freeze_videos" and row.failures for row in rows):
+        is_overruled = TIME_TO_FAILURE.name in options.margins
+        frozen = compare_frozen_videos(results)
+        rows = [*(_apply_options(row, can_fail=not is_overruled, allow_missing=True) for row in frozen), *rows]
 
     compared_totals, total_notes = _test_totals(aligned, totals, options, gains_count=not no_gain_note)
     rows += [total for total in compared_totals if total.metric.name in named_totals]
     notes = (*omission_notes, *total_notes)
     return _TestResults(rows, notes, no_gain_note, compared_totals)
+
+
+def _describe_skipped_metrics(results: Results, compared: Sequence[MetricInfo]) -> list[str]:
+    """Return a note on the metrics that both versions lack because of missing weights."""
+    skipped = {name for video in results.records for name, score in video.scores.items() if score.status == "skipped"}
+    lacking = [metric for metric in results.info.metrics if runs.is_lacking_in_both(results, metric.name)]
+    titles = [display_title(metric) for metric in lacking if metric.name in skipped and metric not in compared]
+    if not titles:
+        return []
+    return [
+        f"{join_words(titles)} {pluralize(len(titles), 'is', 'are')} left out: the weights were missing for both "
+        "versions. `python -m bench doctor` shows how to get them."
+    ]
 
 
 def _test_totals(
@@ -302,7 +320,7 @@ def _collect_notes(aligned: _AlignedVersions, tests: _TestResults, options: Comp
     results = aligned.results
     notes = list(tests.omission_notes)
     if _includes_failure_kinds(options):
-        notes += describe_omitted_checks(results)
+        notes.append(describe_checks(results.records))
 
     paired_videos = [video for pair in runs.pair_finished_videos(results) for video in pair]
     notes += describe_broken_videos(paired_videos)
@@ -383,9 +401,9 @@ def _compare_failure_kinds(results: Results, options: CompareOptions) -> list[Me
 
 
 def _apply_options(comparison: MetricComparison, *, can_fail: bool, allow_missing: bool) -> MetricComparison:
-    """Clear the failures of a metric that is only displayed. Any other metric also fails for the scores it lacks."""
+    """Keep a metric that is only displayed from deciding. Any other metric also fails for the scores it lacks."""
     if not can_fail:
-        return replace(comparison, failures=())
+        return replace(comparison, failures=(), inconclusive=False)
     is_comparable = not comparison.obstacle
     if allow_missing and is_comparable:
         return comparison
@@ -442,9 +460,9 @@ def assemble_comparison(
 def choose_metrics(results: Results, options: CompareOptions, totals: Collection[str] = ()) -> list[MetricInfo]:
     """Return the metrics to compare. The options may also name `totals`, which the caller compares.
 
-    The default is every ranking metric of the old run, so that a metric missing from the new run fails the gate. Left
-    out are metrics that are undefined for all videos, such as `seams` without declared seams, metrics that would punish
-    a change that the prompts request, and reference metrics if the old version is the reference itself.
+    The default is every ranking metric of either run, so that a metric that only one of them has fails the gate. Left
+    out are metrics that both lack, such as `seams` without declared seams, metrics that would punish a change that the
+    prompts request, and reference metrics if the old version is the reference itself.
     """
     known = {metric.name: metric for metric in results.info.metrics}
     scored = {name for record in results.finished(OLD) for name in record.scores}
@@ -453,7 +471,7 @@ def choose_metrics(results: Results, options: CompareOptions, totals: Collection
     for name, metric in known.items():
         ranks_models = metric.better != "neither" and name not in excused
         lacks_reference = metric.needs_reference and name not in scored
-        if ranks_models and not lacks_reference and not runs.is_always_undefined(results, name):
+        if ranks_models and not lacks_reference and not runs.is_lacking_in_both(results, name):
             ranking.append(name)
     chosen = list(dict.fromkeys((*(options.metrics or ranking), *options.margins)))
     metric_names = [name for name in chosen if name not in totals]

@@ -6,14 +6,16 @@ The time to failure alone would miss a version that loops after the time at whic
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
-from itertools import chain
+
+import numpy as np
 
 from bench._system.console import join_words
-from bench.analysis.records.time_to_failure import read_shared_checks
+from bench.analysis.ranking.flags import detect_static
 from bench.analysis.regression import runs
 from bench.analysis.regression.metric_comparison import MetricComparison, compare_counts
-from bench.analysis.regression.verdicts import is_collapse
+from bench.analysis.regression.verdicts import compare_scores, is_collapse
 from bench.analysis.results import Results
+from bench.analysis.stats.joint_test import PairedScores
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.failures.rules import BROKEN, FAILURE_KINDS
@@ -23,18 +25,40 @@ from metrics.stability import DEGRADATION
 COUNTED_KINDS = tuple(kind for kind in FAILURE_KINDS if kind not in (BROKEN, DEGRADATION))
 """Broken and degraded videos have rules of their own."""
 
+FROZEN_VIDEOS = MetricInfo("frozen_videos", "Frozen videos", "% of videos", "lower", "1", large_loss=20.0)
+"""The limit of a large loss is that of the time to failure."""
+
 VideoPair = tuple[Record, Record]
 
 
 def compare_failure_counts(results: Results) -> list[MetricComparison]:
     """Return a row with the numbers of affected videos for each kind of failure that amounts to a collapse."""
-    pairs = _list_checked_pairs(results)
+    checks = [(pair, read_checks(pair[0].scores[TIME_TO_FAILURE.name])) for pair in _list_checked_pairs(results)]
     comparisons = []
-    for kind in read_shared_checks(chain(*pairs)):
+    for kind in COUNTED_KINDS:
+        pairs = [pair for pair, old_checks in checks if kind in old_checks]
         newly_failed = sum(has_failure(new, kind) and not has_failure(old, kind) for old, new in pairs)
-        if kind in COUNTED_KINDS and is_collapse(newly_failed, len(pairs)):
+        if is_collapse(newly_failed, len(pairs)):
             comparisons.append(_count_failures(pairs, kind, newly_failed))
     return comparisons
+
+
+def compare_frozen_videos(results: Results) -> list[MetricComparison]:
+    """Return a row if the new version has more frozen videos, which score well on most metrics. It is tested alone.
+
+    An old video that was never checked counts as moving, unless it is the same file as the new one.
+    """
+    pairs = runs.pair_finished_videos(results)
+    old = np.array([_is_still(old) or (new.is_frozen and runs.is_same_file(old, new)) for old, new in pairs])
+    new = np.array([new.is_frozen or (_is_still(new) and _is_still(old)) for old, new in pairs])
+    if new.sum() <= old.sum():
+        return []
+    _, prompts = np.unique([video.prompt_key for video, _ in pairs], return_inverse=True)
+    return compare_scores([PairedScores(FROZEN_VIDEOS, 100.0 * old, 100.0 * new)], prompts.tolist())
+
+
+def _is_still(video: Record) -> bool:
+    return detect_static(video) in ("frozen", "nearly static")
 
 
 def describe_causes(results: Results) -> str:
@@ -45,24 +69,12 @@ def describe_causes(results: Results) -> str:
         old_score = old.scores[TIME_TO_FAILURE.name]
         new_score = new.scores[TIME_TO_FAILURE.name]
         cause = str(new_score.parts["cause"])
-        if cause and (new_score.value or 0.0) < (old_score.value or 0.0):
+        if cause and new_score.value is not None and new_score.value < (old_score.value or 0.0):
             causes[FAILURE_KINDS[cause].noun] += 1
     if not causes:
         return ""
     counts = join_words([f"{noun} in {count}" for noun, count in causes.most_common()])
     return f"{counts} of {len(pairs)} videos"
-
-
-def describe_omitted_checks(results: Results) -> list[str]:
-    """Return a note on the kinds of failure that the stored scores of some videos cannot show."""
-    checks = read_shared_checks(chain(*_list_checked_pairs(results)))
-    omitted = [kind.noun for name, kind in FAILURE_KINDS.items() if name not in checks]
-    if not checks or not omitted:
-        return []
-    return [
-        f"Some stored scores are too old or too few to check for these failures: {join_words(omitted)}. "
-        "Score both versions into new folders, with `--profile gate`."
-    ]
 
 
 def _list_checked_pairs(results: Results) -> list[VideoPair]:

@@ -223,10 +223,6 @@ def _find_other_faults(model: ModelStability) -> Iterator[Finding]:
     total = len(model.videos)
     if count := model.num_blank:
         yield _count_fault(f"blank frames {count}/{total}", "blank", count, total, "videos with a stretch of one color")
-    for kind, count in model.uncounted.items():
-        noun = FAILURE_KINDS[kind].noun
-        videos = "videos with this failure, for which not all models were checked"
-        yield _count_fault(f"{noun} in {count} (not counted)", BRIEF_CAUSES.get(kind, noun), count, total, videos)
     lasting = [video for video in model.videos.values() if video.onset is None]
     if count := sum(video.degradation_onset is not None for video in lasting):
         text = f"{count_noun(count, 'video degrades', 'videos degrade')} briefly"

@@ -41,7 +41,7 @@ def write_verdict(
     if not models:
         return "Trivial baselines and the ground truth are references: none is ranked."
     only_model = models[0].stability if len(models) == 1 else None
-    if only_model is not None and only_model.row.ok == 1 and not only_model.uncounted:
+    if only_model is not None and only_model.row.ok == 1:
         (video,) = only_model.videos.values()
         if only_model.onsets or not only_model.is_static:  # The sentence below says that a video is static.
             return describe_video(video, only_model.row.title)
@@ -153,8 +153,7 @@ def _count_failed(models: Sequence[ScorecardRow]) -> int:
 def _describe_no_failure(models: Sequence[ScorecardRow]) -> str:
     if any(row.stability.num_blank for row in models if row.stability is not None):
         return "No failure other than blank frames"
-    has_uncounted = any(row.stability.uncounted for row in models if row.stability is not None)
-    return "No counted failure found" if has_uncounted else "No failure found"
+    return "No failure found"
 
 
 def _describe_failed(models: Sequence[ScorecardRow], owner: str = "") -> str:

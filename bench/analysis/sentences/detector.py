@@ -9,7 +9,7 @@ from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.time_to_failure import read_shared_checks
+from bench.analysis.records.time_to_failure import read_table_checks
 from bench.analysis.sentences.names import format_model_list
 from bench.analysis.sentences.outcomes import format_length
 from bench.analysis.temporal.onset_breaks import describe_detector_notes
@@ -35,7 +35,7 @@ MAX_NOTED_MODELS = 3
 
 def describe_checks(records: Sequence[Record]) -> str:
     """Name the checks that count and those that do not. "" if all count, or if there is no time to failure."""
-    checks = read_shared_checks(records)
+    checks = read_table_checks(records)
     counted = [FAILURE_KINDS[name].noun for name in checks]
     missing = [kind.noun for name, kind in FAILURE_KINDS.items() if name not in checks]
     if not counted or not missing:
@@ -55,10 +55,14 @@ def describe_detector(records: Sequence[Record]) -> str:
     return " ".join([f"Degradation is detected with the {variants}.", *_describe_detector_notes(records)])
 
 
+def has_bars(record: Record) -> bool:
+    """Return whether a stability metric found bars at the border of an intact video."""
+    return not record.broken and NOTES["bars"] in describe_detector_notes(record.scores, STABILITY_METRICS)
+
+
 def warn_about_bars(records: Sequence[Record]) -> str:
     """Count the videos in which a stability metric found bars, which all other metrics include. "" without any."""
-    intact = [record for record in records if not record.broken]
-    with_bars = [video for video in intact if NOTES["bars"] in describe_detector_notes(video.scores, STABILITY_METRICS)]
+    with_bars = list(filter(has_bars, records))
     if not with_bars:
         return ""
     models = format_model_list([*dict.fromkeys(record.title for record in with_bars)])

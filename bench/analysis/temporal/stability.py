@@ -14,7 +14,7 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import Score
 from metrics.failures.rules import BROKEN, find_degradation_metric
-from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks, read_uncounted_failures, score_video
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks, score_video
 from metrics.files import ScoredFile
 from metrics.stability import DEGRADATION, STAGNATION, reports_onset
 from metrics.stability.kinds import parse_kinds
@@ -47,7 +47,7 @@ class VideoStability:
         degradation_onset: Second at which degradation becomes clear, even after another failure, or None.
         degradation: The score from which `persistence` is read, or None.
         num_frames: The length of the video in frames.
-        uncounted: Kinds of failure that it shows, but for which other videos of the table were not fully checked.
+        has_time: False if it was checked for fewer kinds of failure than other videos of the table.
         has_degradation_score: False if the video was checked only for the other kinds of failure.
         blank_onset: Second at which its first blank stretch begins, or None. That alone does not count as a failure.
     """
@@ -65,7 +65,7 @@ class VideoStability:
     degradation_onset: float | None = None
     degradation: Score | StoredScore | None = field(default=None, repr=False)
     num_frames: int = 0
-    uncounted: tuple[str, ...] = ()
+    has_time: bool = True
     has_degradation_score: bool = True
     blank_onset: float | None = None
 
@@ -122,7 +122,7 @@ def read_stability(
         degradation=degradation,
         num_frames=num_frames,
         has_degradation_score=degradation is not None,
-        uncounted=read_uncounted_failures(failure),
+        has_time=failure.value is not None,
     )
 
 
@@ -206,11 +206,6 @@ class StabilityStatistics:
         return max(counts, key=lambda kind: (counts[kind], -position_sums[kind]), default="")
 
     @property
-    def uncounted(self) -> dict[str, int]:
-        """The number of videos with each kind of failure that the time to failure leaves out."""
-        return Counter(kind for video in self.videos.values() for kind in video.uncounted)
-
-    @property
     def num_blank(self) -> int:
         """The number of videos that pass the checks, although they have a blank stretch."""
         return sum(video.onset is None and video.blank_onset is not None for video in self.videos.values())
@@ -283,6 +278,6 @@ def read_model_stability(records: Iterable[Record], *, degradation_only: bool = 
     videos = {}
     for record in records:
         video = read_record_stability(record, degradation_only=degradation_only)
-        if video is not None:
+        if video is not None and video.has_time:
             videos[record.key] = video
     return StabilityStatistics(videos) if videos else None

@@ -90,7 +90,7 @@ class Filmstrip:
 
     @property
     def other_failures(self) -> list[Moment]:
-        """The failures of other kinds that follow the first one, or that the table does not count."""
+        """The failures of other kinds that follow the first one."""
         score = self.record.scores.get(TIME_TO_FAILURE.name)
         if score is None or not read_checks(score):
             return []

@@ -9,8 +9,6 @@ from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.sentences.model_events import name_event
 from bench.analysis.temporal.stability import read_record_stability
 from bench.store.records import Record
-from metrics.failures.rules import FAILURE_KINDS
-from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
 
 class Sighting(NamedTuple):
@@ -46,6 +44,3 @@ def _find_in_video(record: Record, model: ModelStability) -> Iterator[Sighting]:
     for finding, seconds in onsets.items():
         if seconds is not None:
             yield Sighting(finding, record, round(seconds * record.fps))
-    for kind in video.uncounted:
-        frame = int(record.scores[TIME_TO_FAILURE.name].parts[kind] or 0)
-        yield Sighting(f"{FAILURE_KINDS[kind].noun} (not counted)", record, frame)

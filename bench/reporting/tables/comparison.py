@@ -22,6 +22,7 @@ from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS
 from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.tables.comparison_text import (
     apply_display_titles,
+    describe_deciding_prompts,
     describe_further_totals,
     describe_new_failures,
     format_title,
@@ -108,18 +109,23 @@ def format_comparison_json(comparison: VersionComparison) -> str:
 
 
 def format_comparison_junit(comparison: VersionComparison) -> str:
-    """Return the comparison as JUnit XML with one test case per metric, which fails if the gate does."""
+    """Return the comparison as JUnit XML with one test case per metric, which fails if it does not pass the gate."""
+    failed = [row for row in comparison.rows if row.failures]
+    reasons = {row.metric: "; ".join(filter(None, (*row.failures, row.cause))) for row in failed}
+    if comparison.inconclusive:
+        reason = f"inconclusive: the loss is large, but not significant. {describe_deciding_prompts(comparison.rows)}"
+        reasons = {row.metric: reason for row in comparison.rows if row.inconclusive}
     counts = {
         "tests": str(len(comparison.rows)),
-        "failures": str(len(comparison.failures)),
+        "failures": str(len(reasons)),
         "errors": "0",
         "skipped": "0",
     }
     suite = ElementTree.Element("testsuite", {"name": format_title(comparison), **counts})
     for row in comparison.rows:
         case = ElementTree.SubElement(suite, "testcase", classname="bench.compare", name=row.metric)
-        if row.failures:
-            reason = "; ".join(filter(None, (*row.failures, row.cause)))
+        if row.metric in reasons:
+            reason = reasons[row.metric]
             ElementTree.SubElement(case, "failure", message=reason).text = reason  # GitLab shows the text only
         cells = zip(COLUMN_HEADERS[1:], format_comparison_row(row)[1:], strict=True)
         fields = [f"{name}: {cell}" for name, cell in cells]

@@ -10,7 +10,7 @@ from bench.analysis.metric_names import MAWE, STABILITY_METRICS
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.stats.joint_test import MIN_PROMPTS
-from bench.analysis.stats.sample_size import format_estimate
+from bench.analysis.stats.sample_size import MAX_STATED_PROMPTS, format_estimate
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.titles import display_title
 from metrics.api import MetricInfo
@@ -53,13 +53,22 @@ def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> s
     """Return one sentence on whether the new version is worse. With `gate`, it starts with the gate's outcome."""
     _, num_prompts = _count_compared(comparison)
     sentence = f"{_state_verdict(comparison, gate)} ({count_noun(num_prompts, 'prompt')})."
-    if gate and not comparison.passed:
+    if gate and comparison.failures:
         return f"FAILS: {sentence}"
     rows = comparison.rows
     lacks_prompts = not gate and any(map(_has_too_few_prompts, rows)) and not _select(rows, "worse")
-    if comparison.inconclusive or lacks_prompts:
+    if comparison.inconclusive:
+        return f"INCONCLUSIVE: {sentence} {describe_deciding_prompts(comparison.rows)}"
+    if lacks_prompts:
         return f"INCONCLUSIVE: {sentence}"
     return f"PASSES: {sentence}" if gate else sentence
+
+
+def describe_deciding_prompts(rows: Sequence[Any]) -> str:
+    """Return a sentence on the fewest prompts that would confirm one of the large losses with 80% power."""
+    counts = [row.prompts_needed for row in rows if row.inconclusive and row.prompts_needed]
+    amount = f"about {min(counts)}" if counts else f"over {MAX_STATED_PROMPTS}"
+    return f"Deciding takes {amount} prompts."
 
 
 def _count_compared(comparison: VersionComparison) -> tuple[int, int]:
@@ -77,7 +86,7 @@ def _state_verdict(comparison: VersionComparison, gate: bool) -> str:
     small_gains = _find_small_gains(comparison)
     better = [row for row in _select(rows, "better") if row.metric not in small_gains]
     worse = _select(rows, "worse")
-    if gate and not comparison.passed:  # Beside a margin, a loss on another metric may not be the reason.
+    if gate and comparison.failures:  # Beside a margin, a loss on another metric may not be the reason.
         worse = [row for row in worse if row.failures]
     if worse:
         gains = f", but better on {_name_metrics(better)}" if better else ""
@@ -161,19 +170,17 @@ def list_comparison_notes(
     significant = [row for row in rows if _is_significant_loss(row) and row.margin is None and not row.lacks]
     others = [row for row in rows if row not in significant]
     times = [row for row in rows if row.metric == TIME_TO_FAILURE.name]
-    prompts_needed = _describe_prompts_needed(comparison, shown_rows)
     notes = [
         comparison.length_note,
         *comparison.rules_notes,
         *_describe_problems(others, gate, brief=brief),
         *comparison.scope_notes,
         _describe_unpaired(comparison),
-        prompts_needed if comparison.inconclusive else "",
         *_describe_blind_spots(comparison, gate),
         *comparison.notes,
         *_describe_uncounted_changes(shown_rows, _find_small_gains(comparison)),
         *(f"Fails earlier than before: {row.cause}." for row in times if row.cause),
-        prompts_needed,
+        "" if comparison.inconclusive else _describe_prompts_needed(comparison, shown_rows),
         *_describe_problems(significant if gate else [], gate, brief=brief),
         _describe_sample(comparison),
     ]
@@ -207,15 +214,14 @@ def _describe_unpaired(comparison: VersionComparison) -> str:
 def _describe_prompts_needed(comparison: VersionComparison, rows: Sequence[Any]) -> str:
     """Return the number of prompts for one undecided row: degradation, or else the one that needs the fewest.
 
-    If the result is inconclusive, only the large losses count. A missed margin states its own number.
+    A missed margin states its own number.
     """
-    is_inconclusive = comparison.inconclusive
     titles = {row.metric: row.title for row in rows}
     estimates = {}
     for compared in comparison.metrics:
         if compared.metric.name not in titles:
             continue
-        if compared.prompts_needed and not compared.margin and (compared.inconclusive or not is_inconclusive):
+        if compared.prompts_needed and not compared.margin:
             estimates[compared.metric.name] = compared.prompts_needed
     if not estimates:
         return ""

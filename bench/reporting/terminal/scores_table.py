@@ -19,7 +19,7 @@ from bench.analysis.metric_names import is_survival_time, is_time_to_failure
 from bench.analysis.ranking.precision import choose_decimals, format_significant, format_value, is_identical
 from bench.analysis.records.common_duration import with_capped_times
 from bench.analysis.records.sources import Sources
-from bench.analysis.records.time_to_failure import read_shared_checks
+from bench.analysis.records.time_to_failure import read_table_checks
 from bench.analysis.sentences.outcomes import name_first_failure
 from bench.analysis.sentences.signs import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
@@ -156,7 +156,7 @@ def copy_time_to_failure(records: Sequence[Record], whole: Sources) -> list[Reco
 
 def write_results(path: Path, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> None:
     """Write the output of `score --json`, with the model summaries in `rows` and the records in `videos`."""
-    if TIME_TO_FAILURE not in metrics and read_shared_checks(records):
+    if TIME_TO_FAILURE not in metrics and read_table_checks(records):
         metrics = (*metrics, TIME_TO_FAILURE)
     rows = summarize_models(records, metrics)
     skip_reasons = {name: score.reason for name, score in _find_skipped_scores(records).items()}

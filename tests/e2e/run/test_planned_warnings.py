@@ -46,7 +46,6 @@ def store_as_earlier_release():
     ("options", "warning"),
     [
         ("--profile longlive-interactive", "LongLive 1.0 1.3B, each: cannot switch prompts"),
-        ("--metrics subject_consistency", "not checked for frozen frames"),
         ("--set metrics.mawe.flow=dis", "papers use raft_large"),
         ("--frames 4090", "at most 4089 frames"),
     ],

@@ -39,7 +39,7 @@ def render(report):
         (scores(freeze=4), scores(), ["freeze after 4.0 s"]),
         (scores(freeze=4, onset=8), scores(), ["freeze after 4.0 s", "degradation after 8.0 s"]),
         (scores(freeze=8, onset=4), scores(), ["blur after 4.0 s", "freeze after 8.0 s"]),
-        (scores(freeze=4), stability_scores(), ["freeze after 4.0 s (not counted)"]),
+        (scores(freeze=4), stability_scores(), ["freeze after 4.0 s"]),
         (scores(stagnation=0), scores(), ["stagnant from the start"]),
         (scores(stagnation=0), scores(stagnation=0), ["no failure found", "stagnant from the start"]),
     ],
@@ -58,7 +58,7 @@ def test_tables_name_the_cause():
     assert re.search(r"Own.* & freeze in 2 \\\\", format_paper_table(report))
 
 
-@pytest.mark.parametrize(("other", "cell"), [(scores(), "4 (freeze)"), (stability_scores(), "≥12")])
+@pytest.mark.parametrize(("other", "cell"), [(scores(), "4 (freeze)"), (stability_scores(), "4 (freeze)")])
 def test_score_prints_the_time_to_failure_of_the_report(other, cell):
     info, records = stability_run({"own": [scores(freeze=4)], "other": [other]})
     records = [replace(record, source=f"{record.method}.mp4") for record in records]

@@ -84,10 +84,10 @@ def test_models_of_different_lengths_become_comparable_and_later_failures_do_not
     assert report.results.scores["stop"].max() == 24
 
 
-@pytest.mark.parametrize(("frames", "kinds"), [(76, "blur"), (40, "")])
-def test_kinds_are_named_only_if_nearly_the_whole_video_is_kept(frames, kinds):
+@pytest.mark.parametrize("frames", [76, 40])
+def test_a_degradation_keeps_the_kinds_of_its_whole_video(frames):
     models = {model.row.method: model for model in report_on(*mixed_lengths(), frames).stability}
-    assert models["early"].main_kind == kinds
+    assert models["early"].main_kind == "blur"
 
 
 def test_a_metric_without_a_class_keeps_no_score_of_the_whole_video():

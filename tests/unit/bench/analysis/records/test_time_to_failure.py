@@ -11,7 +11,7 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import gather
-from bench.analysis.records.time_to_failure import add_time_to_failure
+from bench.analysis.records.time_to_failure import add_time_to_failure, list_limiting_scores
 from bench.analysis.sentences.outcomes import describe_video
 from bench.analysis.temporal.stability import VideoStability
 from bench.reporting import write_report
@@ -142,12 +142,35 @@ def test_hiding_the_column_does_not_hide_a_failure():
     ]
 
 
-def test_models_are_compared_only_on_the_checks_that_all_of_them_have():
-    report = stability_report({"new": [FREEZES] * 2, "old": [stability_scores()] * 2})
-    assert [row.scores["time_to_failure"].mean for row in report.rows] == [12.0, 12.0]
-    assert "Time to failure counts only broken start and degradation." in report.detector
-    findings = {row.model.method: row.finding_text for row in report.scorecard.rows}
-    assert findings == {"old": "", "new": "freeze in 2 (not counted)"}
+def read_times(videos):
+    records = LoadedResults(make_sources(*stability_run(videos))).whole.records
+    return [record.scores["time_to_failure"].value for record in records]
+
+
+def test_a_found_failure_stays_and_a_model_with_fewer_checks_gets_no_time():
+    report = stability_report({"new": [FREEZES] * 2, "old": [stability_scores(), stability_scores(7.0)]})
+    assert {row.method: row.scores["time_to_failure"].mean for row in report.rows} == {"new": 4.0, "old": None}
+    (note,) = list_limiting_scores(report.results.sources)
+    assert note.startswith("No time to failure for 2 videos of Old: not checked for freeze")
+    assert "Other checks found a failure in 1." in note
+
+
+def test_a_single_video_with_fewer_checks_counts_only_if_it_fails():
+    assert read_times({"a": [CLEAN, stability_scores(7.0), stability_scores()]}) == [12.0, 7.0, None]
+
+
+def test_a_frozen_video_fails_without_stillness():
+    _, (record,) = stability_run({"a": [stability_scores()]})
+    _, (record,) = add_time_to_failure((), [replace(record, start="", frozen_spans=((6, NUM_FRAMES),))])
+    score = record.scores["time_to_failure"]
+    assert (score.value, score.parts["cause"]) == (3.0, "freeze")
+
+
+@pytest.mark.parametrize(("seconds", "expected"), [(5, (4.0, "freeze")), (3, (3.0, ""))])
+def test_the_first_seconds_keep_a_failure_that_only_later_frames_confirm(seconds, expected):
+    (record,) = LoadedResults(make_sources(*stability_run({"a": [FREEZES]}))).shorten(None, seconds).whole.records
+    score = record.scores["time_to_failure"]
+    assert (score.value, score.parts["cause"]) == expected
 
 
 def test_a_plugin_keeps_the_name():

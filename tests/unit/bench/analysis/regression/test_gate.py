@@ -145,7 +145,7 @@ def test_static_videos_never_count_as_better(old: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_the_verdict_surrounds_the_table_and_each_reason_appears_once(
+def test_the_verdict_precedes_the_table_and_each_reason_appears_once(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     old, new = (
@@ -154,24 +154,23 @@ def test_the_verdict_surrounds_the_table_and_each_reason_appears_once(
     )
     for folder in (old, new):
         store = Store(folder)
-        run_info, skipped_score = store.info(), StoredScore(None, status="skipped", reason="no weights here")
+        run_info, error = store.info(), StoredScore(None, status="failed", reason="out of memory")
         further = [replace(run_info.metrics[0], name=name, title=name.title()) for name in ("warp", "glow")]
         store.open(replace(run_info, metrics=(*run_info.metrics, *further)))
         for stored in store.load_records()[0]:
-            store.save(replace(stored, scores={**stored.scores, "warp": skipped_score, "glow": skipped_score}))
+            store.save(replace(stored, scores={**stored.scores, "warp": error, "glow": error}))
     summary = "after is worse on Wobble (12 prompts)."
     assert call("compare", str(old), str(new)) == 0
     output = capsys.readouterr().out
-    assert output.startswith(f"{summary}\n\nmetric ")
-    assert summary in output.splitlines()
-    assert output.count("no weights here") == 1
+    assert output.startswith(f"{summary}\n\n")
+    assert output.count("out of memory") == 1
     assert "FAILS" not in output
     assert call("compare", str(old), str(new), "--markdown", "-") == 0
     assert "FAILS" not in "".join(capsys.readouterr())
     assert call("compare", str(old), str(new), "--fail-if-worse") == 1
     output = capsys.readouterr().out
     assert f"FAILS: {summary}" in output.splitlines()
-    assert output.count("no weights here") == 1
+    assert output.count("out of memory") == 1
     assert call("compare", str(old), str(old), "--margin", "wobble=5%") == 0
     assert "\nPASSES: before is equal to before on every compared metric" in capsys.readouterr().out
 
@@ -342,19 +341,19 @@ def test_a_metric_without_a_margin_says_why_it_was_not_compared(
     folders = [old, write_scored_run(tmp_path / "new", {"ours": (10 + SPREAD + 0.1 * SPREAD[::-1]).tolist()})]
     for folder in folders:
         store = Store(folder)
-        run_info, skipped_score = store.info(), StoredScore(None, status="skipped", reason="no weights here")
+        run_info, error = store.info(), StoredScore(None, status="failed", reason="out of memory")
         store.open(
             replace(run_info, metrics=(*run_info.metrics, replace(run_info.metrics[0], name="warp", title="Warp")))
         )
         for stored in store.load_records()[0]:
-            store.save(replace(stored, scores={**stored.scores, "warp": skipped_score}))
+            store.save(replace(stored, scores={**stored.scores, "warp": error}))
     assert compare(*folders).rows[0].smallest == compare(*folders, "wobble").rows[0].smallest
     for options in (("--margin", "wobble=5%"), ("--fail-if-worse", "--allow-missing")):
         assert call("compare", *map(str, folders), *options) == 0
         output = capsys.readouterr().out
-        assert "\nPASSES: " in output
+        assert output.startswith("PASSES: ")
         assert "\nWarp: scores are missing" in output
-        assert "no weights here" in output
+        assert "out of memory" in output
 
 
 def test_all_output_formats_agree(old: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

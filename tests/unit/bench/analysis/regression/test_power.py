@@ -3,6 +3,7 @@
 import itertools
 import json
 from dataclasses import replace
+from xml.etree import ElementTree
 
 import numpy as np
 import pytest
@@ -137,13 +138,18 @@ def test_a_small_change_of_degradation_takes_no_power_from_other_metrics():
 def test_a_large_loss_that_is_not_significant_is_inconclusive(tmp_path, capsys):
     new = np.array([2.7] * 4 + [0.1] * 4)
     versions = write_versions(tmp_path, [PairedScores(DEGRADATION, np.full(8, 0.2), new)])
-    assert call("compare", *versions, "--fail-if-worse", "--json") == 0
+    assert call("compare", *versions, "--fail-if-worse", "--json", "--junit", str(tmp_path / "gate.xml")) == 5
     output = capsys.readouterr()
     content = json.loads(output.out)
-    assert (content["passed"], content["inconclusive"], content["metrics"][0]["inconclusive"]) == (True, True, True)
+    assert (content["passed"], content["inconclusive"], content["metrics"][0]["inconclusive"]) == (False, True, True)
     verdict = "INCONCLUSIVE: new looks worse on Degradation, but not significantly (8 prompts)."
+    advice = f"Deciding takes about {content['metrics'][0]['prompts_needed']} prompts."
+    verdict += f" {advice}"
     assert verdict in output.err.splitlines()
-    assert f"takes about {content['metrics'][0]['prompts_needed']} prompts" in output.err.partition(verdict)[2]
+    suite = ElementTree.parse(tmp_path / "gate.xml").getroot()
+    assert suite.get("failures") == "1"
+    assert suite.find("testcase/failure").text.endswith(advice)
+    assert not compare(*versions).passed
     assert call("compare", *versions) == 0
     assert verdict in capsys.readouterr().out.splitlines()
     assert not compare(*reversed(versions)).inconclusive

@@ -16,12 +16,10 @@ from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
-from bench.reporting.tables.comparison_text import list_comparison_notes
 from bench.reporting.tables.paper_table import build_paper_table
 from bench.store.records import StoredScore
 from tests.support.reports import make_sources
 from tests.support.stable_runs import stability_run, stability_scores
-from tests.support.tables import read_scorecard_notes
 
 pytestmark = pytest.mark.slow
 
@@ -46,11 +44,6 @@ class Video:
     kind: str
     frame: int | None
 
-    def find_onset(self, has_old_rules):
-        if self.kind == "quiet":
-            return 0 if has_old_rules else None
-        return self.frame
-
 
 def draw_run(rng):
     """Return the videos by model and prompt, and the models that an earlier release scored."""
@@ -70,7 +63,10 @@ def draw_run(rng):
                 can_freeze = length - frame > 6 * FPS
                 video = Video(length, rng.choice(["degradation", "freeze"]) if can_freeze else "degradation", frame)
             run[model][prompt] = video
-    return run, {model for model in run if rng.random() < 0.2}
+    old_models = {model for model in run if rng.random() < 0.2}
+    for model in old_models:
+        run[model] |= {key: replace(video, frame=0) for key, video in run[model].items() if video.kind == "quiet"}
+    return run, old_models
 
 
 def score_video(video, is_old):
@@ -95,13 +91,13 @@ def build_sources(run, old_models):
     return make_sources(replace(info, cells=tuple(f"{record.method}/{record.key}" for record in records)), records)
 
 
-def pair_times(first, second, has_old_rules, limit=FRAMES):
+def pair_times(first, second, limit=FRAMES):
     """Return the seconds of two models on their shared prompts, [2, prompts], capped at the shorter video."""
     times = []
     for prompt in first.keys() & second.keys():
         pair = first[prompt], second[prompt]
         horizon = min(limit, *(video.length for video in pair))
-        onsets = [video.find_onset(has_old_rules) for video in pair]
+        onsets = [video.frame for video in pair]
         times.append([horizon if onset is None else min(onset, horizon) for onset in onsets])
     return np.reshape(times, (-1, 2)).T / FPS
 
@@ -115,18 +111,11 @@ def p_of_win(times):
     return np.mean(np.abs(signs @ differences) >= differences.sum() - 1e-9)
 
 
-def check_note_on_older_scores(notes, run, old_models):
-    changed = [video for model in run.keys() - old_models for video in run[model].values() if video.kind == "quiet"]
-    advice = re.findall(r"time to failure of (\d+) videos? of .*? Score (.*?) again", " ".join(notes))
-    expected = [(len(changed), old_models)] if changed and old_models else []
-    assert [(int(count), {*MODELS} & {*re.findall(r"\w+", names)}) for count, names in advice] == expected
-
-
-def check_evidence(report, run, has_old_rules):
+def check_evidence(report, run):
     expected = {}
     for model, videos in run.items():
         for prompt, video in videos.items():
-            if (onset := video.find_onset(has_old_rules)) is not None:
+            if (onset := video.frame) is not None:
                 expected[model, f"{prompt}.mp4"] = onset
     failed = list_failed_videos(report)
     assert {(video.record.title, video.record.source): video.frame for video in failed} == expected
@@ -137,10 +126,10 @@ def check_evidence(report, run, has_old_rules):
     assert report.scorecard.verdict.startswith("No failure found (") <= (not expected)
 
 
-def check_leaders(report, run, has_old_rules):
+def check_leaders(report, run):
     lengths = [video.length for videos in run.values() for video in videos.values()]
     limit = FRAMES if TRUNCATED in lengths else min(lengths)
-    p = {(a, b): p_of_win(pair_times(run[a], run[b], has_old_rules, limit)) for a, b in product(run, repeat=2)}
+    p = {(a, b): p_of_win(pair_times(run[a], run[b], limit)) for a, b in product(run, repeat=2)}
     strict_level = LEVEL / len(p)  # Below this, a win survives any correction.
     verdict = report.scorecard.verdict
     leaders = {row.title for row in report.rows if row.method in report.rankings["time_to_failure"].leaders}
@@ -180,22 +169,20 @@ def check_leaders(report, run, has_old_rules):
             assert leaders == {model}
 
 
-def check_gate(sources, run, old_models):
-    old_model, new_model = pair = MODELS[:2]
-    old, new = run[old_model], run[new_model]
-    old_models = old_models & {*pair}
+def check_gate(sources, run):
+    pair = MODELS[:2]
+    old, new = (run[model] for model in pair)
     versions = combine_versions(*((sources, model.lower(), model) for model in pair))
     gate = compare_versions(versions, CompareOptions(metrics=[NAME], fail_if_worse=True))
-    check_note_on_older_scores(list_comparison_notes(gate), {old_model: old, new_model: new}, old_models)
 
     newly_failing = {}
     for prompt, video in new.items():
-        onset = video.find_onset(bool(old_models))
-        if onset is not None and old[prompt].find_onset(bool(old_models)) is None:
+        onset = video.frame
+        if onset is not None and old[prompt].frame is None:
             newly_failing[f"{prompt}.mp4"] = onset / FPS
     assert {failure.video: failure.seconds for failure in gate.overview.new_failures} == newly_failing
 
-    times = pair_times(old, new, bool(old_models))
+    times = pair_times(old, new)
     (row,) = [row for row in gate.rows if row.metric == NAME]
     if row.videos:
         assert [row.old, row.new] == pytest.approx(times.mean(axis=1))
@@ -207,12 +194,10 @@ def check_gate(sources, run, old_models):
 
 
 @pytest.mark.parametrize("seed", range(26))
-def test_the_sentence_the_bold_cells_the_evidence_and_the_gate_follow_from_the_videos(seed, monkeypatch):
-    monkeypatch.setattr("bench.reporting.tables.paper_table.list_comments", lambda *_: [])  # Slow, and not read here.
+def test_the_sentence_the_bold_cells_the_evidence_and_the_gate_follow_from_the_videos(seed):
     run, old_models = draw_run(random.Random(seed))
     sources = build_sources(run, old_models)
     report = build_run_report(LoadedResults(sources))
-    check_evidence(report, run, bool(old_models))
-    check_leaders(report, run, bool(old_models))
-    check_note_on_older_scores(read_scorecard_notes(report), run, old_models)
-    check_gate(sources, run, old_models)
+    check_evidence(report, run)
+    check_leaders(report, run)
+    check_gate(sources, run)

@@ -1,4 +1,4 @@
-"""Regression gates and programs that call `compare` keep working when a release adds metrics."""
+"""The gate compares every metric that either version has, and fails if it cannot."""
 
 import json
 from dataclasses import replace
@@ -68,25 +68,48 @@ def test_an_undecidable_gate_stays_undecidable_and_shows_every_metric(tmp_path):
     assert compared_names(comparison) == [*SIX, *ADDED]
 
 
-def test_a_plugin_metric_with_the_name_of_an_added_one_is_never_left_out(tmp_path):
-    old = write_run(tmp_path / "old", (*SIX, "degradation"), version="1+0a1b2c3d")
-    new = write_run(tmp_path / "new", SIX, version="1+0a1b2c3d")
-    assert "not scored" in compare(old, new).failures["degradation"][0]
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("unscored", [(), ADDED[1:]], ids=["old folder", "old row in an updated folder"])
-def test_a_version_without_the_added_metrics_does_not_fail_the_gate(tmp_path, unscored):
-    old = write_run(tmp_path / "old", SIX, prompts=12, unscored=unscored)
-    new = write_run(tmp_path / "new", (*SIX, *ADDED[1:]), prompts=12)
-    for comparison in (compare(old, new), compare(new, old)):
-        assert comparison.passed
-        assert compared_names(comparison) == list(SIX)
-        assert f"Degradation, Stagnation and Stable_Time are left out: not all videos of {old}" in comparison.notes[0]
-    assert "not scored" in compare(old, new, "degradation").failures["degradation"][0]
+def test_a_version_without_some_metrics_fails_the_gate_unless_they_are_excluded(tmp_path, unscored):
+    old = write_run(tmp_path / "old" / "run", SIX, prompts=12, unscored=unscored)
+    new = write_run(tmp_path / "new" / "run", (*SIX, *ADDED[1:]), prompts=12)
+    for versions in ((old, new), (new, old)):
+        failures = compare(*versions).failures
+        assert failures == dict.fromkeys(ADDED[1:], (f"scores are missing: {old}: 12 × not scored",))
+        assert compare(*versions, allow_missing=True).passed
+        assert compare(*versions, SIX).passed
 
 
-def test_an_added_metric_that_failed_fails_the_gate(tmp_path):
+def freeze(folder, count, checked=True):
+    """Give a run the result of the check for frozen videos, which finds the first `count` of them."""
+    store = Store(folder)
+    for video in store.records():
+        spans = ((0, video.num_frames),) if int(video.prompt.id[1:]) < count else ()
+        store.save(replace(video, frozen_spans=spans if checked else None, video_sha256=""))
+    return folder
+
+
+@pytest.mark.parametrize(
+    ("old_frozen", "new_frozen", "code"), [(0, 8, 1), (None, 8, 1), (0, 4, 5), (0, 1, 0), (8, 8, 0), (None, 0, 0)]
+)
+def test_newly_frozen_videos_stop_the_gate_with_any_metrics(tmp_path, old_frozen, new_frozen, code):
+    old = freeze(write_run(tmp_path / "old" / "run", ["metric_0"]), old_frozen or 0, checked=old_frozen is not None)
+    new = freeze(write_run(tmp_path / "new" / "run", ["metric_0"]), new_frozen)
+    assert call("compare", str(old), str(new), "--metrics", "metric_0", "--fail-if-worse") == code
+
+
+@pytest.mark.parametrize(("old_bars", "new_bars", "passed"), [(0, 8, False), (8, 0, False), (8, 8, True), (0, 2, True)])
+def test_bars_in_only_one_version_fail_the_gate(tmp_path, old_bars, new_bars, passed):
+    for name, count in (("old", old_bars), ("new", new_bars)):
+        store = Store(write_run(tmp_path / name / "run", ["metric_0", "degradation"]))
+        for video in [*store.records()][:count]:
+            noted = replace(video.scores["degradation"], parts={"notes": "bars"})
+            store.save(video.with_scores({"degradation": noted}))
+    failures = compare(tmp_path / "old" / "run", tmp_path / "new" / "run").failures
+    assert [*failures] == ([] if passed else ["metric_0"])
+
+
+def test_a_metric_that_failed_fails_the_gate(tmp_path):
     old, new = (write_run(tmp_path / name, ("metric_0", "degradation")) for name in ("old", "new"))
     store = Store(new)
     first, *_ = store.records()
@@ -129,7 +152,7 @@ def test_lossless_h264_is_comparable_with_a_baseline_that_recorded_it_as_lossy(o
     assert ("different compression" not in why_incomparable([old, new], "mawe")) == comparable
 
 
-def test_a_baseline_with_an_earlier_version_of_an_added_metric_is_not_compared_on_it(tmp_path):
+def test_a_baseline_with_an_earlier_version_of_a_metric_fails_the_gate(tmp_path):
     old = write_run(tmp_path / "old", ("metric_0", "degradation"), prompts=12)
     new = write_run(tmp_path / "new", ("metric_0", "degradation"), prompts=12, shift={"degradation": 9})
     store = Store(new)
@@ -137,10 +160,9 @@ def test_a_baseline_with_an_earlier_version_of_an_added_metric_is_not_compared_o
         scores = {**video.scores, "degradation": replace(video.scores["degradation"], version="2")}
         store.save(replace(video, scores=scores))
     comparison = compare(old, new)
-    assert (comparison.passed, compared_names(comparison)) == (True, ["metric_0"])
-    assert f"{old} has version 1 but {new} has version 2" in comparison.notes[0]
-    requested = compare(old, new, "degradation")
-    assert (requested.passed, requested.rows[0].verdict, requested.rows[0].difference) == (False, "not compared", None)
+    assert [*comparison.failures] == ["degradation"]
+    assert (comparison.rows[1].verdict, comparison.rows[1].difference) == ("not compared", None)
+    assert compare(old, new, "metric_0").passed
 
 
 @pytest.mark.parametrize(("frames", "may_be_mislabeled"), [(24, True), (36, False)])
@@ -174,9 +196,9 @@ def test_a_skipped_metric_fails_if_it_was_requested_or_one_version_has_it(tmp_pa
     assert "clip" in compare(skipped, skipped, "metric_0,clip").failures
     assert "clip" in compare(skipped, skipped, margin="clip=1").failures
     scored = write_run(tmp_path / "scored", ["metric_0", "clip"])
-    by_name = write_run_without_weights(tmp_path / "by_name", named_metrics=("clip",))
+    assert "clip" in compare(skipped, scored).failures
+    assert "clip" in compare(scored, skipped).failures
     by_profile = write_run_without_weights(tmp_path / "by_profile", profile_named=True)
-    for other in (scored, by_name, by_profile):
-        assert "clip" in compare(skipped, other).failures
-        assert "clip" in compare(other, skipped).failures
+    for other in (by_profile, write_run(tmp_path / "unlisted", ["metric_0"])):
+        assert compared_names(compare(skipped, other)) == compared_names(compare(other, skipped)) == ["metric_0"]
     assert "Prompt following" not in repr(compare(scored, scored))
