@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 from itertools import combinations
 from typing import NamedTuple
 
-from bench._system.console import count_noun, pluralize
+from bench._system.console import count_noun, escape_text, pluralize
+from bench._system.containers import group_by
 from bench.analysis.human_eval.bradley_terry import Strength, pairwise_accuracy
 from bench.analysis.human_eval.judgements import Judgement, fit_judgements, load_saved_judgements
 from bench.analysis.leaderboard.content import Report
@@ -22,28 +23,44 @@ class Outcomes(NamedTuple):
 
 @dataclass(frozen=True)
 class HumanEvaluation:
-    """The result of the pairwise judgements of a run.
+    """The result of the pairwise judgements of one question.
 
     Attributes:
         strengths: The Bradley-Terry strength of each method, strongest first.
         agreements: The pairwise accuracy of each metric against the judges. None if there is no pair to compare.
-        judgements: Number of judgements of videos in the table.
-        others: Number of saved judgements of videos that are not in the table.
+        judgements: Number of judgements.
         pairs: The outcomes of each judged pair of methods. The stronger method comes first.
+        question: The heading that tells this result from the others, or "" if it is the only one.
     """
 
     strengths: Mapping[str, Strength]
     agreements: Mapping[str, float | None]
     judgements: int
-    others: int
     pairs: Mapping[tuple[str, str], Outcomes] = field(default_factory=dict)
+    question: str = ""
 
 
-def summarize_judgements(report: Report) -> HumanEvaluation | None:
+class HumanStudy(NamedTuple):
+    """The result of each question, and the number of saved judgements of videos that are not in the table."""
+
+    evaluations: Sequence[HumanEvaluation]
+    others: int
+
+
+def summarize_judgements(report: Report) -> HumanStudy | None:
     """Summarize the judgements saved in the results folders, or return None if there are none."""
     judgements, others = load_saved_judgements(report.results.sources)
     if not judgements and not others:
         return None
+    by_question = group_by(judgements, lambda judgement: judgement.question)
+    evaluations = []
+    for question in sorted(by_question):
+        heading = f"Question: {question or 'not stated'}" if len(by_question) > 1 else ""
+        evaluations.append(_evaluate_question(report, by_question[question], heading))
+    return HumanStudy(evaluations, others)
+
+
+def _evaluate_question(report: Report, judgements: Sequence[Judgement], heading: str) -> HumanEvaluation:
     strengths = fit_judgements(judgements)
     human_scores = {method: strength.value for method, strength in strengths.items()}
     agreements = {}
@@ -57,7 +74,7 @@ def summarize_judgements(report: Report) -> HumanEvaluation | None:
             if mean is not None and row.is_compared_on(column.name):
                 metric_scores[row.method] = sign * mean
         agreements[column.name] = pairwise_accuracy(human_scores, metric_scores)
-    return HumanEvaluation(strengths, agreements, len(judgements), others, count_outcomes(judgements, list(strengths)))
+    return HumanEvaluation(strengths, agreements, len(judgements), count_outcomes(judgements, list(strengths)), heading)
 
 
 def count_outcomes(judgements: Iterable[Judgement], methods: Sequence[str]) -> dict[tuple[str, str], Outcomes]:
@@ -75,8 +92,17 @@ def count_outcomes(judgements: Iterable[Judgement], methods: Sequence[str]) -> d
     return pairs
 
 
-def format_human_evaluation(evaluation: HumanEvaluation, titles: Mapping[str, str]) -> list[str]:
+def format_human_study(study: HumanStudy, titles: Mapping[str, str]) -> list[str]:
     """Format the strengths, outcomes and agreements as terminal lines. `titles` covers both methods and metrics."""
+    lines = [line for evaluation in study.evaluations for line in _format_evaluation(evaluation, titles)]
+    if study.others:
+        subject = count_noun(study.others, "judgement is", "judgements are")
+        verb = pluralize(study.others, "does", "do")
+        lines.append(f"{subject} about videos that this table does not show, and {verb} not count")
+    return lines
+
+
+def _format_evaluation(evaluation: HumanEvaluation, titles: Mapping[str, str]) -> list[str]:
     lines = []
     for method, strength in evaluation.strengths.items():
         interval = "" if strength.low is None else f" [{strength.low:z.2f}, {strength.high:z.2f}]"
@@ -86,11 +112,7 @@ def format_human_evaluation(evaluation: HumanEvaluation, titles: Mapping[str, st
     for metric, accuracy in evaluation.agreements.items():
         if accuracy is not None:
             lines.append(f"{titles[metric]} orders {100 * accuracy:.0f} % of the pairs as the judges do")
-    if evaluation.others:
-        subject = count_noun(evaluation.others, "judgement is", "judgements are")
-        verb = pluralize(evaluation.others, "does", "do")
-        lines.append(f"{subject} about videos that this table does not show, and {verb} not count")
-    return lines
+    return [escape_text(evaluation.question), *(f"  {line}" for line in lines)] if evaluation.question else lines
 
 
 def _format_outcomes(outcomes: Outcomes) -> str:

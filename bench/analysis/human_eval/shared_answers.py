@@ -17,15 +17,14 @@ from bench.analysis.human_eval.exports import (
     IMPORT_TIME,
     PAGE_ID,
     PERSON,
-    QUESTION_COLUMN,
     TAKEN_BACK,
     Answer,
     Export,
     list_counted_answers,
 )
 from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT
+from bench.analysis.human_eval.questions import find_questions
 from bench.analysis.human_eval.video_names import CONTENT_FIELDS
-from bench.inputs.tables.columns import normalize_column_name
 
 _VIDEO_KEY = re.compile(r"[0-9a-f-]+")
 
@@ -36,6 +35,7 @@ def anonymize_exports(exports: Sequence[Export]) -> dict[str, dict[str, Any]]:
     people = dict.fromkeys(answer.cells[PERSON] for answer in counted if PERSON in answer.cells)
     aliases = {person: f"rater {number}" for number, person in enumerate(people, start=1)}
     by_path = group_by(counted, lambda answer: answer.path)
+    questions = find_questions(counted, anonymize=True)
     files = {}
     for export in exports:
         name = export.path.stem
@@ -46,7 +46,9 @@ def anonymize_exports(exports: Sequence[Export]) -> dict[str, dict[str, Any]]:
             fields = {"id": answer.id if export.is_from_page else _hash(f"{name} {answer.number}")}
             if PERSON in answer.cells:
                 fields["rater"] = aliases[answer.cells[PERSON]]
-            answers.append(fields | _select_fields(answer, export))
+            if questions[answer]:
+                fields["criterion"] = questions[answer]
+            answers.append(fields | _select_fields(answer))
         files[f"{name}.json"] = {
             "format": JUDGEMENT_FORMAT,
             HAS_ALIASES: True,
@@ -58,8 +60,8 @@ def anonymize_exports(exports: Sequence[Export]) -> dict[str, dict[str, Any]]:
     return files
 
 
-def _select_fields(answer: Answer, export: Export) -> dict[str, str]:
-    """Return an answer's videos, choice and question."""
+def _select_fields(answer: Answer) -> dict[str, str]:
+    """Return an answer's videos and choice."""
     fields = {}
     for side, content_field in CONTENT_FIELDS.items():
         name = str(answer.fields.get(side))
@@ -68,9 +70,6 @@ def _select_fields(answer: Answer, export: Export) -> dict[str, str]:
         if content or _VIDEO_KEY.fullmatch(name):  # The name of an unknown video may be a path or a signed URL.
             fields[side] = name
     fields["answer"] = answer.cells["answer"]
-    for name, value in {**export.content, **answer.cells}.items():
-        if QUESTION_COLUMN.fullmatch(normalize_column_name(name)):
-            fields[name] = str(value)
     return fields
 
 

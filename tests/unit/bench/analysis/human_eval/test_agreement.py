@@ -10,8 +10,9 @@ import pytest
 
 from bench.analysis.human_eval.agreement import (
     HumanEvaluation,
+    HumanStudy,
     count_outcomes,
-    format_human_evaluation,
+    format_human_study,
     summarize_judgements,
 )
 from bench.analysis.human_eval.bradley_terry import pairwise_accuracy
@@ -32,7 +33,7 @@ def test_human_agreement_uses_only_comparable_scores(tmp_path: Path, size: str, 
         replace(data, results=Results(make_sources(data.info, data.results.records, tmp_path)))
     )
     assert found is not None
-    assert found.agreements["mawe"] == share
+    assert found.evaluations[0].agreements["mawe"] == share
 
 
 def test_agreement_is_the_fraction_of_pairs_ordered_alike() -> None:
@@ -47,7 +48,7 @@ def test_outcomes_are_counted_for_the_first_model_on_either_side() -> None:
     answers = [(x, y, "a"), (x, y, "a"), (y, x, "b"), (y, x, "tie"), (x, y, "tie"), (y, x, "a"), (z, y, "a")]
     pairs = count_outcomes([Judgement(*answer) for answer in answers], ["x", "y", "z"])
     assert pairs == {("x", "y"): (3, 2, 1), ("y", "z"): (0, 0, 1)}
-    assert format_human_evaluation(HumanEvaluation({}, {}, 7, 0, pairs), {"x": "X", "y": "Y", "z": "Z"}) == [
+    assert format_human_study(HumanStudy([HumanEvaluation({}, {}, 7, pairs)], 0), {"x": "X", "y": "Y", "z": "Z"}) == [
         "X against Y: 3 wins (50.0%), 2 ties (33.3%), 1 loss (16.7%)",
         "Y against Z: 0 wins (0.0%), 0 ties (0.0%), 1 loss (100.0%)",
     ]
