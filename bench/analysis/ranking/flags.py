@@ -1,9 +1,11 @@
 """Flags: warnings about a model's videos, some of which exclude the model from comparisons or from the ranking."""
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
+from statistics import fmean
 
 import numpy as np
 
@@ -11,6 +13,7 @@ from bench._system.console import join_words, pluralize
 from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS
 from bench.analysis.ranking.mismatches import PairingKey, find_mismatched_models
 from bench.analysis.records.first_frames import list_rates
+from bench.analysis.result_files.imports import RENAMED_DIMENSIONS, is_imported
 from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
 from bench.store.records import OUTDATED_DEFAULTS, Record
 from bench.store.run_info import EXTERNAL
@@ -26,6 +29,9 @@ APPEARANCE_SERIES = ("luma", "saturation", "contrast")
 
 FROZEN_TOLERANCE = 1e-5
 """Largest change of `APPEARANCE_SERIES` between identical frames. Any motion changes one of them by more."""
+
+MIN_FROZEN_FLICKERING = 0.999
+"""VBench's Flickering if adjacent frames differ by a quarter of a gray level, the limit of `stillness`."""
 
 MIN_STATIC_FRACTION = 0.5
 """Fraction of frozen, looping or broken videos at which a model is no longer ranked, so that it cannot win by them."""
@@ -334,6 +340,24 @@ def find_static_flag(finished: Sequence[Record]) -> Flag | None:
     # A short loop also fails a video, so a table may count more loops among the failures.
     what = "long loop" if len(counts) == 1 else "loop or static"
     return replace(flag, precise_word=f"{what} {static}/{checked}")
+
+
+def flag_frozen_results(means: Mapping[str, float], finished: Sequence[Record]) -> tuple[Flag, ...]:
+    """Return a flag if a model's imported results show frozen videos: no clip is dynamic, and no frame changes.
+
+    A calm model has few dynamic clips too, but a lower Flickering. `means` are those that its result files state, by
+    dimension. A bundle has only the scores of the videos.
+    """
+
+    def read_mean(dimension: str) -> float:
+        scores = [record.scores.get(RENAMED_DIMENSIONS.get(dimension, dimension)) for record in finished]
+        values = [score.value or 0.0 for score in scores if score is not None and is_imported(score)]
+        return means.get(dimension, fmean(values) if values else math.nan)
+
+    if not (read_mean("dynamic_degree") == 0 and read_mean("temporal_flickering") >= MIN_FROZEN_FLICKERING):
+        return ()
+    clause = "its videos are frozen, because no clip is dynamic and Flickering is nearly perfect"
+    return (Flag("frozen videos", f"{clause}.", clause, kind=FlagKind.STATIC),)
 
 
 def _flag_failed_videos(kind: FlagKind, what: str, number: int, videos: int, predicate: str) -> Flag:

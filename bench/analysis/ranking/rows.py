@@ -11,7 +11,7 @@ from bench.analysis.dataframes.costs import summarize_costs
 from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_mawe
 from bench.analysis.protocols.table_1 import find_published_row
-from bench.analysis.ranking.flags import Flag, FlagKind, collect_flags
+from bench.analysis.ranking.flags import Flag, FlagKind, collect_flags, flag_frozen_results
 from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
 from bench.analysis.ranking.precision import choose_decimals, get_usual_decimals
 from bench.analysis.results import Results
@@ -191,6 +191,10 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     incomparable = find_incomparable_metrics(records, [metric.name for metric in info.metrics])
     has_pending = any(map(results.count_pending, info.methods))
     flags = collect_flags(info.methods, records, results.method_infos, has_pending=has_pending)
+    imported_means = results.sources.imported.means if results.sources.imported else {}
+    for name in info.methods:
+        if not any(flag.kind is FlagKind.STATIC and flag.unranked for flag in flags[name]):
+            flags[name] = (*flag_frozen_results(imported_means.get(name, {}), results.finished(name)), *flags[name])
     readings = {column_reading(column.name) for column in columns}
     means = index_summaries(results.summary_with(readings), readings) if columns else {}
     other_duration = find_mismatched_models(records, "duration")

@@ -14,8 +14,8 @@ from bench.analysis.sentences.notes import Note, make_remarks, make_warnings
 from bench.analysis.sentences.scope import describe_toys
 
 UNCHECKED_VIDEOS = (
-    "The videos were not checked. Result files do not show their length or resolution, and a frozen video scores well "
-    "on most columns."
+    "The videos were not checked. Result files do not show their length or resolution, and reveal frozen videos only "
+    "if all of a model's videos are frozen."
 )
 
 

@@ -345,3 +345,19 @@ def test_compare_says_that_it_cannot_plan_for_a_total(tmp_path, run_command):
     store = write_protocol_run(tmp_path / "a", PAIR)
     assert "is a total" in run_command("compare --margin Total=0.5", f"{store.path}:base", code=2).err
     run_command("compare --margin look=0.5", f"{store.path}:base")
+
+
+@pytest.mark.parametrize(
+    ("dynamic", "flickering", "is_ranked"), [(0.0, 0.9999, False), (0.0, 0.995, True), (0.02, 0.9999, True)]
+)
+def test_result_files_unrank_only_a_model_without_any_motion(tmp_path, run_command, dynamic, flickering, is_ranked):
+    for model, means in {"base": (0.5, 0.96), "ours": (dynamic, flickering)}.items():
+        results = {
+            dimension: [mean, [{"video_path": f"{model}/fox-0.mp4", "video_results": mean}]]
+            for dimension, mean in zip(("dynamic_degree", "temporal_flickering"), means, strict=True)
+        }
+        (tmp_path / model).mkdir()
+        (tmp_path / model / "results_eval_results.json").write_text(json.dumps(results))
+    run_command(f"report --profile vbench {tmp_path / 'base'} {tmp_path / 'ours'} --out {tmp_path / 'tables'}")
+    table = pd.read_csv(tmp_path / "tables" / "protocol.csv")
+    assert table["ranked"].tolist()[-2:] == [True, is_ranked]
