@@ -139,7 +139,7 @@ def _find_main_faults(model: ModelStability | None, event: ModelEvent | None) ->
     name, num_failed, total = name_main_cause(model), _count_main_cause(model), len(model.videos)
     kind = model.main_kind if model.main_cause == DEGRADATION else model.main_cause
     videos = _describe_failed_videos(model)
-    cause = _count_fault(f"{name} {num_failed}/{total}", BRIEF_CAUSES.get(kind, name), num_failed, total, videos)
+    cause = _count_fault(describe_main_cause(model), BRIEF_CAUSES.get(kind, name), num_failed, total, videos)
     if event is None:
         return [cause]
     if event.videos == num_failed and _is_main_cause(event, model):
@@ -163,6 +163,11 @@ def name_main_cause(model: StabilityStatistics) -> str:
     if model.main_cause == DEGRADATION and model.main_kind:
         return KINDS.get(model.main_kind, model.main_kind)
     return FAILURE_KINDS[model.main_cause].noun
+
+
+def describe_main_cause(model: StabilityStatistics) -> str:
+    """Return the most frequent cause of failure with its count, such as "blur 9/13"."""
+    return f"{name_main_cause(model)} {_count_main_cause(model)}/{len(model.videos)}"
 
 
 def _describe_failed_videos(model: StabilityStatistics) -> str:

@@ -11,6 +11,7 @@ from bench.analysis.ranking.marks import Ranking
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.scorecard.card import ScorecardRow
+from bench.analysis.scorecard.findings import describe_main_cause
 from bench.analysis.sentences.names import format_metric_list, format_model_list
 from bench.analysis.sentences.outcomes import describe_video
 from bench.analysis.sentences.scope import describe_duration, describe_prompt_count
@@ -134,7 +135,15 @@ def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
         return f"{claim}; {unranked[0].title} is not ranked, because {unranked[0].unranked}"
     if unranked:
         return f"{claim}; {format_model_list([other.title for other in unranked])} are not ranked"
-    return f"{claim}; main finding: {row.findings[0]}" if row.findings else claim
+    return f"{claim}; main finding: {_name_main_finding(row)}" if row.findings else claim
+
+
+def _name_main_finding(row: ScorecardRow) -> str:
+    """Return the first finding. A cause of failure is only counted, like "freeze 6/6", as the table has its time."""
+    model = row.stability
+    if model is None or not model.main_cause or model.is_static or row.model.broken:
+        return row.findings[0]
+    return describe_main_cause(model)
 
 
 def _explain_lost_lead(row: ScorecardRow, among: str) -> str:

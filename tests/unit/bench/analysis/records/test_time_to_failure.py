@@ -126,6 +126,13 @@ def test_the_order_and_the_summary_follow_the_first_failure_and_the_stable_time_
     assert [row.finding_text for row in report.scorecard.rows] == ["blur 8/8", "freezes at 4.0 s (8/8)"]
 
 
+def test_the_sentence_on_one_model_counts_its_cause_and_leaves_the_time_to_the_table():
+    info, records = stability_run({"a": [FREEZES] * 8})
+    scorecard = make_report(info, [replace(record, video_sha256=record.key) for record in records]).scorecard
+    assert scorecard.rows[0].finding_text == "freezes at 4.0 s (8/8)"
+    assert "main finding: freeze 8/8 (8 prompts" in scorecard.verdict
+
+
 def test_the_most_frequent_cause_is_the_main_finding():
     (row,) = stability_report({"a": [BLURS, FREEZES, FREEZES]}).scorecard.rows
     assert (row.failed_text, row.finding_text) == ("3/3", "freeze 2/3")
