@@ -51,7 +51,6 @@ SEARCH_BOOSTS = {
     "reference/validation-status.md": 3,
     "reference/metrics.md": 3,
     "upgrading.md": 0.3,
-    "upgrading-older.md": 0.3,
     "golden-data.md": 0.3,
 }
 """Factors for the rank of pages in search results. Front matter would do the same, but a git host displays it."""

@@ -52,9 +52,7 @@ def test_page_has_valid_links_and_files(page: Path) -> None:
     assert broken_links == []
 
 
-@pytest.mark.parametrize(
-    "page", ["CHANGELOG.md", "CONTRIBUTING.md", "tests/README.md", "docs/upgrading.md", "docs/upgrading-older.md"]
-)
+@pytest.mark.parametrize("page", ["CHANGELOG.md", "CONTRIBUTING.md", "tests/README.md", "docs/upgrading.md"])
 def test_the_commands_outside_the_manual_are_valid(page: str) -> None:
     assert find_unknown_commands((REPOSITORY / page).read_text(encoding="utf-8")) == []
 

@@ -10,7 +10,7 @@ import pytest
 from tests.conftest import REPOSITORY
 from tests.support.documented_names import ENTRY_POINT_GROUPS, PAGES, find_missing_names
 
-HISTORY = ("CHANGELOG.md", "upgrading.md", "upgrading-older.md")
+HISTORY = ("CHANGELOG.md", "upgrading.md")
 """These pages also name what a release has removed."""
 
 DEVELOPER_PAGES = ("CONTRIBUTING.md", "tests/README.md")
