@@ -8,7 +8,8 @@ In the third stage, a fifth of the samples have a hidden or recolored object in 
 keep the precedence of the caption. They also teach CAM to distrust its frames, which makes the seams more visible. The
 short fourth stage therefore omits them.
 
-The ablations get the same samples and steps, each from its own second stage.
+The ablations get the same samples and steps, each from its own second stage. The bundled weights continue from the
+second stages in `generators/mini/weights/` of commit 968686df.
 
 Example:
     $ python -m generators.streaming_t2v.train @generators/mini/streaming_t2v_seams.args --init results/second-stage \
