@@ -77,7 +77,6 @@ nav:
       - guides/add-a-metric.md
       - troubleshooting.md
       - upgrading.md
-      - upgrading-older.md
   - Reference:
       - reference/metrics.md
       - Metric cards: # docs/hooks.py appends the cards
@@ -91,8 +90,6 @@ nav:
       - reference/input-formats.md
       - reference/output-files.md
       - reference/results-folders.md
-      - reference/storage.md
-      - reference/clusters.md
       - reference/profiles.md
       - reference/plugins.md
       - reference/prompt-sets.md

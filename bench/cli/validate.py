@@ -24,7 +24,7 @@ from bench.cli.help import Command
 @click.option(
     "--quick",
     is_flag=True,
-    help="Use a tenth of the videos. Takes about ten minutes; the figures are too noisy to cite.",
+    help="Use a tenth of the videos. The figures are too noisy to cite.",
 )
 def validate(out: Path, quick: bool) -> None:
     """Measure the metrics on synthetic videos with known defects, and write a metric card for each.

@@ -8,7 +8,7 @@ With several GPUs, a failed video is also tried on another one, and a worker tha
 no more videos. Commands that share a folder lock the videos that they work on. A corrupt file never enters a mean, and
 `run` regenerates it. An edit to a plugin applies to the next command.
 
-`tests/chaos/` checks these rules with random faults. `docs/reference/storage.md` says what the storage must provide.
+`tests/chaos/` checks these rules with random faults. `docs/guides/scaling.md` says what the storage must provide.
 The other limits are:
 
 - A method that uses the calling script's modules is retried in the script's process.

@@ -7,6 +7,23 @@ DIR is `evaluation/Helios/playground/self_forcing_30s` in zju-jiyicheng/Forcing-
 files name a video after its prompt, so each video is given with a word of its prompt.
 
 Background compares clips with CLIP here. The column "With their clip-to-clip score" removes that difference.
+
+On one Xeon CPU with PyAV 18.1, the clips differ from the published scores by these points (mean, largest). The paper
+pins PyAV 13.1, so its clips have 1,024 kbit/s. `--clips 2` and `--clips 1` give the rows of Subject and Aesthetic.
+
+    Column      Video    Clips  crf23       1024k
+    Background  western  15     0.78, 2.48  0.09, 0.31
+    Background  piano    15     0.23, 0.57  0.09, 0.27
+    Subject     western  2      0.02, 0.03  0.01, 0.01
+    Subject     piano    2      0.01, 0.01  0.01, 0.01
+    Aesthetic   western  1      0.36        0.07
+    Aesthetic   piano    1      0.81        0.08
+
+    Combined Background  Published  crf23  1024k  1024k, with their clip-to-clip score
+    western              96.67      96.32  96.61  96.67
+    piano                97.90      97.82  97.85  97.87
+
+`1024k` limits x264 to AVX2, which was chosen on the western video: the mode `cpu-independent` left an error of 0.62.
 """
 
 from __future__ import annotations

@@ -6,13 +6,15 @@ its video on the project page, or is the file's name.
 There are 45 files, of which 35 have one known prompt. At most the first 240 frames are scored, with eight evenly spaced
 frames for ViT-B/32 and two for ViT-L/14. The intervals are 95% bootstrap intervals over videos.
 
-What the sample cannot show, in addition to the limits in docs/reference/validation-status.md:
+The sample shows the scale of both columns, but cannot reproduce their values or rank the models:
+
+- Each page's authors chose its videos, and most prompts, lengths and resolutions are not those of Table 1.
 
 - The intervals are too narrow, because videos share prompts and pages.
 - If 0 of 7 videos have a cut, up to 35% of the model's videos may have one.
 - A page may use a model's name for another version or base model.
 - Another CLIP model, such as ViT-B/16, may fit equally well.
-- The five models without videos include the four with the most cuts in Table 1.
+- The five models without videos have the lowest CLIP scores in Table 1, and include the four with the most cuts.
 """
 
 from __future__ import annotations

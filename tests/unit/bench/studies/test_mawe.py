@@ -97,15 +97,16 @@ def test_a_file_of_prompts_without_hashes_is_rejected(tmp_path, content):
 
 
 @pytest.mark.slow
-def test_the_page_on_validation_states_the_measured_clip_and_scuts():
+def test_the_manual_states_the_measured_clip_and_scuts():
     videos = select_originals(pd.read_csv(SHIPPED_LABELS)).dropna(subset="published_model")
     scores = pd.read_csv(clip_and_scuts.SHIPPED_ORIGINAL_SCORES, index_col="sha256")
     assert set(scores.index) == set(videos.index)
+    overall = clip_and_scuts.compare_clip(videos.join(scores)).iloc[-1]
+    figures = (f"{overall.videos} videos", f"{overall['published CLIP']:.2f}", overall["ViT-B-32"], overall["ViT-L-14"])
+    assert [figure for figure in figures if figure not in load_cards()["clip"].real] == []
+    cuts = clip_and_scuts.compare_scuts(videos.join(scores)).iloc[-1]
     page = (REPOSITORY / "docs/reference/validation-status.md").read_text(encoding="utf-8")
-    for _, row in clip_and_scuts.compare_clip(videos.join(scores)).iterrows():
-        assert f"| {row.videos} | {row['published CLIP']:.2f} | {row['ViT-B-32']} | {row['ViT-L-14']} |" in page
-    for _, row in clip_and_scuts.compare_scuts(videos.join(scores)).iterrows():
-        assert f"| {row['published SCuts']:.2f} | {row.SCuts} |" in page
+    assert f"{cuts.SCuts} cuts, and Table 1 has {cuts['published SCuts']:.2f}" in page
 
 
 def test_the_study_selects_the_videos_behind_the_card():
