@@ -265,11 +265,11 @@ def test_errors_come_before_the_first_frame():
         (Flickering, {"clip_seconds": 2}, "clip_encoding", "1024k"),
     ],
 )
-def test_a_subclass_keeps_its_own_setting_with_the_name_of_an_added_one(parent, settings, name, valid):
+def test_an_unknown_choice_is_refused_in_a_subclass_too(parent, settings, name, valid):
     subclass = make_dataclass("Mine", [(name, str, "its own meaning")], bases=(parent,))
     default = parent(**settings).features_at(FPS)
-    with pytest.warns(UserWarning, match=f"Mine: `{name}` must be .* rename it"):
-        assert subclass(**settings).features_at(FPS) == default
+    with pytest.raises(SettingError, match=f"`{name}` must be"):
+        subclass(**settings).features_at(FPS)
     changed = {**settings, name: valid}
     assert subclass(**changed).features_at(FPS) == parent(**changed).features_at(FPS) != default
     with pytest.raises(SettingError, match=f"`{name}` must be .* or '{valid}', not 'typo'"):
