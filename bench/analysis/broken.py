@@ -1,11 +1,14 @@
-"""Count broken videos as failures, and name them. `metrics.content` detects them.
+"""Count the videos that a model lost, and name them.
 
-A blank video has no cuts, no drift and no warp error, so its measured scores would reward its model. Two rules prevent
-that wherever scores are aggregated. Stored records keep the measured values.
+A blank video has no cuts, no drift and no warp error, and an error removes a hard prompt from the mean. Either would
+reward the model. Two rules prevent that wherever scores are aggregated. Stored records keep the measured values.
 
-1. A broken video has collapsed at 0 s: its `degradation` is 3 and its `stable_time` is 0.
-2. On every ranking metric, it counts as no better than the worst intact video of any model in the table. Over
-   time, this holds in each window.
+1. A broken video (see `metrics.content`) has collapsed at 0 s: its `degradation` is 3 and its `stable_time` is 0.
+2. On every ranking metric, a lost video counts as no better than the worst intact video of any model in the table.
+   Over time, this holds in each window.
+
+A video is lost if it is broken or truncated. So is one with an error or an undefined score, provided that another
+model has a score for its prompt. `GUARD_METRICS` have no winner, so their undefined scores stay so.
 """
 
 from __future__ import annotations
@@ -13,12 +16,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import PurePath
+from statistics import median_high
 from typing import TYPE_CHECKING
 
 import numpy as np
 
 from bench._system.console import count_noun, join_words, pluralize, to_one_line
+from bench._system.containers import group_by
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.metric_names import GUARD_METRICS
+from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo, Score
@@ -29,6 +36,20 @@ if TYPE_CHECKING:
     import pandas as pd
 
 MAX_NAMED_VIDEOS = 5
+
+MIN_DURATION_RATIO = 0.9
+"""Two videos are about equally long if the shorter one has at least this fraction of the other's duration."""
+
+MAX_TRUNCATED_FRACTION = 0.25
+"""If more of a model's videos end early, the model has another length, and none of them counts as truncated."""
+
+ENDS_EARLY = "ends early"
+"""The entry of `Record.flags` that `flag_truncated` adds. It is never stored."""
+
+MACHINE_CAUSES = ("killed", "broken GPU", "full disk", "outage", "missing weights")
+"""The causes of an error that say nothing about the model. Such a video is missing rather than lost."""
+
+HOW_LOST_VIDEOS_COUNT = "A lost video (an error, or a truncated one) counts as no better than the worst intact video."
 
 HOW_BROKEN_VIDEOS_COUNT = (
     "A broken video counts as failed at 0 s. In means, the score of the worst intact video replaces any better one."
@@ -54,23 +75,100 @@ def fail_if_broken(record: Record) -> Record:
     return replace(record, scores=scores)
 
 
-def penalize_broken(scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> pd.DataFrame:
-    """Return the `scores` DataFrame in which no broken video is better than the worst intact video.
+def flag_truncated(records: Sequence[Record]) -> list[Record]:
+    """Add `ENDS_EARLY` to the few videos that are much shorter than is usual for both their model and their prompt."""
+    finished = [record for record in records if record.status == "ok" and record.fps]
+    seconds = {record.key: record.num_frames / record.fps for record in finished}
+    by_prompt = group_by(finished, lambda record: record.prompt_key)
+    truncated = set()
+    for method, own in group_by(finished, lambda record: record.method).items():
+        limit = MIN_DURATION_RATIO * median_high(seconds[video.key] for video in own)
+        short = []
+        for video in (video for video in own if seconds[video.key] < limit):
+            rivals = [seconds[other.key] for other in by_prompt[video.prompt_key] if other.method != method]
+            if rivals and seconds[video.key] < MIN_DURATION_RATIO * median_high(rivals):
+                short.append(video)
+        if len(short) <= max(1, MAX_TRUNCATED_FRACTION * len(own)):
+            truncated |= {video.key for video in short if ENDS_EARLY not in video.flags}
+    return [replace(video, flags=(*video.flags, ENDS_EARLY)) if video.key in truncated else video for video in records]
 
-    An undefined score is replaced too, so that a broken video cannot drop out of its model's mean. The column
+
+def has_own_error(record: Record) -> bool:
+    """Return whether a model failed to deliver a video, through no fault of the machine or the shared first chunk."""
+    failure = record.find_failure() if record.status == "failed" else None
+    return failure is not None and failure.stage != "first chunk" and failure.cause not in MACHINE_CAUSES
+
+
+def find_lost_videos(records: Sequence[Record]) -> list[int]:
+    """Return the indices of the truncated videos, and of the errors on prompts that another model has finished."""
+    finished = group_by((record for record in records if record.status == "ok"), lambda record: record.prompt_key)
+    lost = []
+    for index, record in enumerate(records):
+        rivals = (other for other in finished.get(record.prompt_key, ()) if other.method != record.method)
+        if ENDS_EARLY in record.flags or (has_own_error(record) and any(rivals)):
+            lost.append(index)
+    return lost
+
+
+def read_table_stability(
+    records: Sequence[Record], *, degradation_only: bool = False
+) -> dict[str, StabilityStatistics]:
+    """Return the stability of each model that has one. A lost video lasts no longer than the worst intact video."""
+    by_method = group_by(records, lambda record: record.method).items()
+    found = {method: read_model_stability(own, degradation_only=degradation_only) for method, own in by_method}
+    models = {method: model for method, model in found.items() if model is not None}
+    lost = {records[index].key: records[index] for index in find_lost_videos(records)}
+    intact = [
+        video
+        for model in models.values()
+        for key, video in model.videos.items()
+        if key not in lost and not video.broken
+    ]
+    worst = min(intact, key=lambda video: (video.stable_seconds, video.onset is None), default=None)
+    for key, record in lost.items():
+        if worst is not None and (model := models.get(record.method)):
+            own = model.videos.get(key)
+            if own is None or own.onset is None or own.onset > worst.stable_seconds:
+                stand_in = replace(worst, prompt=record.prompt_key)
+                models[record.method] = replace(model, stand_ins={**model.stand_ins, key: stand_in})
+    return models
+
+
+def _is_undefined(record: Record, metric: str) -> bool:
+    score = record.scores.get(metric)
+    return score is not None and score.status == "ok" and score.value is None and "imported" not in score.settings
+
+
+def penalize_lost(
+    scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo], *, only_broken: bool = False
+) -> pd.DataFrame:
+    """Return the `scores` DataFrame in which no lost video is better than the worst intact video.
+
+    An undefined score is replaced too, so that a lost video cannot drop out of its model's mean. The column
     `measured` keeps the values from before, for outputs that show single videos.
     """
     scores = scores.assign(measured=scores["value"])
-    is_broken = np.array([bool(record.broken) for record in records], dtype=bool)[scores["video"].to_numpy()]
-    if not is_broken.any():
+    videos = scores["video"].to_numpy()
+    is_lost_video = np.array([bool(record.broken) for record in records], dtype=bool)
+    is_undefined = np.zeros(len(scores), dtype=bool)
+    if not only_broken:
+        is_lost_video[find_lost_videos(records)] = True
+        for metric in (metric for metric in metrics if metric.name not in GUARD_METRICS):
+            if undefined := [index for index, record in enumerate(records) if _is_undefined(record, metric.name)]:
+                is_undefined |= (scores["metric"] == metric.name).to_numpy() & np.isin(videos, undefined)
+    is_lost = is_lost_video[videos]
+    if not is_lost.any() and not is_undefined.any():
         return scores
     signs = _loss_signs(scores, metrics)
     losses = scores["value"] * signs
-    intact_losses = losses.mask(is_broken)
     window = [scores[name] for name in ("metric", "reading", "window")]
-    worst = intact_losses.groupby(window, observed=True).transform("max")
-    model_has_values = losses.groupby([*window, scores["method"]], observed=True).transform("count") > 0
-    is_penalized = is_broken & model_has_values & (signs != 0)
+
+    def count_values(*columns: str) -> pd.Series[int]:
+        return losses.groupby([*window, *(scores[name] for name in columns)], observed=True).transform("count")
+
+    worst = losses.mask(is_lost).groupby(window, observed=True).transform("max")
+    has_rival = count_values("prompt") > count_values("prompt", "method")
+    is_penalized = (is_lost | (is_undefined & losses.isna() & has_rival)) & (count_values("method") > 0) & (signs != 0)
     return scores.assign(value=scores["value"].mask(is_penalized, np.fmax(losses, worst) * signs))
 
 
@@ -98,6 +196,16 @@ def describe_broken_videos(records: Sequence[Record]) -> Iterator[str]:
         yield HOW_BROKEN_VIDEOS_COUNT
     if any(record.has_outdated_verdict for record in records):
         yield OUTDATED_VERDICTS
+
+
+def describe_lost_videos(records: Sequence[Record]) -> Iterator[str]:
+    """Yield a sentence per model that names the videos of `find_lost_videos`, and then one on how they count."""
+    lost = [records[index] for index in find_lost_videos(records)]
+    for title, videos in group_by(lost, lambda video: video.title).items():
+        names = [f"{name_video(video)} ({'truncated' if video.status == 'ok' else 'error'})" for video in videos]
+        yield f"{without_backticks(title)} lost {join_words(names, most=MAX_NAMED_VIDEOS)}."
+    if lost:
+        yield HOW_LOST_VIDEOS_COUNT
 
 
 def list_broken_videos(broken: Sequence[Record]) -> str:

@@ -206,7 +206,7 @@ def _describe_outcome(outcome: Outcome) -> tuple[str, str]:
     """Return the status to show for a task, and the reason for it. A video with a failed metric is not "ok"."""
     if failures := _find_failed_scores(outcome):
         return f"error in {join_words(list(failures), most=4)}", next(iter(failures.values()))
-    if outcome.record is not None and outcome.record.broken_output:
+    if outcome.record is not None and outcome.record.broken:
         return "broken", outcome.reason
     return describe_status(outcome.status), outcome.reason
 

@@ -1,6 +1,6 @@
 """Name the broken videos that a run has generated, and discard the broken first chunks that they continue.
 
-A video counts if it is broken from its start, or from the end of the shared first chunk. See `Record.broken_output`.
+A video counts if it is broken from its start, or from the end of the shared first chunk. See `Record.broken`.
 """
 
 from collections.abc import Iterator, Sequence
@@ -19,14 +19,14 @@ def describe_broken_output(broken: Sequence[Record]) -> Iterator[str]:
     """Yield a warning for each model that has generated some of these broken videos."""
     generated = [video for video in broken if not video.source]
     for method, videos in group_by(generated, lambda video: video.method).items():
-        kinds = ", ".join(dict.fromkeys(KINDS[video.broken_output] for video in videos))
+        kinds = ", ".join(dict.fromkeys(KINDS[str(video.broken)] for video in videos))
         prompts = abbreviate(list(dict.fromkeys(video.prompt.id for video in videos)), 3)
         yield escape_text(f"{method} has {count_noun(len(videos), 'broken video')} ({kinds}): {prompts}")
 
 
 def discard_broken_first_chunks(grid: Grid, tasks: Sequence[Task], store: Store) -> None:
     """Discard the broken first chunks of the broken videos that these tasks generate again."""
-    broken = {record.key for record in store.records_without_series() if record.broken_output}
+    broken = {record.key for record in store.records_without_series() if record.broken}
     cells = [task.cell for task in tasks if task.kind == "video" and task.key in broken and task.cell.start_key]
     for key in dict.fromkeys(cell.start_key for cell in cells):
         if _is_first_chunk_broken(key, grid.profile.video.fps, store):

@@ -271,7 +271,7 @@ def summarize_run(
     blamed = Counter(decide(failure.stage, failure.cause).blame for failure in failures)
     has_timeouts = any(failure.cause == "timeout" for failure in failures)
     incomplete_keys = {entry.video.key for entry in failed_scores}
-    broken_videos = tuple(video for video in videos if video.status == "ok" and video.broken_output)
+    broken_videos = tuple(video for video in videos if video.status == "ok" and video.broken)
     return RunSummary(
         planned=len(grid.cells),
         unfinished=grid.num_unfinished,
@@ -344,7 +344,7 @@ def add_shard_progress(summary: RunSummary, work: PreparedWork, grid: Grid) -> R
             num_pending += 1
         else:
             num_ok += 1
-            num_broken += bool(record.broken_output)
+            num_broken += bool(record.broken)
     number, num_shards = work.shard
     progress = ShardProgress(f"{number}/{num_shards}", num_ok, num_pending, len(work.grid.cells), num_broken)
     return replace(summary, shard_progress=progress)

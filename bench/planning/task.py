@@ -350,7 +350,7 @@ class TaskPlanner:
 
 def is_regenerated_as_broken(record: Record, redo: str) -> bool:
     """Return whether a command with this `--redo` option generates a finished video again, because it is broken."""
-    return redo == "failed" and not record.source and bool(record.broken_output)
+    return redo == "failed" and not record.source and bool(record.broken)
 
 
 def _scored_prompt(score: StoredScore, record: Record) -> str:

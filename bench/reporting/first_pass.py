@@ -133,7 +133,7 @@ def _inspect_video(record: Record, store: Store) -> Inspection:
 
 
 def _list_content_problems(record: Record, generated: ContentFindings) -> list[str]:
-    if record.broken:
+    if record.broken and not (record.first_generated_frame and generated.broken):
         return [f"the video is broken from its start ({KINDS[record.broken]})"]
     if generated.broken:
         return [f"the frames after the first chunk are broken ({KINDS[generated.broken]})"]

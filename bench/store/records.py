@@ -226,12 +226,12 @@ class Record:
         reader_revision: The revision of the reader that decoded an external video; see `metrics.decoding.revisions`.
         source_size: The width and height of an external video before `--size` resized it, or None.
         by_position: See `bench.store.cell.ExternalVideo`. None for generated videos and in earlier releases.
-        broken: How the video is broken from its start (see `metrics.content`), "" if it is not, or None if unchecked.
+        broken: How the video is broken from its start or its first generated frames (see `metrics.content`), "" if it
+            is not, or None if it is unchecked.
         suspect, blank_spans: The findings of that check that change no score. See `metrics.content.ContentFindings`.
         frozen_spans: The stretches in which that check found one picture, or None if it has not looked for them.
         check_version: The version of that check.
-        broken_continuation: Like `broken`, for the frames after the shared first chunk. It changes no score. Read it
-            through `broken_output`, because earlier releases did not store it.
+        broken_continuation: Like `broken`, for the frames after the shared first chunk. `broken` includes it.
         fingerprints: The method's local files (see `bench.identity`), or None if they were not recorded.
         unkeyed_settings: The method's settings that are not part of the key, such as `python`, as text.
         failure: How the latest attempt at the video failed. With the status "ok", an earlier video was kept. Read it
@@ -339,7 +339,14 @@ class Record:
             broken_continuation=findings.broken_continuation,
             frozen_spans=None if findings.broken is None else findings.frozen_spans,
             check_version=CHECK_VERSION,
-        )
+        ).with_broken_continuation()
+
+    def with_broken_continuation(self) -> Self:
+        """Return the record as broken if only its shared first chunk is intact."""
+        first = self.first_generated_frame
+        is_blank = any(start <= first and stop >= self.num_frames for start, stop in self.blank_spans)
+        kind: BrokenKind = self.broken_continuation or ("blank" if is_blank else "")
+        return replace(self, broken=kind, suspect="", blank_spans=()) if kind and self.broken == "" else self
 
     def with_packed_series(self) -> Self:
         """Return an equal record that takes a quarter of the memory. Use it to hold all records of a run."""
@@ -350,17 +357,6 @@ class Record:
         """Return the warnings of the check for broken videos, as far as they concern the first `num_frames` frames."""
         spans = tuple((start, stop) for start, stop in self.blank_spans if start < self.num_frames)
         return ContentFindings(self.broken, self.suspect, spans).list_warnings(self.fps)
-
-    @property
-    def broken_output(self) -> BrokenKind:
-        """The kind of defect, such as "blank", in the whole video or its generated frames, or "" if it has none."""
-        if self.broken is None:  # The video is too small to check, or has not been scored.
-            return ""
-        if kind := self.broken or self.broken_continuation:
-            return kind
-        first = self.first_generated_frame
-        is_blank = any(start <= first and stop >= self.num_frames for start, stop in self.blank_spans)
-        return "blank" if is_blank else ""
 
     @property
     def is_frozen(self) -> bool:

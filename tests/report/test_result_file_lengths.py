@@ -63,13 +63,11 @@ def test_a_model_may_lack_a_length(seconds, methods):
     assert "shortened" not in read()
 
 
-def test_clips_that_contradict_the_length_get_a_warning_and_no_winner(capsys):
+def test_clips_that_contradict_the_length_are_refused():
     write_lengths()
     write_long_files("eval/12s/ours", gain=0.02, num_clips=2)
-    bench.report("eval/{seconds}s/*", profile=PROFILE, seconds=[4, 12], out="tables")
-    assert "12 s have about 6 clips of 2 s, but the number of clips per video is 2 for ours" in capsys.readouterr().err
-    assert "4 s: ours leads" in read()
-    assert "12 s: No overall winner" in read()
+    with pytest.raises(ConfigError, match="12 s have about 6 clips of 2 s, but the number of clips per video is 2 for"):
+        bench.report("eval/{seconds}s/*", profile=PROFILE, seconds=[4, 12], out="tables")
 
 
 def test_models_of_one_length_are_compared_once_the_other_is_left_out():

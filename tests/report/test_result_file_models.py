@@ -130,7 +130,11 @@ def test_a_video_without_a_model_is_named_and_left_out(run_command):
 def test_a_name_stays_for_one_model_and_precedes_a_model_of_several_folders():
     write_one_file("{model}-video-{n}")
     write_long_files("single", [f"ours-video-{number}" for number in range(8)])
-    imports = ["old=eval", "new=eval", "Mine=single"]
+    Path("earlier").mkdir()
+    Path("earlier/all_eval_results.json").write_text(
+        Path("eval/all_eval_results.json").read_text().replace("/v/", "/w/")
+    )
+    imports = ["old=earlier", "new=eval", "Mine=single"]
     bench.report(profile="vbench-long-quality", imports=imports, names="{model}-video-{n0}", out="tables")
     assert [*read_imaging()] == [*(f"{source}/{model}" for source in ("old", "new") for model in GAINS), "Mine"]
 
@@ -143,13 +147,15 @@ def test_scored_videos_split_a_file_of_several_models():
 
 
 @pytest.mark.parametrize(
-    ("has_random_seeds", "words"), [(False, "Only rival/videos counts"), (True, "They all count, as samples")]
+    ("has_random_seeds", "words"), [(False, "Only rival/videos counts"), (True, "may come from several checkpoints")]
 )
 def test_the_command_in_the_warning_separates_competing_folders(run_command, has_random_seeds, words):
     for number, (model, gain) in enumerate(GAINS.items()):
         names = [f"A tram at stop {name}" + f"-{71500 + number}" * has_random_seeds for name in NAMES]
         write_long_files(f"all runs/{model}", names, gain=gain, videos=f"{model}/videos")
-    (warning,) = re.findall("warning: .*", run_command(f"{COMMAND} 'all runs'").err)
+    (warning,) = re.findall(
+        "(?:warning|error): .*", run_command(f"{COMMAND} 'all runs'", code=2 * has_random_seeds).err
+    )
     assert words in warning
     assert "warning" not in run_command(warning.partition("python -m bench ")[2]).err
     assert read_imaging() == IMAGING
@@ -210,12 +216,12 @@ def test_videos_that_were_renamed_in_their_folder_get_a_warning(run_command, ren
     assert "8 prompts with 2 samples" in output.err
 
 
-def test_a_stray_video_is_named_and_the_others_stay_paired(run_command):
+def test_a_stray_video_is_named_and_unranks_only_its_own_model(run_command):
     write_long_files("eval/base")
     write_long_files("eval/ours", [*NAMES, "demo"], gain=0.01)
     (warning,) = re.findall("warning: .*", run_command(f"{COMMAND} eval/base eval/ours").err)
     assert ": demo." in warning
-    assert pd.read_csv("tables/comparisons.csv").set_index("metric").loc["quality", "p"] == 2 / 2**8
+    assert pd.read_csv("tables/protocol.csv")["ranked"].tolist() == [True, False]
 
 
 def test_a_later_mean_by_hand_replaces_a_score_with_a_warning(run_command):
@@ -225,15 +231,14 @@ def test_a_later_mean_by_hand_replaces_a_score_with_a_warning(run_command):
     assert read_imaging() == {"eval": pytest.approx(70)}
 
 
-def test_a_model_with_too_few_prompts_for_a_mark_is_named_in_the_caption(run_command):
+def test_a_model_with_too_few_prompts_is_named_in_the_table(run_command):
     write_long_files("eval/base")
     write_long_files("eval/rival", gain=0.01)
     run_command(f"{COMMAND} eval/base eval/rival")
-    assert "Too few" not in Path("tables/protocol.tex").read_text(encoding="utf-8")
+    assert "Not ranked" not in Path("tables/protocol.tex").read_text(encoding="utf-8")
     write_long_files("eval/ours", NAMES[:2], gain=0.02)
     run_command(f"{COMMAND} eval/base eval/rival eval/ours")
-    caption = re.search(r"\\caption.*", Path("tables/protocol.tex").read_text(encoding="utf-8"))[0]
-    assert "Too few shared prompts for a mark: ours." in caption
+    assert "Not ranked: ours (it has only 2 of 8 prompts)." in Path("tables/protocol.tex").read_text(encoding="utf-8")
 
 
 def test_the_caption_counts_only_the_prompts_of_the_tables_columns(run_command):
@@ -257,8 +262,7 @@ def test_folders_that_differ_in_any_labeled_number_are_samples(run_command, form
     [
         ("samples_{}", "samples_0 and samples_1. Only samples_1 counts"),
         ("cfg7.5.seed4{}", "cfg7.5.seed40 and cfg7.5.seed41. Only cfg7.5.seed41 counts"),
-        ("version_{}", "version_0 and version_1. They all count"),
-        ("seed{}/sample_5", "those in /data/seed1/sample_5 replace those in /data/seed0/sample_5"),
+        ("seed{}/sample_5", "Only seed1/sample_5 counts"),
     ],
 )
 def test_folders_that_may_be_seeds_are_named_in_the_warning(run_command, form, words):
@@ -282,10 +286,10 @@ def test_a_model_whose_evaluation_found_no_video_keeps_an_empty_row(run_command)
     assert pd.isna(read_imaging()["ours"])
 
 
-def evaluate_twice(earlier, later):
-    """Evaluate the videos of `ours` in two folders, the second time in only two dimensions. Paths stay as given."""
+def evaluate_twice(earlier, later, omitted=(*LEVELS,)[2:]):
+    """Evaluate the videos of `ours` in two folders, the second time without some dimensions. Paths stay as given."""
     write_long_files("eval/base")
-    for number, (folder, without) in enumerate([(earlier, ()), (later, [*LEVELS][2:])], start=1):
+    for number, (folder, without) in enumerate([(earlier, ()), (later, omitted)], start=1):
         for file in write_long_files(f"eval/ours/{number}", gain=0.02, videos="@", without=without).iterdir():
             file.write_text(file.read_text().replace("/data/@", folder))
 
@@ -300,17 +304,20 @@ def evaluate_twice(earlier, later):
 )
 @pytest.mark.parametrize("arguments", [f"{COMMAND} eval/base eval/ours", "report run --out tables"])
 def test_a_rerun_under_another_spelling_keeps_the_winner(run_command, arguments, earlier, later):
-    evaluate_twice(earlier, later)
+    evaluate_twice(earlier, later, omitted=())
     if "--profile" not in arguments:
         write_unscored_run(Path("run"))
         arguments += " --import base=eval/base --import ours=eval/ours"
     output = run_command(arguments)
-    assert f"those in {later} replace those in {earlier}" in " ".join(output.text.split())
+    assert "replaces an earlier evaluation" in " ".join(output.text.split())
     assert "ours leads" in Path("tables/protocol.tex").read_text(encoding="utf-8").lower()
 
 
-@pytest.mark.parametrize(("earlier", "later"), [("/a/step1/v", "/a/step2/v"), ("ours", "/a/not-ours"), (".", "/a/v")])
-def test_a_half_finished_rerun_of_another_folder_has_no_winner(run_command, earlier, later):
+@pytest.mark.parametrize(
+    ("earlier", "later"),
+    [("/a/step1/v", "/a/step2/v"), ("ours", "/a/not-ours"), (".", "/a/v"), ("v", "ema/v"), ("v", "v")],
+)
+def test_a_half_finished_rerun_has_no_winner(run_command, earlier, later):
     evaluate_twice(earlier, later)
     assert "only in part" in run_command(f"{COMMAND} eval/base eval/ours").err
     assert "leads" not in Path("tables/protocol.tex").read_text(encoding="utf-8")

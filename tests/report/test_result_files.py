@@ -90,11 +90,11 @@ def test_each_seed_may_have_its_own_files(run_command):
     assert "replaces" not in output.err
 
 
-def test_swapped_folders_get_a_warning_in_every_form(run_command):
+def test_swapped_folders_are_refused(run_command):
     write_pair()
-    output = run_command("report --profile vbench-long --import base=eval/ours --import ours=eval/base --out paper")
-    for text in (output.text, read("protocol.tex"), read("protocol.md"), read("index.html")):
-        assert text.count("The results of ours may be those of base") == 1
+    command = "report --profile vbench-long --import base=eval/ours --import ours=eval/base --out paper"
+    assert "for ours, but its videos are in the folder of base" in run_command(command, code=2).err
+    assert not Path("paper").exists()
 
 
 def test_files_of_vbench_and_vbench_long_are_not_compared(run_command):

@@ -240,7 +240,7 @@ def censor_stable_times(stable_times: Array, durations: Array) -> Array:
         >>> censor_stable_times(np.array([[5.0, 5.0], [10.0, 3.0]]), np.array([[5.0, 5.0], [30.0, 30.0]])).tolist()
         [[5.0, 5.0], [5.0, 3.0]]
     """
-    return np.where(durations[0] == durations[1], stable_times, np.minimum(stable_times, durations.min(axis=0)))
+    return np.where(durations[0] == durations[1], stable_times, np.minimum(stable_times, np.fmin(*durations)))
 
 
 def prompt_codes(scores: pd.DataFrame) -> list[int]:

@@ -15,7 +15,7 @@ Columns:
 - method, metric: their names.
 - reading: one of `bench.analysis.temporal.windows.READINGS`.
 - window, start, stop: the index of the window within the reading, and its frame range. All are 0 for a whole video.
-- value: the score, or NaN if it is undefined. Broken videos are penalized; see `bench.analysis.broken`.
+- value: the score, or NaN if it is undefined. Lost videos are penalized; see `bench.analysis.broken`.
 - measured: the score without this penalty.
 """
 
@@ -25,7 +25,8 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from bench.analysis.broken import fail_if_broken, penalize_broken
+from bench._system.containers import group_by
+from bench.analysis.broken import fail_if_broken, find_lost_videos, penalize_lost
 from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
 from bench.analysis.dataframes.window_scores import describe_unreadable_series, score_time_windows, score_windows
 from bench.analysis.inline_code import without_backticks
@@ -39,6 +40,9 @@ from metrics.vbench.scale import RANGES, final_scale
 SEAMS = "seams"
 """The metric behind the reading "seam". Its series are `seam` (first frame after a boundary) and `contrast`."""
 
+TIMED_READINGS = ("sliding", "second", "segment", "seam")
+"""The readings that place single videos in time. A video with an error has no rows of them."""
+
 
 def build_scores_table(
     records: Sequence[Record],
@@ -46,15 +50,18 @@ def build_scores_table(
     classes: Mapping[str, type[Any]],
     count_shared_frames: Callable[[Record], int],
     readings: Collection[str] = WINDOW_READINGS,
+    *,
+    only_broken: bool = False,
 ) -> tuple[pd.DataFrame, tuple[str, ...]]:
     """Return the `scores` DataFrame, and notes on metrics whose stored series cannot be read.
 
     Args:
-        records: The records of the run. Only finished videos get rows.
+        records: The records of the run. Only finished and lost videos get rows.
         metrics: The metrics of the run.
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         count_shared_frames: A function that returns the length of a video's shared first chunk.
         readings: The readings to compute from the series. The stored values are always included.
+        only_broken: Whether no other lost video is penalized.
     """
     records = [fail_if_broken(record) for record in records]
     names = [metric.name for metric in metrics]
@@ -76,8 +83,10 @@ def build_scores_table(
         except PluginError as error:
             notes.append(f"No scores over time for {without_backticks(display_title(metric_class.info))}: {error}.")
 
+    if not only_broken:
+        blocks += _fill_in_errors([block for block in blocks if block.reading not in TIMED_READINGS], records)
     scores = join_blocks(blocks, records, [*names, SEAMS])
-    return penalize_broken(scores, records, metrics), tuple(notes)
+    return penalize_lost(scores, records, metrics, only_broken=only_broken), tuple(notes)
 
 
 def build_curve_scores_table(
@@ -85,7 +94,7 @@ def build_curve_scores_table(
 ) -> pd.DataFrame:
     """Return the whole-video rows of the `scores` DataFrame for one metric, restricted to consecutive time windows.
 
-    The same videos count as in a table: one without a score has none in any window, and a broken one is penalized.
+    The same videos count as in a table: one without a score has none in any window, and a lost one is penalized.
 
     Args:
         records: The records of the run.
@@ -101,7 +110,20 @@ def build_curve_scores_table(
         for video, video_windows in windows.items():
             values = score_time_windows(records[video].scores.get(metric.name), metric_class, video_windows)
             blocks.append(ScoreBlock(metric.name, "segment", [video], video_windows, values))
-    return penalize_broken(join_blocks(blocks, records, [metric.name]), records, [metric])
+    blocks += _fill_in_errors(blocks, records)
+    return penalize_lost(join_blocks(blocks, records, [metric.name]), records, [metric])
+
+
+def _fill_in_errors(blocks: Sequence[ScoreBlock], records: Sequence[Record]) -> list[ScoreBlock]:
+    """Return blocks without values for the videos that were lost to errors, with the windows of their model."""
+    errors = [video for video in find_lost_videos(records) if records[video].status != "ok"]
+    filled = []
+    for method, videos in group_by(errors, lambda video: records[video].method).items():
+        own = [block for block in blocks if any(records[video].method == method for video in block.videos)]
+        for alike in group_by(own, lambda block: (block.metric, block.reading)).values():
+            longest = max(alike, key=lambda block: len(block.windows))
+            filled.append(longest._replace(videos=videos, values=np.full((len(longest.windows), len(videos)), np.nan)))
+    return filled
 
 
 def _score_whole_videos(

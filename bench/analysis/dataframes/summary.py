@@ -17,7 +17,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from bench.analysis.broken import fail_if_broken
+from bench.analysis.broken import fail_if_broken, flag_truncated, read_table_stability
 from bench.analysis.dataframes.scores import build_scores_table
 from bench.analysis.metric_names import is_survival_time
 from bench.analysis.stats.intervals import DECIBELS, Array, Summary, summarize_decibels, summarize_rows
@@ -47,20 +47,16 @@ def build_summary_table(
     summary = summarize_scores(scores, metrics, intervals=intervals)
     for metric in filter(is_survival_time, metrics):
         times = summary[(summary["metric"] == metric.name) & (summary["reading"] == VIDEO)]
+        models = read_table_stability(records, degradation_only=metric.name == STABLE_TIME)
         for row, method, count in times[["method", "n"]].itertuples():
-            model = _read_survival(metric, [record for record in records if record.method == method])
+            model = models.get(method)
             if model is None:
                 continue
             plain_mean = summary.at[row, "mean"]
-            has_every_video = count == len(model.videos)
+            has_every_video = count == len(model.videos.keys() | model.stand_ins.keys())
             for name, value in _correct_survival_time(model, plain_mean if has_every_video else None).items():
                 summary.at[row, name] = math.nan if value is None else value
     return summary
-
-
-def _read_survival(metric: MetricInfo, records: Sequence[Record]) -> StabilityStatistics | None:
-    """Return one model's videos with the failures that a survival time counts."""
-    return read_model_stability(records, degradation_only=metric.name == STABLE_TIME)
 
 
 def _correct_survival_time(model: StabilityStatistics, plain_mean: float | None) -> dict[str, float | None]:
@@ -79,7 +75,7 @@ def _correct_survival_time(model: StabilityStatistics, plain_mean: float | None)
 
 def summarize_records(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> dict[tuple[str, str], Summary]:
     """Return each model's summary of whole videos by (metric, method), as in a report, but without most intervals."""
-    records = [fail_if_broken(record) for record in records]
+    records = flag_truncated([fail_if_broken(record) for record in records])
     scores, _ = build_scores_table(records, metrics, {}, lambda record: 0)
     summaries = index_summaries(build_summary_table(scores, records, metrics, intervals=False), [VIDEO])
     return {(metric, method): summary for (metric, method, _), summary in summaries.items()}
@@ -87,7 +83,9 @@ def summarize_records(records: Sequence[Record], metrics: Sequence[MetricInfo]) 
 
 def is_lower_bound(metric: MetricInfo, records: Sequence[Record]) -> bool:
     """Return whether the mean of one model's videos is only a lower bound, because some end before they fail."""
-    model = _read_survival(metric, records) if is_survival_time(metric) else None
+    model = (
+        read_model_stability(records, degradation_only=metric.name == STABLE_TIME) if is_survival_time(metric) else None
+    )
     return model is not None and model.is_censored
 
 

@@ -1,19 +1,24 @@
 """Flags: warnings about a model's videos, some of which exclude the model from comparisons or from the ranking."""
 
 import math
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from statistics import fmean
+from types import MappingProxyType
 
 import numpy as np
 
 from bench._system.console import join_words, pluralize
+from bench.analysis.broken import has_own_error
 from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS
-from bench.analysis.ranking.mismatches import PairingKey, find_mismatched_models
+from bench.analysis.ranking.coverage import MAX_MISSING_FRACTION, Shortfall
+from bench.analysis.ranking.mismatches import find_mismatched_models, find_other_framing
+from bench.analysis.records.clip_counts import is_stray
 from bench.analysis.records.first_frames import list_rates
-from bench.analysis.result_files.imports import RENAMED_DIMENSIONS, is_imported
+from bench.analysis.result_files.imports import PARTLY_REPLACED, RENAMED_DIMENSIONS, is_imported
+from bench.identity.mixtures import describe_mixed_videos
 from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
 from bench.store.records import OUTDATED_DEFAULTS, Record
 from bench.store.run_info import EXTERNAL
@@ -49,8 +54,10 @@ class FlagKind(Enum):
     OTHER_RESOLUTION = auto()
     OTHER_FRAME_RATE = auto()
     OTHER_COMPRESSION = auto()
-    FEWER_VIDEOS = auto()
-    MORE_VIDEOS = auto()
+    OTHER_FRAMING = auto()
+    UNFINISHED = auto()
+    MIXED = auto()
+    ERRORS = auto()
     MIXED_LENGTHS = auto()
     CONVERTED = auto()
     TRUNCATED = auto()
@@ -93,8 +100,6 @@ class Flag:
         return self.precise_word or self.word
 
 
-OTHER_VIDEOS = "so its means cover different videos. Tests use only the videos that two models share."
-
 FLAGS: Mapping[FlagKind, Flag] = {
     FlagKind.BROKEN: Flag("{what} {count}", "{clause} from the start.", "{why}"),
     FlagKind.STATIC: Flag("{what} {count}", "{clause}.", "{why}"),
@@ -119,12 +124,12 @@ FLAGS: Mapping[FlagKind, Flag] = {
     FlagKind.OTHER_COMPRESSION: Flag(
         "other coding", "its videos are compressed differently, so it is not compared on metrics that use optical flow."
     ),
-    FlagKind.FEWER_VIDEOS: Flag(
-        "{made} of {usual} videos", f"has {{made}} of the {{usual}} videos that most models have, {OTHER_VIDEOS}"
+    FlagKind.OTHER_FRAMING: Flag(
+        "other framing", "differs in bars or judder, so it is not compared on metrics that use adjacent frames."
     ),
-    FlagKind.MORE_VIDEOS: Flag(
-        "{more} more {videos}", f"has {{more}} {{videos}} that other models lack, {OTHER_VIDEOS}"
-    ),
+    FlagKind.UNFINISHED: Flag("unfinished", "has only {count} prompts.", "it has only {count} prompts"),
+    FlagKind.MIXED: Flag("mixed", "{why}.", "{why}"),
+    FlagKind.ERRORS: Flag("{what} {count}", "{clause}.", "{why}"),
     FlagKind.MIXED_LENGTHS: Flag("mixed lengths", "its videos have {lengths} frames."),
     FlagKind.CONVERTED: Flag("{detail}", "{videos} were converted to {detail} while decoding."),
     FlagKind.TRUNCATED: Flag("{detail}", "only the {detail} of {videos} were scored."),
@@ -158,6 +163,7 @@ FLAGS: Mapping[FlagKind, Flag] = {
         "first text only",
         "cannot switch prompts: its videos use only the first prompt of each sequence. A method that can switch "
         "must declare `follows_prompts=True`.",
+        "{why}",
     ),
     FlagKind.REMARK: Flag("{note}", "{note}."),
 }
@@ -209,24 +215,43 @@ DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
 
 
 def collect_flags(
-    methods: Sequence[str], records: Sequence[Record], infos: Mapping[str, MethodInfo], *, has_pending: bool = False
+    methods: Sequence[str],
+    records: Sequence[Record],
+    infos: Mapping[str, MethodInfo],
+    *,
+    has_pending: bool = False,
+    shortfalls: Mapping[str, Shortfall] = MappingProxyType({}),
 ) -> dict[str, tuple[Flag, ...]]:
     """Return the flags of every model, by method name. `infos` describes the methods that are known."""
     mismatched = [(kind, find_mismatched_models(records, name)) for name, kind in MISMATCH_FLAGS.items()]
+    mismatched.append((FlagKind.OTHER_FRAMING, find_other_framing(records)))
     records_by_method: dict[str, list[Record]] = {method: [] for method in methods}
     for record in records:
         records_by_method.setdefault(record.method, []).append(record)
-    coverage_flags = _collect_coverage_flags(records, has_pending=has_pending)
+    has_follower = any(
+        infos[name].follows_prompts and infos[name].group not in ("floor", "ceiling")
+        for name in methods
+        if name in infos
+    )
+    isolated = _find_isolated_models(records)
 
     flags = {}
     for method, model_records in records_by_method.items():
         finished = [record for record in model_records if record.status == "ok"]
         has_prompt_changes = any(record.prompt.changes for record in model_records)
-        found = [
-            *_video_flags(finished),
-            *coverage_flags[method],
-            *_method_flags(infos.get(method), has_prompt_changes),
-        ]
+        found = [*_video_flags(finished), *_method_flags(infos.get(method), has_prompt_changes, has_follower)]
+        if method in isolated:
+            found.append(_fill_flag(FlagKind.PENDING if has_pending else FlagKind.NO_SHARED_PROMPTS))
+        if shortfall := shortfalls.get(method):
+            found.append(_fill_flag(FlagKind.UNFINISHED, count=f"{shortfall.present} of {shortfall.usual}"))
+        if why := explain_mixture(model_records):
+            found.append(_fill_flag(FlagKind.MIXED, why=why))
+        errors = sum(map(has_own_error, model_records))
+        lost, attempted = errors + sum(bool(record.broken) for record in finished), errors + len(finished)
+        if finished and errors and lost >= MIN_STATIC_FRACTION * attempted:
+            found.append(
+                _flag_failed_videos(FlagKind.ERRORS, "lost", lost, attempted, pluralize(lost, "is lost", "are lost"))
+            )
         found += [_fill_format_flag(kind, finished) for kind, others in mismatched if method in others]
         flags[method] = tuple(sorted(found, key=lambda flag: list(FLAGS).index(flag.kind)))
     return flags
@@ -372,35 +397,35 @@ def _flag_failed_videos(kind: FlagKind, what: str, number: int, videos: int, pre
     return _fill_flag(kind, what=what, count=f"{number}/{videos}", clause=clause, why=clause if is_unranked else "")
 
 
-def _collect_coverage_flags(records: Sequence[Record], *, has_pending: bool) -> defaultdict[str, list[Flag]]:
-    """Return flags for the models whose prompts and seeds differ from those of the other models, by method."""
-    keys_by_method: dict[str, set[PairingKey]] = {}
-    for record in records:
-        if record.status == "ok":
-            keys_by_method.setdefault(record.method, set()).add((record.prompt_key, record.seed))
-    num_models = Counter(key for keys in keys_by_method.values() for key in keys)
-    majority = {key for key, count in num_models.items() if 2 * count > len(keys_by_method)}
-    flags = defaultdict(list)
-    for method, keys in keys_by_method.items():
-        if len(keys_by_method) > 1 and all(num_models[key] == 1 for key in keys):
-            flags[method].append(_fill_flag(FlagKind.PENDING if has_pending else FlagKind.NO_SHARED_PROMPTS))
-        if majority - keys:
-            flags[method].append(_fill_flag(FlagKind.FEWER_VIDEOS, made=len(keys & majority), usual=len(majority)))
-        extra = len(keys - majority)
-        if majority and extra:
-            flags[method].append(_fill_flag(FlagKind.MORE_VIDEOS, more=extra, videos=pluralize(extra, "video")))
-    return flags
+def _find_isolated_models(records: Sequence[Record]) -> set[str]:
+    """Return the models that share no prompt and seed with any of the others."""
+    videos = {(record.method, record.prompt_key, record.seed) for record in records if record.status == "ok"}
+    num_models = Counter((prompt, seed) for _, prompt, seed in videos)
+    methods = {method for method, _, _ in videos}
+    paired = {method for method, prompt, seed in videos if num_models[prompt, seed] > 1}
+    return methods - paired if len(methods) > 1 else set()
 
 
-def _method_flags(info: MethodInfo | None, has_prompt_changes: bool) -> Iterator[Flag]:
+def explain_mixture(records: Sequence[Record]) -> str:
+    """Return a clause if a model's means do not describe one version of it, and otherwise ""."""
+    if describe_mixed_videos(records):
+        return "its videos come from several versions"
+    if any(PARTLY_REPLACED in score.parts for record in records for score in record.scores.values()):
+        return "its result files are not one evaluation of this model"
+    if sum(map(is_stray, records)) > MAX_MISSING_FRACTION * len(records):
+        return "its result files include stray videos"
+    return ""
+
+
+def _method_flags(info: MethodInfo | None, has_prompt_changes: bool, has_follower: bool) -> Iterator[Flag]:
     """Yield flags for a model that ignores prompt changes, or that declares a note.
 
     Trivial baselines use no prompt, and it is unknown how external videos were generated. Neither is flagged for
-    ignoring prompt changes.
+    ignoring prompt changes. A model that ignores them has an easier task, so it is not ranked beside one that follows.
     """
     if info is None:
         return
     if has_prompt_changes and not info.follows_prompts and info.group not in ("floor", EXTERNAL):
-        yield _fill_flag(FlagKind.FIRST_PROMPT_ONLY)
+        yield _fill_flag(FlagKind.FIRST_PROMPT_ONLY, why="it ignores prompt changes" if has_follower else "")
     if info.note:
         yield _fill_flag(FlagKind.REMARK, note=info.note)

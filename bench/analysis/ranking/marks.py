@@ -28,8 +28,6 @@ class Ranking:
             must share enough prompts with every other model, and be at least as good on them.
         beats: For each method, the methods that it beats significantly on their shared prompts.
         left_out: The models that have videos, but are not in `order`. No sentence may claim a win over them.
-        untested: Those of `left_out` that share too few prompts with every other model for a test. If that is true of
-            all models, they stay in `order`, and none beats another.
         barred: The methods that cannot win. If one of them has the best mean, no model is marked or leads.
     """
 
@@ -38,7 +36,6 @@ class Ranking:
     best: Sequence[str] = ()
     beats: Mapping[str, Sequence[str]] = field(default_factory=dict)
     left_out: Sequence[str] = ()
-    untested: Sequence[str] = ()
     barred: frozenset[str] = frozenset()
 
     @property
@@ -129,11 +126,9 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
     order.sort(key=lambda pair: pair[1], reverse=column.better == "higher")
 
     tests = None if comparisons is None else select_tests(comparisons[comparisons["metric"] == column.name], rows)
-    untested = []
     if tests is not None and len(conclusive := tests[tests["prompts"] >= count_fewest_prompts(tests)]):
         tests = conclusive  # A model must not lead because it has too few videos to lose.
         tested = {*tests["first"], *tests["second"]}
-        untested = [method for method, _ in order if method not in tested]
         order = [(method, mean) for method, mean in order if method in tested]
 
     best = [method for method, mean in order if is_same_mean(mean, order[0][1])]
@@ -141,7 +136,7 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
     if len(order) < 2 or (tests is not None and not _leads_on_shared_prompts(best, others, column, tests)):
         best = []
     left_out = [row.method for row in rows if row.is_model and row.ok and row.method not in dict(order)]
-    return Ranking(column, order, best, {} if tests is None else _list_wins(column, tests), left_out, untested)
+    return Ranking(column, order, best, {} if tests is None else _list_wins(column, tests), left_out)
 
 
 def round_as_printed(row: TableRow, columns: Collection[MetricInfo]) -> TableRow:

@@ -16,9 +16,14 @@ from operator import eq
 from typing import Any, NamedTuple
 
 from bench._system.console import escape_surrogates
-from bench.analysis.metric_names import DURATION_METRICS
+from bench._system.containers import group_by
+from bench.analysis.broken import ENDS_EARLY
+from bench.analysis.metric_names import DURATION_METRICS, STABILITY_METRICS
+from bench.analysis.ranking.coverage import MAX_MISSING_FRACTION
 from bench.analysis.records.clip_counts import get_num_clips, have_similar_lengths
+from bench.analysis.result_files.imports import is_measured
 from bench.analysis.result_files.suites import OTHER_SUITES, VBENCH, get_suite
+from bench.analysis.temporal.onset_breaks import describe_detector_notes
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
 from bench.config.importing.file_versions import get_best_hash
 from bench.config.sections import Settings
@@ -27,7 +32,10 @@ from bench.formats.common_format import nearly_equal
 from bench.identity.comparison import list_mixed_files
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
+from metrics.alignment.languages import is_mostly_non_latin, reads_only_english
 from metrics.cards import metrics_with_trait
+from metrics.decoding.sources import IRREGULAR_STEPS
+from metrics.stability.notes import NOTES
 
 FLOW = "flow"
 """The setting that names a metric's optical flow estimator."""
@@ -99,10 +107,29 @@ def find_mismatched_models(records: Sequence[Record], property_name: str) -> fro
     get_value, is_equal = VIDEO_PROPERTIES[property_name]
     values_by_video: dict[PairingKey, dict[str, Any]] = {}
     for record in records:
-        value = get_value(record) if record.status == "ok" else None
+        value = get_value(record) if record.status == "ok" and ENDS_EARLY not in record.flags else None
         if value is not None:
             values_by_video.setdefault((record.prompt_key, record.seed), {})[record.method] = value
     return _find_minority(list(values_by_video.values()), is_equal)
+
+
+def has_bars(record: Record) -> bool:
+    """Return whether a stability metric has found bars at the border of an intact video."""
+    return not record.broken and NOTES["bars"] in describe_detector_notes(record.scores, STABILITY_METRICS)
+
+
+def _has_judder(record: Record) -> bool:
+    return any(flag.startswith(IRREGULAR_STEPS) for flag in record.flags)
+
+
+def find_other_framing(records: Sequence[Record]) -> frozenset[str]:
+    """Return the models that differ from the majority in having bars, or judder, in most of their videos."""
+    by_method = group_by((record for record in records if record.status == "ok"), lambda record: record.method)
+    found: frozenset[str] = frozenset()
+    for has_trait in (has_bars, _has_judder):
+        traits = {method: 2 * sum(map(has_trait, own)) > len(own) for method, own in by_method.items()}
+        found |= _find_minority([dict(sorted(traits.items(), key=lambda item: item[1]))], eq)
+    return found
 
 
 def _find_minority(groups: Sequence[Mapping[str, Any]], is_equal: Callable[[Any, Any], bool]) -> frozenset[str]:
@@ -225,11 +252,17 @@ def _find_other_labels(labels_by_method: Mapping[str, Set[str]]) -> frozenset[st
     return _find_minority([single_labels], eq) | mixed
 
 
+def list_english_readings(records: Sequence[Record], metric: str) -> list[Record]:
+    """Return the videos whose prompt a metric has read with a model that knows only English."""
+    scored = [(record, score) for record in records if (score := record.scores.get(metric)) and is_measured(score)]
+    return [record for record, score in scored if reads_only_english(metric, score.settings)]
+
+
 def find_incomparable_metrics(records: Sequence[Record], metrics: Sequence[str]) -> dict[str, set[str]]:
     """Return, for each model, the metrics on which it cannot be compared with the other models."""
     incomparable: dict[str, set[str]] = {record.method: set() for record in records}
     other_format = find_mismatched_models(records, "size") | find_mismatched_models(records, "coding")
-    other_rate = find_mismatched_models(records, "rate")
+    other_rate = find_mismatched_models(records, "rate") | find_other_framing(records)
     for metric in metrics:
         excluded = find_other_settings(records, metric)
         settings = list_score_settings(records, metric)
@@ -237,6 +270,9 @@ def find_incomparable_metrics(records: Sequence[Record], metrics: Sequence[str])
             excluded |= other_format
         if depends_on_rate(metric, settings):
             excluded |= other_rate
+        read = list_english_readings(records, metric)
+        if sum(is_mostly_non_latin(record.prompt.scored_text) for record in read) > MAX_MISSING_FRACTION * len(read):
+            excluded |= {record.method for record in read}
         for method in excluded:
             incomparable[method].add(metric)
     return incomparable

@@ -11,6 +11,7 @@ from bench.analysis.dataframes.costs import summarize_costs
 from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_mawe
 from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.ranking.coverage import measure_coverage
 from bench.analysis.ranking.flags import Flag, FlagKind, collect_flags, flag_frozen_results
 from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
 from bench.analysis.ranking.precision import choose_decimals, get_usual_decimals
@@ -68,6 +69,7 @@ class TableRow:
         has_encoding_cuts: True if most of the cuts that SCuts counts are keyframes or repeated frames.
         has_heavy_tailed_mawe: True if its MAWE varies so much between prompts that its interval is too narrow.
         has_toy_videos: True for a toy model, and for any other method that was run in the toy benchmark.
+        unfinished_metrics: Metrics on which it is not compared, because too many of its videos have no score yet.
     """
 
     method: str
@@ -98,6 +100,7 @@ class TableRow:
     has_encoding_cuts: bool = False
     has_heavy_tailed_mawe: bool = False
     has_toy_videos: bool = False
+    unfinished_metrics: frozenset[str] = frozenset()
 
     @property
     def is_model(self) -> bool:
@@ -137,7 +140,7 @@ class TableRow:
         """Return whether a column was scored under the same conditions as for the other models."""
         if self.has_other_duration and depends_on_duration(column):
             return False
-        return column_metric(column) not in self.incomparable
+        return column_metric(column) not in self.incomparable | self.unfinished_metrics
 
     def is_inflated_by_encoding(self, column: str) -> bool:
         """Return whether the model's mean in a column mostly counts cuts that come from the encoding."""
@@ -163,7 +166,7 @@ class TableRow:
 
     @property
     def lacks_videos(self) -> bool:
-        """True if the means leave out videos that raised an error, were skipped, are pending or were never planned."""
+        """True if some of its videos raised an error, were skipped, are pending or were never planned."""
         return self.ok < self.expected
 
     @property
@@ -190,7 +193,12 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     records = results.records
     incomparable = find_incomparable_metrics(records, [metric.name for metric in info.metrics])
     has_pending = any(map(results.count_pending, info.methods))
-    flags = collect_flags(info.methods, records, results.method_infos, has_pending=has_pending)
+    coverage = measure_coverage(
+        [video for video in records if find_block(results.method_infos.get(video.method)) == "systems"]
+    )
+    flags = collect_flags(
+        info.methods, records, results.method_infos, has_pending=has_pending, shortfalls=coverage.rows
+    )
     imported_means = results.sources.imported.means if results.sources.imported else {}
     for name in info.methods:
         if not any(flag.kind is FlagKind.STATIC and flag.unranked for flag in flags[name]):
@@ -233,6 +241,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
                 with_loading=len(finished) > 0 and bool(finished["with_loading"].all()),
                 is_toy=block == "systems" and _uses_toy_weights(info, name),
                 broken=tuple(record.broken for record in finished_records if record.broken),
+                unfinished_metrics=coverage.metrics.get(name, frozenset()),
                 has_other_duration=name in other_duration,
                 has_encoding_cuts=are_most_cuts_from_encoding(finished_records),
                 has_heavy_tailed_mawe=name in heavy_tailed,

@@ -8,12 +8,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 
+from bench.analysis.broken import read_table_stability
 from bench.analysis.metric_names import HEADLINE_METRICS
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import BLOCKS, TableRow
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY
-from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
+from bench.analysis.temporal.stability import StabilityStatistics
 from bench.analysis.temporal.switch_scores import CUTS_MADE, RESPONSE
 
 STATIC_CAUSES = frozenset({"freeze", "moving_still", "loop", "reversal"})
@@ -59,10 +60,10 @@ class ModelStability(StabilityStatistics):
 def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[ModelStability, ...]:
     """Return the stability of every model whose videos were checked for failures, the best first within each block."""
     models = []
+    by_method = read_table_stability(results.records)
     for row in rows:
-        statistics = read_model_stability(results.finished(row.method))
-        if statistics is not None:
-            models.append(ModelStability(statistics.videos, row))
+        if statistics := by_method.get(row.method):
+            models.append(ModelStability(statistics.videos, row, stand_ins=statistics.stand_ins))
     rivals = [model for model in models if model.row.is_model and not model.is_static]
     for index, model in enumerate(models):
         titles = tuple(rival.row.title for rival in rivals if model.stagnates_more_than(rival))

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from bench._system.console import join_words, log_message, pluralize
-from bench.analysis.broken import name_video
+from bench.analysis.broken import ENDS_EARLY, MAX_TRUNCATED_FRACTION, MIN_DURATION_RATIO, flag_truncated, name_video
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.first_frames import MIN_FRAMES, count_frames, list_rates, shorten_sources
 from bench.analysis.records.imported_lengths import mention_imports
@@ -22,12 +22,6 @@ from bench.formats.common_format import nearly_equal
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
-
-MIN_DURATION_RATIO = 0.9
-"""Videos are cut only if the shortest one has at least this fraction of the longest one's duration."""
-
-MAX_TRUNCATED_FRACTION = 0.25
-"""Up to this fraction of pairs may differ more, and are still compared. Beyond it, the versions differ in length."""
 
 ClassLoader = Callable[[], Mapping[str, type[Any]]]
 """Returns the metric classes by name. Importing them takes longer than loading a small table."""
@@ -58,13 +52,15 @@ def keep_common_duration(sources: Sources, load_classes: ClassLoader) -> CommonD
     limits = find_common_lengths(sources.records) if sources.has_videos else {}
     if not limits:
         return CommonDuration(sources)
-    note = mention_imports(_describe_cut(_list_finished(sources.records)), sources.records)
+    sources = replace(sources, records=tuple(flag_truncated(sources.records)))
+    compared = [record for record in sources.records if record.key in limits]
+    note = mention_imports(_describe_cut(compared), sources.records)
     return _cut_videos(sources, limits, load_classes(), note)
 
 
 def find_common_lengths(records: Sequence[Record]) -> dict[str, int]:
     """Return the number of frames on which a table compares its videos, by record key. Empty if none is cut."""
-    finished = _list_finished(records)
+    finished = [record for record in flag_truncated(_list_finished(records)) if ENDS_EARLY not in record.flags]
     if len({record.method for record in finished}) < 2:
         return {}
     return _find_limits(finished, MIN_DURATION_RATIO)

@@ -18,12 +18,13 @@ from bench.analysis.result_files.arguments import expand_imports
 from bench.analysis.result_files.import_warnings import (
     ModelFolders,
     describe_empty_dimensions,
-    describe_wrong_files,
+    find_wrong_files,
+    refuse_wrong_files,
     summarize_problems,
 )
 from bench.analysis.result_files.imports import ImportedResults, match_files, merge_files
 from bench.analysis.result_files.reader import ResultsFile, check_scale, load_result_file
-from bench.analysis.result_files.saved_imports import SavedResults, load_saved_results, save_results
+from bench.analysis.result_files.saved_imports import FOLDER, SavedResults, load_saved_results, save_results
 from bench.analysis.result_files.video_matching import ModelResults, assign_results, select_finished
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.errors import ConfigError
@@ -90,7 +91,7 @@ def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedRe
         file states them.
 
     Raises:
-        ConfigError: An argument names no valid result file, or a file that matches no model.
+        ConfigError: An argument names no valid result file, or a file that matches no model, or another model's file.
     """
     # The latest import counts, in any order of the folders.
     files = []
@@ -98,15 +99,21 @@ def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedRe
         files += [file] if file.method else _assign_table(run, file.results)
     given = [(model, load_result_file(path)) for model, path in expand_imports(arguments)]
     models = _find_models((model for model, _ in given), run)
-    for model, results in given:
-        files += models[model].assign(results)
+    new_files = [file for model, results in given for file in models[model].assign(results)]
+    folders = _list_model_folders(run) if files or new_files else {}
+    mislabeled = find_wrong_files([(file.method, file.results) for file in files], folders)  # Saved files must open.
+    files += new_files
+    wrong = find_wrong_files([(file.method, file.results) for file in files], folders) if new_files else {}
+    refuse_wrong_files({method: problem for method, problem in wrong.items() if method not in mislabeled})
     warnings = [*run.import_warnings, *describe_empty_dimensions(given)]
     merged = None
     if files:
         info, records = with_long_dynamics(run.info, run.records)  # An import must not replace these scores.
-        merged = merge_files(ImportedResults(info, records, {}), match_files(records, files))
+        merged = merge_files(ImportedResults(info, records, {}), match_files(records, files), mislabeled=mislabeled)
         merged = omit_imports_of_longer_files(merged)
-        warnings += describe_wrong_files([(file.method, file.results) for file in files], _list_model_folders(run))
+        warnings += [
+            f"{problem} Delete the wrong files from {FOLDER}/ in the results folder." for problem in mislabeled.values()
+        ]
         warnings += [*summarize_problems(merged.problems), *merged.warnings]
     return merged, tuple(dict.fromkeys(map(without_backticks, warnings)))
 

@@ -13,7 +13,12 @@ from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.clip_counts import ResultFileRecord, have_similar_lengths
 from bench.analysis.records.sources import Sources
 from bench.analysis.result_files.history import MatchedFile, Remedy, VideoName
-from bench.analysis.result_files.import_warnings import ModelFolders, describe_wrong_files, summarize_problems
+from bench.analysis.result_files.import_warnings import (
+    ModelFolders,
+    find_wrong_files,
+    refuse_wrong_files,
+    summarize_problems,
+)
 from bench.analysis.result_files.imports import ImportedResults, merge_files
 from bench.analysis.result_files.model_files import MODEL, ModelFiles
 from bench.analysis.result_files.reader import ResultsFile
@@ -30,6 +35,7 @@ from bench.analysis.result_files.video_matching import assign_results
 from bench.analysis.result_files.video_paths import reverse_posix_path
 from bench.config.profile import Profile
 from bench.config.prompt import Prompt
+from bench.errors import ConfigError
 from bench.inputs.file_names import tokenize_name
 from bench.inputs.pairing.by_pattern import fits_pattern, identifies_prompts, split_off_model
 from bench.store.records import Record
@@ -90,7 +96,8 @@ def gather_result_files(
         seconds: The length that the user stated for these videos, or None.
 
     Raises:
-        ConfigError: The names of the videos are ambiguous, or the pattern does not fit them.
+        ConfigError: The names of the videos are ambiguous, the pattern does not fit them, or the files contradict
+            their model or their length.
     """
     videos = {title: _Videos(title, files, pattern) for title, files in found.files.items()}
     samples = align_prompts({title: number_samples([*own.readings.values()]) for title, own in videos.items()})
@@ -98,7 +105,7 @@ def gather_result_files(
     matched_files = []
     for title, own in videos.items():
         own_samples = dict(zip(own.readings, samples[title], strict=True))
-        by_name = _build_records(methods[title], title, own_samples, own.num_clips)
+        by_name = _build_records(methods[title], title, own_samples, own)
         records += by_name.values()
         matched = {path: by_name[name] for path, name in own.names.items()}
         names = {path: own.interpret(path) for path in own.names}
@@ -108,10 +115,10 @@ def gather_result_files(
             matched_files.append(MatchedFile(methods[title], title, file, matched, names))
 
     run = ImportedResults(_describe_run(profile, records, folder), tuple(records), {})
-    imported = merge_files(run, matched_files, remedy)
     folders = {methods[title]: ModelFolders(title, [title]) for title in videos}
+    refuse_wrong_files(find_wrong_files([(file.method, file.results) for file in matched_files], folders))
+    imported = merge_files(run, matched_files, remedy)
     problems = [*found.warnings, *imported.warnings]
-    problems += describe_wrong_files([(file.method, file.results) for file in matched_files], folders)
     problems += [*summarize_problems(imported.problems), *_describe_strays(found.files, videos)]
     problems += [*describe_shifted_numbers(samples), *_describe_other_lengths(videos, seconds)]
     warnings = tuple(map(without_backticks, problems))
@@ -138,7 +145,7 @@ def _describe_strays(files: Mapping[str, Sequence[ResultsFile]], videos: Mapping
 
 
 def _describe_other_lengths(videos: Mapping[str, _Videos], seconds: float | None) -> Iterator[str]:
-    """Yield a warning if the numbers of clips contradict the stated length, or else if they clearly differ."""
+    """Yield a warning if the numbers of clips clearly differ. Raise ConfigError if they contradict `seconds`."""
     titles_by_count = group_by((title for title in videos if videos[title].num_clips), lambda t: videos[t].num_clips)
 
     def list_counts(counts: Collection[int]) -> str:
@@ -146,11 +153,12 @@ def _describe_other_lengths(videos: Mapping[str, _Videos], seconds: float | None
 
     expected = (seconds or 0) / WINDOW_SECONDS
     if expected and (others := [count for count in titles_by_count if not have_similar_lengths(count, expected)]):
-        yield (
-            f"Videos of {seconds:g} s have about {expected:.0f} clips of {WINDOW_SECONDS:g} s, but the number of clips "
-            f"per video is {list_counts(others)}. Check that these result files describe videos of that length."
+        raise ConfigError(
+            f"videos of {seconds:g} s have about {expected:.0f} clips of {WINDOW_SECONDS:g} s, but the number of clips "
+            f"per video is {list_counts(others)}. Move these result files to the folder of their length, or correct "
+            "--seconds"
         )
-    elif titles_by_count and not have_similar_lengths(min(titles_by_count), max(titles_by_count)):
+    if titles_by_count and not have_similar_lengths(min(titles_by_count), max(titles_by_count)):
         yield (
             f"The videos differ in length, because the number of clips per video is {list_counts(titles_by_count)}. "
             "Most scores fall with the length, so evaluate videos of one length for all models, into an empty folder."
@@ -198,7 +206,7 @@ def _remove_model(name: str, pattern: str) -> str:
     return folder + slash + (split_off_model(stem, last)[1].strip("-_ ") or stem)
 
 
-def _build_records(method: str, title: str, samples: Mapping[str, Sample], num_clips: int) -> dict[str, Record]:
+def _build_records(method: str, title: str, samples: Mapping[str, Sample], videos: _Videos) -> dict[str, Record]:
     """Return a record for each named video. A model that has only means gets one without a prompt, for its row."""
     if not samples:
         return {"": Record(method, method, title, Prompt("", ""), 0, "ok", source=method)}
@@ -207,7 +215,15 @@ def _build_records(method: str, title: str, samples: Mapping[str, Sample], num_c
         prompt = Prompt(sample.prompt, sample.prompt)
         key = f"{method}-{number}"
         records[name] = ResultFileRecord(
-            key, method, title, prompt, sample.seed, "ok", source=f"{name}.mp4", num_clips=num_clips or None
+            key,
+            method,
+            title,
+            prompt,
+            sample.seed,
+            "ok",
+            source=f"{name}.mp4",
+            num_clips=videos.num_clips or None,
+            is_stray=videos.readings[name].is_stray,
         )
     return records
 

@@ -9,7 +9,8 @@ import math
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from bench.analysis.records.common_duration import MIN_DURATION_RATIO, find_common_lengths
+from bench.analysis.broken import MIN_DURATION_RATIO
+from bench.analysis.records.common_duration import find_common_lengths
 from bench.analysis.records.sources import Sources
 from bench.config.catalog import REFERENCE_GROUPS
 from bench.store.external_videos import stated_rate

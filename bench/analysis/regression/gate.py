@@ -250,7 +250,7 @@ def _align_versions(versions: Sources) -> _AlignedVersions:
     """Cut each pair of videos to its common duration, and add the scores that are derived from the stored ones."""
     loaded = LoadedResults(versions, list_pairs=runs.pair_videos)
     cut, note = loaded.common.sources, loaded.common.note
-    results = Results(add_derived_metrics(replace(cut, notes=(note, *cut.notes)) if note else cut))
+    results = Results(add_derived_metrics(replace(cut, notes=(note, *cut.notes)) if note else cut), only_broken=True)
     rules_notes = tuple(list_limiting_scores(results.sources))
     truncated = _describe_truncated_videos(Results(loaded.whole)) if note else ()
     return _AlignedVersions(results, rules_notes, length_note=note, truncated=truncated)

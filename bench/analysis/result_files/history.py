@@ -1,25 +1,41 @@
 """Find out whether a model's result files describe one set of videos, and one evaluation of them.
 
-VBench writes all runs into one folder. Two folders of videos compete if they have a prompt in common in one dimension,
-unless their names carry different seed numbers. A path that is the tail of exactly one other names the same folder.
-Nothing is split or refused, because the files cannot show which folders belong together.
+VBench writes all runs into one folder. The files of a model are one of these:
+
+- Disjoint parts, such as shards, seeds or dimensions. They form one row.
+- A complete replacement. Only the later evaluation counts.
+- Mixed, because a later evaluation changed some scores and left others. The row is not ranked.
+
+Two folders of videos compete if they have a prompt in common in one dimension, unless their names carry different
+seed numbers. A path that is the tail of exactly one other names the same folder.
 """
 
+import math
 import posixpath
+import re
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from bench._system.console import count_noun, escape_text, join_words, pluralize
+from bench._system.console import escape_text, join_words
 from bench._system.containers import group_by
-from bench.analysis.result_files.reader import ResultsFile
+from bench.analysis.result_files.reader import ResultsFile, omits_videos
 from bench.analysis.result_files.samples_in_names import LABELED_SAMPLE
 from bench.analysis.result_files.video_paths import find_full_spellings, reverse_posix_path
+from bench.errors import ConfigError
 from bench.store.records import Record
 
 SEED_LABELS = ("seed", "sample")
 """The labels in `LABELED_SAMPLE` that keep folders from competing. Others, such as `version`, may name checkpoints."""
+
+SHARD = re.compile(
+    r"(?i)(?<![a-z])(?:shard|gpu|cuda|rank|node|worker|part|chunk|split|batch|take|samples|repeat)[-_ ]?\d+"
+    r"|(?<![^/])\d\d?(?![^/])"
+)
+"""The part of a folder's path that numbers a shard or a sample, and not a checkpoint."""
+
+RERUN_TOLERANCE = 1e-4
+"""The relative change of a score that the same video may show on another GPU."""
 
 MAX_LISTED_FOLDERS = 3
 
@@ -68,34 +84,34 @@ class MatchedFile(NamedTuple):
 
 
 class History(NamedTuple):
-    """The warnings on a model's files, and whether a later folder of videos replaced an earlier one only in part."""
+    """The verdict on one model's files.
+
+    Attributes:
+        warnings: What was replaced or mixed.
+        is_mixed: Whether the scores that count come from several evaluations.
+        superseded: The positions and dimensions to ignore, because VBench omitted other videos in a later evaluation.
+    """
 
     warnings: list[str]
-    is_partly_replaced: bool
+    is_mixed: bool
+    superseded: Collection[tuple[int, str]]
 
 
 class _Score(NamedTuple):
     """One video's value in one file. `position` is the file's place in the order of the import.
 
-    `spelling` is the video's folder as the file states it, and `folder` as all files of the model share it.
+    `origin` has the folders of the file and of the video, as they are spelled.
+    `options` is equal if VBench computed the value in the same way, and `is_selective` is `omits_videos`.
     """
 
     dimension: str
     position: int
     folder: str
-    spelling: str
     name: VideoName
     value: float
-
-
-@dataclass
-class _Scores:
-    """All scores in a model's files, those that count, and each change of a value as the old and the new score."""
-
-    listed: list[_Score] = field(default_factory=list)
-    counted: dict[tuple[str, bool, str], _Score] = field(default_factory=dict)
-    changes: list[tuple[_Score, _Score]] = field(default_factory=list)
-    renewed: set[str] = field(default_factory=set)
+    origin: tuple[str, str]
+    options: Hashable
+    is_selective: bool
 
 
 def unify_spellings(files: Sequence[MatchedFile]) -> list[MatchedFile]:
@@ -108,45 +124,91 @@ def unify_spellings(files: Sequence[MatchedFile]) -> list[MatchedFile]:
 
 
 def review_history(files: Sequence[MatchedFile], remedy: Remedy) -> History:
-    """Return the history of one model, given its files in the order of their import."""
-    scores = _replay(files)
-    groups = _find_competing_folders(scores.listed)
-    competing = {folder for group in groups for folder in group}
-    replaced_folders = set()
-    reruns = []
-    for old, new in scores.changes:
-        if old.folder != new.folder and competing.issuperset((old.folder, new.folder)):
-            replaced_folders.add(old.folder)
-        else:
-            reruns.append((old, new))
-    remaining = [score for score in scores.counted.values() if score.folder in replaced_folders]
+    """Return the history of one model, given its files in the order of their import.
 
-    warnings = []
-    if replaced_folders or _find_competing_folders(scores.counted.values()):
-        warnings.append(f"{_describe_folders(files[0], scores, competing, remaining)} {remedy(files[0].title, groups)}")
-    if reruns:
-        warnings.append(_describe_rerun(files, scores, reruns))
-    if not warnings:
-        warnings.append(_describe_replaced_means(files))
-    warnings.append(_describe_repeated_samples(files, scores))
-    return History([escape_text(warning) for warning in warnings if warning], bool(remaining))
+    Raises:
+        ConfigError: The files alone do not tell whether two folders hold samples of one model, or two models.
+    """
+    by_video = _collect_scores(files)
+    changes = [(old, own[-1]) for own in by_video for old in own[:-1] if _is_other_result(old, own[-1])]
+    superseded = {(old.position, old.dimension) for old, new in changes if new.is_selective}
+    kept = [own for own in by_video if (own[-1].position, own[-1].dimension) not in superseded]
+    counted = [own[-1] for own in kept]
+    listed = sorted((score for own in by_video for score in own), key=lambda score: score.position)
+    groups = _find_competing_folders(listed)
+    moved = {score.folder for old, new in changes if old.folder != new.folder for score in (old, new)}
+    competing = moved.union(*groups)
+
+    title = files[0].title
+    folders = f" The videos are in {_join_folders(listed, competing)}." if competing else ""
+    advice = f" {remedy(title, groups)}" if groups else ""
+    problem = ""
+    if stale := _find_stale_scores(kept, changes):
+        problem = f"a later evaluation is complete only in part. Earlier scores remain in {_join_dimensions(stale)}"
+    elif repeated := _find_repeated_samples(counted):
+        problem = f"its results mix two runs in {_join_dimensions(repeated)}, with the same samples under other names"
+    elif any(len({SHARD.sub("", folder) for folder in group}) > 1 for group in _find_competing_folders(counted)):
+        problem = "several folders have videos with the same names"
+        if files[0].names is not None:
+            finding = f"the results of {title} have several videos of a prompt, which may come from several checkpoints"
+            samples = "If they are samples of one model, name their folders seed0, seed1 and so on in the files."
+            raise ConfigError(escape_text(f"{finding}.{folders} {samples}{advice}"))
+
+    if problem:
+        warning = f"{title} is not ranked: {problem}.{folders} Import one complete evaluation.{advice}"
+    elif changes:
+        warning = f"{files[changes[0][1].position].results.file} ({title}): replaces an earlier evaluation.{folders}"
+        warning += f" Only {_join_folders(counted, competing)} counts." if moved else ""
+        warning += advice or " If that describes another checkpoint or length, import it as a model of its own."
+    else:
+        warning = _describe_replaced_means(files)
+    return History([escape_text(warning)] if warning else [], bool(problem), superseded)
 
 
-def _replay(files: Sequence[MatchedFile]) -> _Scores:
-    scores = _Scores()
+def _find_stale_scores(by_video: Sequence[Sequence[_Score]], changes: Sequence[tuple[_Score, _Score]]) -> list[_Score]:
+    """Return the scores that count although a later evaluation has changed others from the same run."""
+    replaced = {(old.position, old.dimension) for old, _ in changes}
+    earlier_origins = {old.origin for old, _ in changes} - {new.origin for _, new in changes}
+    later_start = min((new.position for _, new in changes), default=0)
+    stale = []
+    for *earlier, score in by_video:
+        is_from_earlier_run = score.position < later_start or score.origin in earlier_origins
+        if (score.position, score.dimension) in replaced or (is_from_earlier_run and not earlier):
+            stale.append(score)
+    return stale
+
+
+def _collect_scores(files: Sequence[MatchedFile]) -> list[list[_Score]]:
+    """Return the scores of each video in each dimension, in the order of the files. The last one counts."""
+    by_video: dict[tuple[str, bool, str], list[_Score]] = {}
     for position, file in enumerate(files):
+        results = file.results
         names = _identify_samples(file) if file.names is None else file.names
-        for dimension in file.results.videos:
-            for path, value in file.results.list_averaged_values(dimension).items():
-                score = _Score(dimension, position, file.get_folder(path), posixpath.dirname(path), names[path], value)
-                key = (dimension, file.results.fits_protocols(dimension), file.identify(path))
-                if earlier := scores.counted.get(key):
-                    scores.renewed.add(dimension)
-                    if earlier.value != value:
-                        scores.changes.append((earlier, score))
-                scores.listed.append(score)
-                scores.counted[key] = score
-    return scores
+        for dimension in results.videos:
+            for path, value in results.list_averaged_values(dimension).items():
+                parts = results.get_parts(dimension, path)
+                origin = posixpath.dirname(results.file), posixpath.dirname(path)
+                options = results.suites.get(dimension), frozenset(parts)
+                score = _Score(
+                    dimension,
+                    position,
+                    file.get_folder(path),
+                    names[path],
+                    value,
+                    origin,
+                    options,
+                    omits_videos(dimension, parts),
+                )
+                by_video.setdefault((dimension, results.fits_protocols(dimension), file.identify(path)), []).append(
+                    score
+                )
+    return [*by_video.values()]
+
+
+def _is_other_result(old: _Score, new: _Score) -> bool:
+    """Return whether a score has changed because its video did, and not because VBench ran with other options."""
+    is_equal = math.isclose(old.value, new.value, rel_tol=RERUN_TOLERANCE)
+    return not is_equal and (old.options == new.options or old.folder != new.folder)
 
 
 def _identify_samples(file: MatchedFile) -> dict[str, VideoName]:
@@ -178,88 +240,19 @@ def _read_seeds(folder: str, stated_seed: int | None) -> tuple[int, ...]:
     return tuple(int(match["number"]) for match in matches if match["label"].lower() in SEED_LABELS)
 
 
-def _describe_folders(
-    file: MatchedFile, scores: _Scores, competing: Collection[str], remaining: Sequence[_Score]
-) -> str:
-    """Name the competing folders, and those that count. `remaining` has the scores of partly replaced folders."""
-    labels = _shorten_folders(competing)
-
-    def list_folders(own: Iterable[_Score]) -> list[str]:
-        return [*dict.fromkeys(labels[score.folder] for score in own if score.folder in labels)]
-
-    def join(folders: Sequence[str]) -> str:
-        return join_words(folders, most=MAX_LISTED_FOLDERS)
-
-    shared = "with the same names" if file.names is None else "of the same prompts"
-    listed, counted = list_folders(scores.listed), list_folders(scores.counted.values())
-    opening = f"The results of {file.title} cover videos {shared} in {len(listed)} folders: {join(listed)}."
-    if remaining:
-        earlier = list_folders(remaining)
-        later = join([folder for folder in counted if folder not in earlier]) or "Another folder"
-        return (
-            f"{opening} The scores of {later} replace those of {join(earlier)} only in part, so this model is not "
-            f"compared. The earlier scores remain in {_join_dimensions(remaining)}. To compare the model, import one "
-            "complete evaluation."
-        )
-    if len(counted) == len(listed):
-        return f"{opening} They all count, as samples of one model."
-    verb = pluralize(len(counted), "counts", "count")
-    return (
-        f"{opening} Only {join(counted)} {verb}, because later files replace earlier ones.{_describe_unrenewed(scores)}"
+def _join_folders(scores: Iterable[_Score], competing: Collection[str]) -> str:
+    """Name those competing folders that have some scores, without the parents that all have in common."""
+    parents = posixpath.commonprefix([folder.split("/")[:-1] for folder in competing])
+    folders = dict.fromkeys(score.folder for score in scores if score.folder in competing)
+    return join_words(
+        ["/".join(folder.split("/")[len(parents) :]) or "." for folder in folders], most=MAX_LISTED_FOLDERS
     )
 
 
-def _shorten_folders(folders: Collection[str]) -> dict[str, str]:
-    """Return each folder without the parents that all have in common."""
-    parents = posixpath.commonprefix([folder.split("/")[:-1] for folder in folders])
-    return {folder: "/".join(folder.split("/")[len(parents) :]) or "." for folder in folders}
-
-
-def _describe_rerun(files: Sequence[MatchedFile], scores: _Scores, changes: Sequence[tuple[_Score, _Score]]) -> str:
-    """Describe the scores that changed for the same videos, and those that are left from the earlier run."""
-    first, *_ = replacing = [new for _, new in changes]
-    count = sum(new.dimension == first.dimension and new.position == first.position for new in replacing)
-    file = files[first.position]
-    warning = (
-        f"{file.results.file} ({file.title}): replaces the {first.dimension} of {count_noun(count, 'video')} from an "
-        "earlier file. If that file describes another checkpoint or length, import it as a model of its own."
-    )
-    if others := _join_dimensions(new for new in replacing if new.dimension != first.dimension):
-        warning += f" The same applies to {others}."
-    warning += _describe_other_spellings(changes)
-    outdated = {(old.dimension, old.position) for old, _ in changes}
-    left = (score for score in scores.counted.values() if (score.dimension, score.position) in outdated)
-    if mixed := _join_dimensions(left):
-        warning += f" Both runs are mixed in {mixed}, because the later run lacks some videos."
-    return warning + _describe_unrenewed(scores)
-
-
-def _describe_other_spellings(changes: Sequence[tuple[_Score, _Score]]) -> str:
-    """Name the folders of a rerun whose paths differ from those of the earlier run."""
-    pairs = dict.fromkeys((old.spelling, new.spelling) for old, new in changes if old.spelling != new.spelling)
-    clauses = [f"those in {new or '.'} replace those in {old or '.'}" for old, new in pairs]
-    if not clauses:
-        return ""
-    return f" The videos count as the same although their paths differ: {join_words(clauses, most=MAX_LISTED_FOLDERS)}."
-
-
-def _describe_unrenewed(scores: _Scores) -> str:
-    dimensions = _join_dimensions(score for score in scores.counted.values() if score.dimension not in scores.renewed)
-    return f" No later file renews {dimensions}." if dimensions else ""
-
-
-def _describe_repeated_samples(files: Sequence[MatchedFile], scores: _Scores) -> str:
-    """Return a warning if two files have the same sample in one folder under different names, as after a renaming."""
-    by_sample = group_by(scores.counted.values(), lambda score: (score.dimension, score.folder, score.name))
-    repeated = [own for own in by_sample.values() if len({score.position for score in own}) > 1]
-    if not repeated:
-        return ""
-    names = dict.fromkeys(files[position].results.file for position in sorted(score.position for score in repeated[0]))
-    return (
-        f"The results of {files[0].title} mix two runs in {_join_dimensions(own[0] for own in repeated)}: "
-        f"{join_words([*names], most=2)} have the same prompts and samples under different names, and all count. If "
-        "the videos were renamed or generated again, import only the files of the later run."
-    )
+def _find_repeated_samples(scores: Iterable[_Score]) -> list[_Score]:
+    """Return a score of each sample that two files have in one folder under different names, as after a renaming."""
+    by_sample = group_by(scores, lambda score: (score.dimension, score.folder, score.name))
+    return [own[0] for own in by_sample.values() if len({score.position for score in own}) > 1]
 
 
 def _describe_replaced_means(files: Sequence[MatchedFile]) -> str:

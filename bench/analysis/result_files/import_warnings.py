@@ -1,5 +1,6 @@
 """Warn about result files, once per model and cause. VBench-Long writes one file for each dimension."""
 
+import posixpath
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
@@ -7,6 +8,7 @@ from typing import NamedTuple
 from bench._system.console import join_words, pluralize, to_one_line
 from bench._system.containers import group_by
 from bench.analysis.result_files.reader import ResultsFile
+from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
 
 
@@ -64,37 +66,43 @@ def describe_sums(titles: Mapping[str, str], sums: Collection[tuple[str, str]]) 
     )
 
 
-def describe_wrong_files(files: Sequence[tuple[str, ResultsFile]], models: Mapping[str, ModelFolders]) -> Iterator[str]:
-    """Yield a warning if a file seems to describe another model, or was imported for several.
+def find_wrong_files(files: Sequence[tuple[str, ResultsFile]], models: Mapping[str, ModelFolders]) -> dict[str, str]:
+    """Return a sentence for each method whose files describe another model, or were imported for several.
 
     Args:
         files: The result files, each with the method that it was imported for.
         models: All models of the report, by method.
     """
     names = {method: set(map(make_method_name, model.names)) for method, model in models.items()}
-    misplaced: dict[tuple[str, str], list[str]] = {}
-    for method, results in files:
-        folders = _list_folders(results)
+    folders = [(method, results, _list_folders(results)) for method, results in files]
+    parents: dict[str, set[str]] = {}  # The videos' folders, for the models whose paths contain their own name.
+    for method, results, own in folders:
+        if not own.isdisjoint(names[method]):
+            parents.setdefault(method, set()).update(map(posixpath.dirname, results.paths))
+    problems: dict[str, str] = {}
+    for method, results, own in folders:
+        own_parents = set(map(posixpath.dirname, results.paths))
         for other in models:
-            has_other_folder = not folders.isdisjoint(names[other] - names[method])
-            if has_other_folder and folders.isdisjoint(_select_distinctive(names, method, other)):
-                misplaced.setdefault((method, other), []).append(results.file)
-    for (method, other), file_names in misplaced.items():
-        title, other_title = models[method].title, models[other].title
-        yield to_one_line(
-            f"The results of {title} may be those of {other_title}: the paths in {_join_files(file_names)} contain "
-            f"the folder of {other_title} instead of the folder of {title}. Check the values of --import."
-        )
-
-    shared: dict[tuple[str, ...], list[str]] = {}
+            if other in parents and own_parents.isdisjoint(parents[other]):
+                continue  # The other model's name is that of a common parent, such as the project's folder.
+            has_other_folder = not own.isdisjoint(names[other] - names[method])
+            if has_other_folder and own.isdisjoint(_select_distinctive(names, method, other)):
+                title, owner = models[method].title, models[other].title
+                problem = f"{results.file} was imported for {title}, but its videos are in the folder of {owner}."
+                problems.setdefault(method, problem)
     for fingerprint, copies in group_by(files, lambda file: file[1].fingerprint).items():
-        methods = tuple(dict.fromkeys(method for method, _ in copies))
+        methods = dict.fromkeys(method for method, _ in copies)
         if fingerprint is not None and len(methods) > 1:
-            shared.setdefault(methods, []).append(copies[0][1].file)
-    for methods, file_names in shared.items():
-        titles = join_words([models[method].title for method in methods])
-        yield to_one_line(
-            f"The same results were imported for {titles}: {_join_files(file_names)}. Import each model's own files."
+            titles = join_words([models[method].title for method in methods])
+            problems |= dict.fromkeys(methods, f"The same results were imported for {titles}: {copies[0][1].file}.")
+    return {method: to_one_line(problem) for method, problem in problems.items()}
+
+
+def refuse_wrong_files(problems: Mapping[str, str]) -> None:
+    """Raise ConfigError if `find_wrong_files` has found any."""
+    if problems:
+        raise ConfigError(
+            f"{' '.join(dict.fromkeys(problems.values()))} Import each model's own files with --import MODEL=PATH"
         )
 
 

@@ -9,6 +9,7 @@ Results of VBench-I2V and VBench-2.0 become columns too, but enter no protocol's
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import count
 from statistics import fmean
 
 from bench._system.console import abbreviate, count_noun, join_words
@@ -30,7 +31,7 @@ from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo
 
 PARTLY_REPLACED = "partly_replaced"
-"""The part that marks the scores of a model in which one folder of videos has replaced another one only in part."""
+"""The part that marks the scores of a model whose files are not one evaluation of it."""
 
 RENAMED_DIMENSIONS = {"temporal_flickering": "flickering", "temporal_style": "overall_consistency"}
 """Our metric for each dimension of VBench that has another name."""
@@ -101,15 +102,26 @@ def _advise_removal(title: str, folders: Collection[Collection[str]]) -> str:
 
 
 def merge_files(
-    run: ImportedResults, files: Sequence[MatchedFile], remedy: Remedy = _advise_removal
+    run: ImportedResults,
+    files: Sequence[MatchedFile],
+    remedy: Remedy = _advise_removal,
+    mislabeled: Collection[str] = (),
 ) -> ImportedResults:
-    """Merge result files into a run. A video keeps its measured scores, and otherwise the last file counts."""
+    """Merge result files into a run. A video keeps its measured scores, and otherwise the last file counts.
+
+    The methods in `mislabeled` are not ranked, like those whose files mix several evaluations.
+    """
     files = unify_spellings(files)
     by_method = group_by(files, lambda file: file.method)
     histories = {method: review_history(own, remedy) for method, own in by_method.items()}
+    positions = {method: count() for method in by_method}
     merger = _Merger(run)
     for file in files:
-        merger.add_file(file, {PARTLY_REPLACED: True} if histories[file.method].is_partly_replaced else {})
+        history, position = histories[file.method], next(positions[file.method])
+        dimensions = [name for name in file.results.means[""] if (position, name) not in history.superseded]
+        merger.add_file(
+            file, dimensions, {PARTLY_REPLACED: True} if history.is_mixed or file.method in mislabeled else {}
+        )
     warnings = [warning for history in histories.values() for warning in history.warnings]
     return replace(merger.finish(), warnings=(*run.warnings, *warnings))
 
@@ -131,14 +143,14 @@ class _Merger:
         self.scores: dict[str, dict[str, StoredScore]] = {}
         self.sharded: set[tuple[str, str]] = set()
 
-    def add_file(self, file: MatchedFile, common_parts: Parts) -> None:
+    def add_file(self, file: MatchedFile, dimensions: Sequence[str], common_parts: Parts) -> None:
         """Add one model's results. Every video gets `common_parts` in addition to its own details."""
         results = file.results
         has_only_other_suites = bool(results.suites) and not any(map(results.fits_protocols, results.suites))
         if not has_only_other_suites:
             self._set_scale(file)
         self.means.setdefault(file.method, {})
-        for dimension in results.means[""]:
+        for dimension in dimensions:
             values = results.videos.get(dimension, {})
             parts = {path: {**results.get_parts(dimension, path), **common_parts} for path in values}
             self._add_mean(file, dimension, parts)

@@ -402,6 +402,11 @@ def load_result_file(path: Path) -> ResultsFile:
         raise ConfigError(f"--import {path}: does not fit in the available memory. {SMALLER_FILES}") from None
 
 
+def omits_videos(dimension: str, parts: Parts) -> bool:
+    """Return whether VBench omits videos by design: those without an object in Color, or those that move."""
+    return dimension == "color" or STATIC_FILTER in parts
+
+
 def get_video_scale(dimension: str) -> float:
     """Return the factor from VBench's mean to its per-video values. Only the imaging quality has two scales."""
     return MAX_PERCENT if dimension == "imaging_quality" else MAX_FRACTION

@@ -59,10 +59,6 @@ def qualify_failures(
             yield f"{names} have no failure and no other finding. Use longer videos to tell them apart."
     elif len(top) > 1:
         yield _advise_on_prompts(top[0], top[1], tests)
-    if ranking.untested:
-        names = format_model_list([by_method[method].model.title for method in ranking.untested])
-        verb = pluralize(len(ranking.untested), "has", "have")
-        yield f"{names} {verb} too few prompts for a test: this table needs {count_fewest_prompts(tests)}."
 
 
 def qualify_winners(rows: Sequence[ScorecardRow], rankings: Sequence[Ranking], results: Results) -> list[str]:

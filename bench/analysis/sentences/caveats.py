@@ -5,7 +5,13 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from bench._system.console import count_noun, join_words
-from bench.analysis.broken import HOW_BROKEN_VIDEOS_COUNT, describe_broken_videos, describe_suspect_videos
+from bench.analysis.broken import (
+    HOW_BROKEN_VIDEOS_COUNT,
+    HOW_LOST_VIDEOS_COUNT,
+    describe_broken_videos,
+    describe_lost_videos,
+    describe_suspect_videos,
+)
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import GUARD_METRICS, MAWE, MAWE_SCRIPT, STILLNESS
 from bench.analysis.ranking.flags import FlagKind, detect_static
@@ -15,6 +21,7 @@ from bench.analysis.ranking.mismatches import (
     depends_on_rate,
     find_mismatched_models,
     find_other_settings,
+    list_english_readings,
     uses_optical_flow,
 )
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow, has_any_mean
@@ -33,7 +40,6 @@ from bench.inputs.prompt_languages import describe_unreadable_prompts
 from bench.inputs.toy_vocabulary import find_unknown_words
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
-from metrics.alignment.languages import reads_only_english
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
 from metrics.features.hub_models import HUB_PREFIX
@@ -59,6 +65,7 @@ FORMAT_FLAGS = {
     FlagKind.OTHER_RESOLUTION: "resolution",
     FlagKind.OTHER_FRAME_RATE: "frame rate",
     FlagKind.OTHER_COMPRESSION: "compression",
+    FlagKind.OTHER_FRAMING: "bars or judder",
 }
 """Flags that exclude a model from metrics of adjacent frames, with the property in which its videos differ."""
 
@@ -123,12 +130,7 @@ def warn_of_unknown_words(
 def _warn_of_unreadable_prompts(columns: Sequence[MetricInfo], records: Sequence[Record]) -> Iterator[Note]:
     """Yield a warning for each column in which an English model has scored prompts in another script."""
     for column in columns:
-        metric = column_metric(column.name)
-        prompts = []
-        for record in records:
-            score = record.scores.get(metric)
-            if score is not None and is_measured(score) and reads_only_english(metric, score.settings):
-                prompts.append(record.prompt)
+        prompts = [record.prompt for record in list_english_readings(records, column_metric(column.name))]
         title = without_backticks(column.title)
         yield from pair_warnings(
             describe_unreadable_prompts(title, prompts), describe_unreadable_prompts(title, prompts, advise=False)
@@ -181,6 +183,8 @@ def write_warnings(
 
     if broken := " ".join(describe_broken_videos(records)):
         yield Note(broken, is_warning=True, caption=HOW_BROKEN_VIDEOS_COUNT)
+    if lost := " ".join(describe_lost_videos(records)):
+        yield Note(lost, is_warning=True, caption=HOW_LOST_VIDEOS_COUNT)
     yield from make_warnings(" ".join(describe_suspect_videos(records)))
 
     if len(models) > 1:
@@ -347,7 +351,7 @@ def _describe_incomparable_metrics(
             excluded.append(row)
             kinds |= row_kinds
 
-    has_other_rate = FlagKind.OTHER_FRAME_RATE in kinds
+    has_other_rate = not kinds.isdisjoint((FlagKind.OTHER_FRAME_RATE, FlagKind.OTHER_FRAMING))
     affected = []
     for column in _select_ranked_columns(columns, excluded, scoring):
         settings = scoring.attempted[column.name]

@@ -8,6 +8,7 @@ from functools import cache
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import STABILITY_METRICS
+from bench.analysis.ranking.mismatches import has_bars
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.time_to_failure import read_table_checks
 from bench.analysis.sentences.names import format_model_list
@@ -24,7 +25,7 @@ from metrics.failures.accuracy import find_accuracy, sum_accuracy
 from metrics.failures.rules import FAILURE_KINDS, find_degradation_metric
 from metrics.stability import DEGRADATION, ONSET_METRICS
 from metrics.stability.accuracy import DetectorAccuracy
-from metrics.stability.notes import CROPPING_METRICS, NOTES
+from metrics.stability.notes import CROPPING_METRICS
 from metrics.stability.variants import DINOV2, LABELS, TEXTURE
 
 MAX_NAMED_LENGTHS = 3
@@ -53,11 +54,6 @@ def describe_detector(records: Sequence[Record]) -> str:
         return ""
     variants = f"{join_words(labels)} {pluralize(len(labels), 'variant')}"
     return " ".join([f"Degradation is detected with the {variants}.", *_describe_detector_notes(records)])
-
-
-def has_bars(record: Record) -> bool:
-    """Return whether a stability metric found bars at the border of an intact video."""
-    return not record.broken and NOTES["bars"] in describe_detector_notes(record.scores, STABILITY_METRICS)
 
 
 def warn_about_bars(records: Sequence[Record]) -> str:

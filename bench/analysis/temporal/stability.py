@@ -165,9 +165,11 @@ class StabilityStatistics:
 
     Attributes:
         videos: The videos with a score, by record key. Never empty.
+        stand_ins: What each lost video counts as in the survival curve, by record key.
     """
 
     videos: Mapping[str, VideoStability]
+    stand_ins: Mapping[str, VideoStability] = field(default_factory=dict, kw_only=True)
 
     @cached_property
     def survival(self) -> tuple[SurvivalStep, ...]:
@@ -267,7 +269,7 @@ class StabilityStatistics:
 
     def _observe(self) -> tuple[list[float], list[bool], list[str]]:
         """Return the arguments of `estimate_survival`."""
-        videos = self.videos.values()
+        videos = {**self.videos, **self.stand_ins}.values()
         seconds = [video.stable_seconds for video in videos]
         failed = [video.onset is not None for video in videos]
         return seconds, failed, [video.prompt for video in videos]

@@ -26,7 +26,7 @@ def find_comparable_videos(grid: Grid, store: Store) -> dict[str, list[Record]]:
         records = [
             record
             for record in (*records, *store.list_earlier_records(info))
-            if record.key in keys and _has_same_offloading(record, grid) and not record.broken_output
+            if record.key in keys and _has_same_offloading(record, grid) and not record.broken
         ]
     finished = [record for record in records if record.status == "ok"]
     return group_by(finished, lambda record: record.method)

@@ -94,6 +94,8 @@ def _list_video_results(results: Results, videos: Sequence[int], column: Column)
     files = list_video_files(results)
     entries = []
     for index, value in scores[["video", "value"]].dropna().itertuples(index=False):
+        if results.records[index].status != "ok":
+            continue
         score = results.records[index].scores.get(column.metric)
         result = score.parts.get("dynamic") if score is not None and column.reading == MOVING else value
         entries.append({"video_path": files[index], "video_results": result})

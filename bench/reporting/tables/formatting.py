@@ -37,7 +37,7 @@ def format_mean(summary: Summary, videos: int, unit: str = "", decimals: int = 0
     details = []
     if summary.is_skewed:
         details.append(f"median {format_value(summary.median, unit, decimals)}")
-    if summary.n not in (0, videos):
+    if 0 < summary.n < videos:
         details.append(f"({summary.n} of {videos})")
     text = format_value(summary.mean, unit, decimals)
     return Cell(text, interval=interval, details=tuple(details), value=summary.mean)
@@ -52,7 +52,7 @@ def format_score(row: TableRow, ranking: Ranking, *, detailed: bool = False) -> 
         signs.NOT_COMPARED: summary.mean is not None and not row.is_compared_on(column.name),
         signs.ENCODING_SIGN: row.is_inflated_by_encoding(column.name),
         signs.HAS_MEDIAN: not detailed and summary.is_skewed,
-        signs.FEWER_VIDEOS: not detailed and summary.n not in (0, row.ok),
+        signs.FEWER_VIDEOS: not detailed and 0 < summary.n < row.ok,
     }
     cell = replace(
         format_mean(summary, row.ok, column.unit, row.decimals.get(column.name, 0)),
@@ -105,7 +105,7 @@ def explain_signs(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> di
             summary, subject = row.scores[column.name], f"{display_title(column)} of {row.title}"
             if summary.is_skewed:
                 medians.append(f"{subject} {format_value(summary.median, column.unit, row.decimals[column.name])}")
-            if summary.n not in (0, row.ok):
+            if 0 < summary.n < row.ok:
                 counts.append(f"{summary.n} of {row.ok} in {subject}")
     listed_counts = join_words(counts, most=MAX_LISTED_COUNTS)
     return {

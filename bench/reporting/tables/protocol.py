@@ -176,10 +176,6 @@ def _explain_rows(block: ProtocolTable, longest: ProtocolTable) -> Iterator[Note
     yield from make_warnings(*_describe_missing_values(block, longest))
     if block.ranking is not None:
         yield from make_warnings(*block.ranking.notes)
-        if untested := block.ranking.untested:
-            yield from make_warnings(
-                f"Too few shared prompts for a mark: {format_model_list(untested)}.", in_caption=True
-            )
 
 
 def _describe_mixed_suites(block: ProtocolTable) -> Iterator[str]:

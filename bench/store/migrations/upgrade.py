@@ -26,6 +26,7 @@ RECORD_STEPS: tuple[Callable[[Record], Record], ...] = (
     fields.add_package_versions,
     fields.join_title_lines,
     fields.add_outdated_parts,
+    Record.with_broken_continuation,
     correct_imported_suites,
     mawe.rename_mawe_scores,
 )

@@ -76,10 +76,10 @@ def drift_tests(data):
 
 
 def without(r, start):
-    """Return a record whose values are undefined from a given frame on."""
+    """Return a record whose values over time are undefined from a given frame on."""
     score = r.scores["clip"]
     cosine = [*score.series["cosine"][:start], *[None] * (FRAMES - start)]
-    return replace(r, scores={"clip": replace(score, value=None, series={"cosine": cosine})})
+    return replace(r, scores={"clip": replace(score, series={"cosine": cosine})})
 
 
 def test_a_single_pair_is_tested_alone_by_every_definition(run):

@@ -14,6 +14,7 @@ from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.imported_scores import save_imports
 from bench.analysis.records.sources import gather
+from bench.analysis.result_files.saved_imports import save_results
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.saved_options import read_saved_options
 from bench.reporting.tables.protocol import build_paper_protocol_table, build_protocol_table, tabulate_protocol
@@ -113,7 +114,7 @@ def test_the_csv_file_says_who_is_ranked_and_compared_on_how_many_videos(tmp_pat
         "Base,True,,12",
         "Ours,True,,12",
         "Blank,False,,12",
-        "Tuned,True,total moves,10",
+        "Tuned,False,total moves,10",
     }
     assert build_protocol_table(report).get_cell("blank", "Model").signs == "‡"
 
@@ -217,12 +218,11 @@ def get_printed(tex):
 
 
 def test_an_imported_table_needs_no_editing(tmp_path):
-    report = build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.0001}, names={"base": NAMES[:7]}))
+    report = build_report(import_run(tmp_path / "a", {"base": 0, "ours": 0.0001}))
     tex = format_protocol_latex(report)
     printed = get_printed(tex)
     assert r"\caption{VBench-Long (8 prompts, 3 s). " in printed
     assert "All scores were computed with VBench-Long's code." in printed
-    assert "Base has only 7 of 8 videos." in printed
     assert "{[}$-$0." in printed
     assert not re.search(r"multicolumn|underline|dagger|easured|--metrics|-0\.", printed)
     assert "comparable" not in tex + format_protocol_markdown(report) + format_summary(report)
@@ -242,13 +242,13 @@ def test_every_form_bounds_a_small_p_value(tmp_path):
 
 
 def test_a_significant_test_without_a_winner_says_why(tmp_path):
-    """`ours` has the best mean only because it lacks the hard prompts."""
-    easy = np.linspace(0.7, 0.8, 10)
-    base = np.concatenate([easy + 0.01, [0.1, 0.1]])
+    """`ours` has the best mean only because it lacks the hard prompt."""
+    easy = np.linspace(0.7, 0.8, 20)
+    base = np.concatenate([easy + 0.01, [0.1]])
     scores = {"base": {"look": base, "move": base}, "ours": {"look": easy, "move": easy}}
     answer = build_protocol_table(build_report(write_protocol_run(tmp_path / "a", scores))).answer
     assert answer.startswith("No clear winner in Total: Ours has -1.00")
-    assert "p = 0.002). Ours has the best mean, but Base is significantly better on shared videos." in answer
+    assert "Ours has the best mean, but Base is significantly better on shared videos." in answer
 
 
 def test_three_models_have_a_second_best_and_sort_by_their_total(tmp_path):
@@ -276,10 +276,12 @@ def test_the_files_for_a_paper_have_only_the_selected_rows(tmp_path, methods, pu
 
 def test_every_form_has_the_same_warnings(tmp_path):
     store = import_run(tmp_path / "a", {"base": 0, "ours": 0.01})
-    save_imports([f"base={tmp_path / 'a-eval' / 'ours'}"], store)
+    for file in (tmp_path / "a-eval" / "ours").glob("*_eval_results.json"):  # A folder may hold such an import.
+        save_results("base", file, store.path, list(store.records()), "base")
     report = build_report(store)
+    assert not any(row.ranked for row in report.rows)
     warnings = build_protocol_table(report).warnings
-    for words in ("not checked for frozen frames", "may be those of Ours", "same results"):
+    for words in ("not checked for frozen frames", "same results"):
         for text in (" ".join(warnings), format_protocol_latex(report), format_protocol_markdown(report)):
             assert text.count(words) == 1
         assert words not in get_printed(format_protocol_latex(report))

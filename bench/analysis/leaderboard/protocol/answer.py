@@ -5,7 +5,6 @@ A frozen video scores well on VBench's columns, so the answer warns of a leader 
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import replace
 
 import pandas as pd
 
@@ -128,7 +127,6 @@ def _describe_outcome(report: Report) -> str:
         break
     if not report.results.sources.has_videos:
         return answer
-    leaders = [replace(row, usual_count=row.largest_count) for row in leaders]  # As in the labels of the rows.
     return " ".join([answer, *qualify_leaders(leaders, models, report.scorecard.rows, report.results)])
 
 

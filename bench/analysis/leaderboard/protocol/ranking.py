@@ -47,7 +47,6 @@ class ProtocolRanking:
         data_columns: The totals that the data files list. A metric of the same name takes precedence.
         tested_rows: `rows` with the totals on the common duration of the videos, which the tests cover.
         terms: The tested values of each column's terms as [terms, videos], by column and method.
-        untested: The titles of the models that get no mark in some column, because they have too few videos to lose.
     """
 
     rows: Mapping[str, TableRow]
@@ -58,7 +57,6 @@ class ProtocolRanking:
     data_columns: tuple[MetricInfo, ...]
     tested_rows: Mapping[str, TableRow]
     terms: Mapping[str, Mapping[str, Array]]
-    untested: tuple[str, ...] = ()
 
 
 class RankedValues(NamedTuple):
@@ -140,9 +138,6 @@ def rank_protocol(
         data_columns=tuple(total for total in totals if total.name not in metric_names),
         tested_rows={row.method: _with_means(row, tested.means[row.method]) for row in rows},
         terms=terms,
-        untested=tuple(
-            row.title for row in rows if any(own.best and row.method in own.untested for own in rankings.values())
-        ),
     )
 
 
@@ -192,7 +187,8 @@ def _flag_incomparable(
             has_other_hardware = is_measured_speed and not has_one_hardware
             if not by_metric.is_comparable(column.metric) or has_other_hardware or column.is_partly_replaced:
                 excluded.add(name)
-        flagged.append(_exclude(replace(row, incomparable=frozenset(), has_other_duration=False), excluded, sums))
+        by_column = replace(row, incomparable=frozenset(), unfinished_metrics=frozenset(), has_other_duration=False)
+        flagged.append(_exclude(by_column, excluded, sums))
     return flagged
 
 

@@ -165,7 +165,7 @@ def protocol_table(
     has_videos = results.sources.has_videos
     finished_rows = [row for row in rows if row.ok]
     if not has_videos and all(row.has_flag(FlagKind.NO_SHARED_PROMPTS) for row in finished_rows):
-        finished_rows = [replace(row, flags=()) for row in finished_rows]  # The answer says so, once.
+        finished_rows = [_without_flag(row, FlagKind.NO_SHARED_PROMPTS) for row in finished_rows]  # The answer says it.
     measured = tuple(protocol_row(protocol, results, row) for row in finished_rows)
     models = [own.columns for row, own in zip(finished_rows, measured, strict=True) if row.is_model]
     measured = tuple(
@@ -196,6 +196,10 @@ def protocol_table(
         ranking = rank_protocol(protocol, results, finished_rows, columns, better, shown, compared)
     table = ProtocolTable(protocol, columns, better, measured, tuple(deviations), ranking)
     return replace(table, has_chosen_columns=bool(column_titles), has_videos=has_videos)
+
+
+def _without_flag(row: TableRow, kind: FlagKind) -> TableRow:
+    return replace(row, flags=tuple(flag for flag in row.flags if flag.kind is not kind))
 
 
 def _keep_counts(protocol: Protocol, records: Sequence[Record]) -> Protocol:

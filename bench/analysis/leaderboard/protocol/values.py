@@ -10,7 +10,7 @@ import numpy as np
 import pandas as pd
 
 from bench._system.console import join_words
-from bench.analysis.broken import penalize_broken
+from bench.analysis.broken import penalize_lost
 from bench.analysis.dataframes.comparisons import prompt_codes
 from bench.analysis.protocols.deviations import find_dimension, has_dimension_tags
 from bench.analysis.result_files.imports import PARTLY_REPLACED, ImportedResults, is_imported, is_measured
@@ -231,7 +231,9 @@ def _replace_with_part(scores: pd.DataFrame, results: Results, column: Column) -
         score = results.records[index].scores.get(column.metric)
         part = None if score is None else score.parts.get(column.part)
         values.append(float(part) if isinstance(part, int | float) else math.nan)
-    return penalize_broken(scores.assign(value=values), results.records, results.info.metrics)
+    return penalize_lost(
+        scores.assign(value=values), results.records, results.info.metrics, only_broken=results.only_broken
+    )
 
 
 def _read_imported_videos(

@@ -10,7 +10,7 @@ from bench.analysis.leaderboard.protocol.table import ProtocolTable
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.result_files.import_warnings import describe_sums
 from bench.analysis.sentences.caveats import MOTION_METRICS, list_skipped_checks, warn_about_scores
-from bench.analysis.sentences.notes import Note, make_remarks, make_warnings
+from bench.analysis.sentences.notes import Note, make_warnings
 from bench.analysis.sentences.scope import describe_toys
 
 UNCHECKED_VIDEOS = (
@@ -41,7 +41,6 @@ def _warn(report: Report) -> Iterator[Note]:
             yield replace(note, caption="") if note.text in table.caveats else note
     titles = {row.method: row.title for row in table.rows}
     yield from make_warnings(describe_sums(titles, sources.imported.sums if sources.imported else ()))
-    yield from make_remarks(_describe_partly_replaced(table), in_caption=True)
 
 
 def _warn_about_videos(report: Report, table: ProtocolTable) -> Iterator[Note]:
@@ -74,11 +73,6 @@ def _describe_tested_duration(table: ProtocolTable) -> str:
         f"{join_words([*dict.fromkeys(differing)])} covers only their common duration."
     )
     return f"{sentence} {COVERS_WHOLE_VIDEOS}" if any(row.imported for row in table.rows) else sentence
-
-
-def _describe_partly_replaced(table: ProtocolTable) -> str:
-    titles = [row.title for row in table.rows if any(values.is_partly_replaced for values in row.columns.values())]
-    return f"The scores of {join_words(titles)} come from more than one set of videos." if titles else ""
 
 
 def _describe_mixed_suites(table: ProtocolTable) -> str:

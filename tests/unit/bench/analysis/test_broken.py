@@ -11,16 +11,18 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from bench import compare, load, report
-from bench.analysis.broken import OUTDATED_VERDICTS, describe_broken_videos, fail_if_broken
+from bench.analysis.broken import OUTDATED_VERDICTS, describe_broken_videos, describe_lost_videos, fail_if_broken
 from bench.analysis.dataframes.scores import build_scores_table
 from bench.config.prompt import Prompt
-from bench.store.records import StoredScore
+from bench.store.records import Failure, StoredScore
 from bench.store.store import Store
 from metrics import score_frames
 from metrics.appearance.exposure import Exposure
 from metrics.stability.degradation import Degradation
 from metrics.stability.stable_time import StableTime
 from tests.support.commands import call
+from tests.support.reports import make_report, report_from_scores
+from tests.support.stable_runs import stability_report, stability_scores
 from tests.support.stores import WOBBLE, info, record
 from tests.support.synthetic_scenes import FPS, make_pan
 
@@ -169,3 +171,57 @@ def test_a_blank_stretch_is_reported_and_an_old_false_alarm_is_corrected(tmp_pat
     assert call(*command) == 0
     (checked,) = store.records_without_series()
     assert (checked.broken, checked.blank_spans) == ("", ((16, 24),))
+
+
+@pytest.mark.parametrize(
+    ("changes", "kind"),
+    [
+        ({"broken_continuation": "noise"}, "noise"),
+        ({"blank_spans": ((8, 24),)}, "blank"),
+        ({"blank_spans": ((16, 24),)}, ""),
+    ],
+)
+def test_a_stored_video_is_broken_if_its_first_generated_frames_are(tmp_path, changes, kind):
+    store = Store(tmp_path)
+    store.open(info("run", ("ours",), prompts=PROMPTS[:1]))
+    store.save(record("ours", PROMPTS[0], 0.0, broken="", start="chunk", seams=(8,), **changes))
+    assert set(load(tmp_path)["broken"]) == {kind}
+
+
+def lose_hard_video(lose, losers="b"):
+    """Return the report of two equal models, some of which have lost the video with the worst score."""
+    whole = report_from_scores({name: [1.0] * 7 + [9.0] for name in "ab"})
+    videos = [lose(own) if own.method in losers and own.prompt.id == "p7" else own for own in whole.results.records]
+    return make_report(whole.info, videos)
+
+
+LOSSES = {
+    "error": lambda video: replace(video, status="failed", num_frames=0, scores={}),
+    "undefined": lambda video: replace(video, scores={"mawe": StoredScore(None, version="1")}),
+    "truncated": lambda video: replace(video, num_frames=33, scores={"mawe": StoredScore(0.0, version="1")}),
+}
+
+
+@pytest.mark.parametrize("loss", LOSSES)
+def test_a_lost_video_counts_as_the_worst_intact_one(loss):
+    table = lose_hard_video(LOSSES[loss])
+    assert table.rankings["mawe"].order == [("a", 2.0), ("b", 2.0)]
+    assert (f"B lost p7 ({loss})" in " ".join(describe_lost_videos(table.results.records))) == (loss != "undefined")
+
+
+@pytest.mark.parametrize("loss", ["error", "undefined"])
+def test_a_prompt_that_every_model_lost_penalizes_nobody(loss):
+    assert lose_hard_video(LOSSES[loss], "ab").rankings["mawe"].order == [("a", 1.0), ("b", 1.0)]
+
+
+def test_a_video_that_the_machine_lost_is_missing():
+    table = lose_hard_video(lambda video: replace(LOSSES["error"](video), failure=Failure("generating", "killed", "")))
+    assert [(row.scores["mawe"].mean, row.ranked) for row in table.rows] == [(2.0, True), (1.0, False)]
+
+
+def test_an_error_lasts_no_longer_than_the_worst_intact_video():
+    whole = stability_report({name: [stability_scores(8.0)] * 3 + [stability_scores(2.0)] for name in "ab"})
+    *others, last = whole.results.sources.records
+    table = make_report(whole.info, [*others, LOSSES["error"](last)])
+    assert [model.restricted_mean.seconds for model in table.stability] == [6.5, 6.5]
+    assert [row.scores["time_to_failure"].mean for row in table.rows] == [6.5, 6.5]

@@ -85,7 +85,8 @@ def test_every_format_has_the_same_answer_once_although_latex_renames_toy_models
 
 def test_a_model_is_not_best_because_it_has_too_few_videos_to_lose():
     report = build_from_values({"a": STEADY, "b": WORSE, "few": [1.0, 1.0, *[None] * 10]})
-    assert report.table_1.answer == f"{A_LEADS}, {SURVIVES}. Few {NO_MEAN_RANK} MAWE, SCuts or CLIP."
+    assert report.table_1.answer == f"{A_LEADS}, {SURVIVES}."
+    assert [row.ranked for row in report.rows] == [True, True, False]
 
 
 def test_a_model_is_not_best_because_it_lacks_a_score():
@@ -105,7 +106,9 @@ def test_a_model_without_a_mean_rank_keeps_its_places_and_is_no_rival():
 
 def test_a_column_whose_best_mean_comes_from_easier_prompts_has_no_mark_and_does_not_count():
     videos = make_scored_videos("a", (2.0, 2.0, 1.0, 20.0), range(8)) + make_scored_videos("b", GOOD, range(8))
-    report = build_from_videos(videos + make_scored_videos("b", POOR, range(8, 12)))
+    report = build_from_videos(
+        videos + make_scored_videos("b", POOR, range(8, 12)) + make_scored_videos("c", POOR, range(8))
+    )
     assert report.table_1.answer.startswith(
         "B leads. It has the best mean rank (1st in SCuts, 1st in CLIP), not counting MAWE (no "
     )

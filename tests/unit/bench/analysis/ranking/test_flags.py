@@ -10,6 +10,8 @@ import pytest
 
 from bench.analysis.dataframes.breaks import summarize_break_kinds
 from bench.analysis.leaderboard.content import Report
+from bench.analysis.regression.gate import CompareOptions, compare_versions
+from bench.analysis.regression.runs import combine_versions
 from bench.analysis.sentences.signs import NOT_COMPARED
 from bench.config.prompt import Prompt
 from bench.formats.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE
@@ -20,6 +22,7 @@ from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
+from metrics.decoding.sources import IRREGULAR_STEPS
 from tests.support.rankings import find_row, with_other_settings
 from tests.support.reports import make_report, report_from_scores
 from tests.support.sample_run import PROMPTS, record, row, run_info
@@ -41,11 +44,48 @@ def test_models_that_generate_their_own_first_chunk_are_marked() -> None:
     assert [data.results.shared_frames(record) for record in data.results.records] == [0, 16]
 
 
-def test_a_model_with_missing_videos_is_flagged() -> None:
-    scores = {name: [*range(8)] for name in ("a", "b", "c")}
-    data = report_from_scores(scores, without=("c", range(3)))
-    assert [flag.word for flag in find_row(data, "c").flags] == ["5 of 8 videos"]
+@pytest.mark.parametrize(("missing", "is_ranked"), [(1, True), (2, False)])
+@pytest.mark.parametrize("methods", ["ac", "abc"])
+def test_a_model_that_lacks_over_a_twentieth_of_the_prompts_is_not_ranked(methods, missing, is_ranked) -> None:
+    data = report_from_scores({name: [*range(20, 0, -1)] for name in methods}, without=("c", range(missing)))
+    assert (find_row(data, "c").ranked, find_row(data, "c").count_label) == (is_ranked, f"{20 - missing}/20 videos")
+    assert ("c" in {*data.comparisons["first"], *data.comparisons["second"]}) == is_ranked
     assert not find_row(data, "a").flags
+
+
+@pytest.mark.parametrize(("metrics", "is_ranked"), [(["mawe"], False), (["mawe", "clip"], True)])
+def test_a_mean_over_too_few_scored_videos_has_no_place(metrics, is_ranked) -> None:
+    data = report_from_scores({"a": [2.0] * 8, "b": [3.0] * 8, "c": [1.0] * 8})
+    records = []
+    for video in data.results.records:
+        is_unscored = video.method == "c" and video.prompt.id > "p5"
+        scores = {name: video.scores["mawe"] for name in metrics if name != "mawe" or not is_unscored}
+        records.append(replace(video, scores=scores))
+    report = make_report(data.info, records)
+    assert (report.rankings["mawe"].methods, find_row(report, "c").ranked) == (["a", "b"], is_ranked)
+
+
+@pytest.mark.parametrize(
+    "change", [lambda version: {"fingerprints": {"latest.pt": version}}, lambda version: {"earlier_weights": version}]
+)
+def test_a_row_that_mixes_versions_is_not_ranked_and_passes_no_gate(change) -> None:
+    data = report_from_scores({"a": [2.0] * 8, "b": [1.0] * 8})
+    records = [replace(own, **change("xy"[own.key == "b-p0"] * 64)) for own in data.results.records]
+    report = make_report(data.info, records)
+    assert [row.ranked for row in report.rows] == [True, False]
+    assert not report.rankings["mawe"].best
+    for order in ("ab", "ba"):
+        sides = combine_versions(*((report.results.sources, method, method) for method in order))
+        comparison = compare_versions(sides, CompareOptions(allow_missing=True))
+        assert comparison.failures
+        assert not {row.verdict for row in comparison.rows} & {"better", "worse", "equal"}
+
+
+@pytest.mark.parametrize(("with_judder", "compared"), [("", "ab"), ("a", "b"), ("ab", "ab")])
+def test_judder_in_only_some_models_prevents_a_comparison_of_adjacent_frames(with_judder, compared) -> None:
+    data = report_from_scores({"a": [2.0] * 8, "b": [1.0] * 8}, column=MetricInfo("flickering", "F", "", "higher", "1"))
+    records = [replace(own, flags=(IRREGULAR_STEPS,) * (own.method in with_judder)) for own in data.results.records]
+    assert make_report(data.info, records).rankings["flickering"].methods == [*compared]
 
 
 @pytest.mark.slow
@@ -94,14 +134,13 @@ def test_a_model_with_mixed_settings_is_not_compared() -> None:
     assert mixed.comparisons.empty
 
 
-def test_extra_videos_are_flagged_and_the_notes_count_shared_prompts() -> None:
+def test_extra_videos_unrank_nobody_and_the_notes_count_shared_prompts() -> None:
     data = report_from_scores(
         {"a": [5.0] * 4 + [1.0] * 6, "b": [4.0] * 10, "c": [4.5] * 10}, without=("b", range(4, 10))
     )
     records = [r for r in data.results.records if r.method != "c" or int(r.prompt.id[1:]) < 4]
     new_report = make_report(data.info, records)
-    assert [flag.word for flag in find_row(new_report, "a").flags] == ["6 more videos"]
-    assert not find_row(new_report, "b").flags
+    assert all(row.ranked for row in new_report.rows)
     assert "With 4 prompts, no difference" in " ".join(read_notes(new_report))
 
 

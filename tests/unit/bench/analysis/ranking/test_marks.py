@@ -121,7 +121,7 @@ def test_a_model_with_too_few_prompts_for_a_test_is_left_out():
         make_row("still", 0, block="floors"),
     ]
     ranking = rank_models(rows, MAWE, tests)
-    assert (ranking.methods, ranking.untested) == (["b", "c"], ["a"])
+    assert ranking.methods == ["b", "c"]
     assert ranking.left_out == ["a", "undefined", "incomparable"]
 
 

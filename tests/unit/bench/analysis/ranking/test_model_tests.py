@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from dataclasses import replace
 from itertools import product
 
 import numpy as np
@@ -82,7 +81,7 @@ def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
 @pytest.mark.parametrize("kind", DISTRIBUTIONS)
 @pytest.mark.parametrize("num_prompts", [7, 12, 20])
 def test_a_report_of_two_models_has_the_p_values_of_compare(kind, num_prompts) -> None:
-    """Rounding gives ties, and omitted or failed videos give missing prompts and unequal numbers of seeds."""
+    """Rounding gives ties, and omitted videos give unequal numbers of seeds."""
     rng = np.random.default_rng(num_prompts)
     videos = []
     for model, number, seed in product("ab", range(num_prompts), range(3)):
@@ -90,9 +89,7 @@ def test_a_report_of_two_models_has_the_p_values_of_compare(kind, num_prompts) -
         if model == "b":
             values += rng.integers(0, 2, 4)
         video = make_scored_video(model, number, values.tolist(), seed=seed)
-        if rng.random() < 0.1:
-            video = replace(video, status="failed", reason="out of memory", scores={})
-        if rng.random() < 0.8:
+        if not seed or rng.random() < 0.7:
             videos.append(video)
     report = build_from_videos(videos)
     reported = report.comparisons.set_index("metric")

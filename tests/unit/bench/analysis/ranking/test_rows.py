@@ -20,15 +20,16 @@ from metrics.alignment.clip import ClipScore
 from metrics.api import MetricInfo
 from tests.support.rankings import FAR, GROUPS, find_row
 from tests.support.reports import CLIP, make_report, report_from_scores
-from tests.support.sample_run import NUM_FRAMES, PROMPTS, record, row, run_info
+from tests.support.sample_run import PROMPTS, record, row, run_info
 from tests.support.tables import read_marks
 
 
-def test_means_leave_out_undefined_values_and_count_them(data: Report) -> None:
+def test_an_undefined_value_counts_as_the_worst_one_and_is_listed(data: Report) -> None:
     wobble = row(data, "alpha").scores["wobble"]
-    factor = 2.0 * np.mean([1 + t / NUM_FRAMES for t in range(NUM_FRAMES)])
-    assert wobble.mean == pytest.approx(1.5 * factor)
-    assert (wobble.n, wobble.undefined) == (2, 1)
+    values = {video.key: video.scores["wobble"].value for video in data.results.records if "wobble" in video.scores}
+    worst = max(filter(None, values.values()))
+    assert wobble.mean == pytest.approx(np.mean([values[own.key] or worst for own in data.results.finished("alpha")]))
+    assert wobble.n == 3
     undefined = {problem: prompts for problem, prompts in list_missing_results(data).items() if "undefined" in problem}
     assert undefined == {("alpha", "wobble", "undefined", "nothing moves"): ["crane"]}
 

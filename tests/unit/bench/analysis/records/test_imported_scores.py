@@ -2,6 +2,7 @@
 
 import json
 import random
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
@@ -127,27 +128,35 @@ def test_an_earlier_release_import_stays_and_its_namesakes_get_a_warning(tmp_pat
 
 
 @pytest.mark.parametrize(
-    ("folders", "words"),
+    ("folders", "is_refused"),
     [
-        ({"base": "base", "ours": "ours"}, []),
-        ({"base": "run1", "ours": "run2"}, []),
-        ({"base": "ours/base", "ours": "ours/ours"}, []),
-        ({"base": "ours", "ours": "base"}, ["of Base may be those of Ours", "of Ours may be those of Base"]),
+        (("base", "ours"), False),
+        (("run1", "run2"), False),
+        (("ours/base", "ours/ours"), False),
+        (("base/original", "base/tuned"), False),
+        (("ours", "base"), True),
+        (("base", "base"), True),
     ],
 )
-def test_paths_in_another_models_folder_get_one_warning(tmp_path, folders, words):
-    imports = [f"{model}={write_long_files(tmp_path / model, videos=videos)}" for model, videos in folders.items()]
-    warnings = gather([write_unscored_run(tmp_path / "run")], imports=imports).import_warnings
-    assert len(warnings) == len(words)
-    assert all(part in warning and "results_0_eval" in warning for part, warning in zip(words, warnings, strict=True))
+def test_paths_in_another_models_folder_are_refused(tmp_path, folders, is_refused):
+    imports = [
+        f"{model}={write_long_files(tmp_path / model, videos=videos)}"
+        for model, videos in zip(("base", "ours"), folders, strict=True)
+    ]
+    with (
+        pytest.raises(ConfigError, match="for Ours, but its videos are in the folder of Base")
+        if is_refused
+        else nullcontext()
+    ):
+        assert not gather([write_unscored_run(tmp_path / "run")], imports=imports).import_warnings
 
 
-def test_one_file_for_two_models_gets_one_warning_but_equal_motion_does_not(tmp_path):
+def test_one_file_for_two_models_is_refused_but_equal_motion_is_not(tmp_path):
     store = write_unscored_run(tmp_path / "run")
     base, ours = (write_long_files(tmp_path / model, videos="samples") for model in ("base", "ours"))
     assert not gather([store], imports=[f"base={base}", f"ours={ours}"]).import_warnings
-    (warning,) = gather([store], imports=[f"base={base}", f"ours={base}"]).import_warnings
-    assert "same results were imported for Base and Ours" in warning
+    with pytest.raises(ConfigError, match="same results were imported for Base and Ours"):
+        gather([store], imports=[f"base={base}", f"ours={base}"])
 
 
 def test_folders_and_patterns_give_their_result_files_by_name(tmp_path):

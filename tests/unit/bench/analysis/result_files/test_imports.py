@@ -135,7 +135,7 @@ def test_the_latest_saved_import_counts(store, tmp_path, values):
         save_imports([write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (value,)))], store)
     result = report(store)
     assert means(result) == {"ours": values[-1]}
-    assert "replaces the dynamic_degree of 3 videos" in warnings(result)
+    assert "replaces an earlier evaluation" in warnings(result)
 
 
 def test_a_saved_import_does_not_describe_a_replaced_video(store, tmp_path):
@@ -217,8 +217,9 @@ def test_a_shortened_model_loses_its_imported_scores(tmp_path, capsys, options):
     for index, video in enumerate(store.records()):
         store.save(replace(video, fps=8.0, num_frames=32 if index else 64))
     file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (0.5,)), "aesthetic_quality")
+    other = write_long(tmp_path / "b.json", dict.fromkeys(NAMES, (0.25,)), "aesthetic_quality")
     result = build_full_report(
-        select_frames(LoadedResults(gather([store], imports=[f"a={file}", f"b={file}"])), options), options
+        select_frames(LoadedResults(gather([store], imports=[f"a={other}", f"b={file}"])), options), options
     )
     assert means(result, "aesthetic_quality") == {"a": None, "b": 0.5}
     assert sum("aesthetic_quality" in row.values for row in result.protocol.rows) == 1

@@ -109,7 +109,6 @@ def test_a_model_with_too_few_videos_neither_leads_nor_is_beaten(few):
     report = stability_report(videos)
     assert report.scorecard.verdict.startswith("Good lasts significantly longer than Bad; Few is not ranked")
     assert report.rankings["time_to_failure"].leaders == ["good"]
-    assert "Few has too few prompts for a test: this table needs 7." in read_scorecard_notes(report)
 
 
 def test_tied_leaders_are_told_apart_by_motion_and_longer_videos_are_advised():
@@ -267,21 +266,20 @@ HARD, EASY = [50.0 + i for i in range(10)], [1.0 + 0.1 * i for i in range(10)]
 
 
 @pytest.mark.parametrize(
-    ("scores", "missing", "lucky", "better", "verdict"),
+    ("scores", "missing", "lucky", "better"),
     [
-        ({"a": HARD + EASY, "b": [v - 5 for v in HARD] + [math.nan] * 10}, range(10, 20), "a", "b", "No clear winner"),
-        ({"a": [1.0, 2, 1, 2, 1, 30, 40, 50], "b": [5.0] * 8}, (5, 6, 7), "b", "a", "Too few prompts"),
+        ({"a": HARD + EASY, "b": [v - 5 for v in HARD] + [math.nan] * 10}, range(10, 20), "a", "b"),
+        ({"a": [1.0, 2, 1, 2, 1, 30, 40, 50], "b": [5.0] * 8}, (5, 6, 7), "b", "a"),
     ],
     ids=["has more easy prompts", "lacks the hard prompts"],
 )
-def test_a_better_mean_over_easier_prompts_is_no_win(scores, missing, lucky, better, verdict) -> None:
+def test_a_better_mean_over_easier_prompts_is_no_win(scores, missing, lucky, better) -> None:
     """The lucky model has the better mean, but the other one is better on every shared prompt."""
     data = report_from_scores(scores, without=("b", missing))
     assert find_row(data, lucky).scores["mawe"].mean < find_row(data, better).scores["mawe"].mean
     assert not any(map(read_column_marks, data.rankings.values()))
     assert not data.rankings["mawe"].is_tied(better)
-    assert not find_row(data, "b").flags
-    assert data.scorecard.verdict.startswith(verdict)
+    assert not find_row(data, "b").ranked
     assert "best" not in data.scorecard.verdict
 
 

@@ -44,7 +44,7 @@ def report_videos(*models):
 
 def read_counts(tex):
     """Return the counts in the labels of the rows, and those in the caption."""
-    labels = re.findall(r"(?m)^(\w+) \((\d+)/(\d+) videos\) &", tex.lower().partition(r"\end{table")[0])
+    labels = re.findall(r"(?m)^(\w+) \((\d+)/(\d+) videos\)[^&]*&", tex.lower().partition(r"\end{table")[0])
     caption = next(line for line in tex.lower().splitlines() if line.startswith(r"\caption"))
     return labels, re.findall(r"(\w+) has only (\d+) of (\d+) videos", caption)
 
@@ -63,7 +63,7 @@ def test_measured_rows_and_the_answer_have_one_count():
     tex = format_protocol_latex(report)
     expected = [("tiny", "8", "12"), ("small", "9", "12")]
     assert read_counts(tex) == (expected, expected)
-    assert "But Tiny has only 8/12 videos." in tex
+    assert "Not ranked: Tiny (it has only 8 of 9 prompts)" in tex
 
 
 @pytest.mark.parametrize("build", [report_files, report_videos])

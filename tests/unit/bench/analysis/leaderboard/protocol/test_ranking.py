@@ -106,9 +106,7 @@ def test_a_model_does_not_win_by_lacking_the_hard_prompts(tmp_path):
     report = build_report(write_protocol_run(tmp_path / "a", {"base": base, "ours": ours}))
     assert read_totals(report)[1] > read_totals(report)[0]
     assert read_marks(report, "total") == {}
-    answer = write_protocol_answer(report)
-    assert answer.startswith("No clear winner in Total: Ours has -0.")
-    assert "the shared videos of 6 prompts" in answer
+    assert not report.protocol.ranking.rows["ours"].ranked
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,79 @@
+"""Find the rows and the means that lack more than `MAX_MISSING_FRACTION` of the prompts that most rows have.
+
+A lost video is not missing, because it counts in the means. See `bench.analysis.broken`.
+
+Example:
+    >>> find_shortfalls({"base": {"fox", "owl"}, "ours": {"fox"}})
+    {'ours': Shortfall(present=1, usual=2)}
+"""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence, Set
+from typing import NamedTuple
+
+from bench._system.containers import group_by
+from bench.analysis.broken import has_own_error
+from bench.analysis.records.clip_counts import ResultFileRecord, is_stray
+from bench.analysis.result_files.reader import omits_videos
+from bench.store.records import Record
+
+MAX_MISSING_FRACTION = 0.05
+
+
+class Shortfall(NamedTuple):
+    """How many of the usual prompts a model has."""
+
+    present: int
+    usual: int
+
+
+class Coverage(NamedTuple):
+    """The shortfall of each unfinished row, and the unfinished metrics of each row. Both are by method."""
+
+    rows: Mapping[str, Shortfall]
+    metrics: Mapping[str, frozenset[str]]
+
+
+def find_shortfalls(prompts: Mapping[str, Set[str]]) -> dict[str, Shortfall]:
+    """Return the models that lack too many prompts. One that shares none is no rival of the others."""
+    counts = Counter(prompt for own in prompts.values() for prompt in own)
+    rivals = {method: own for method, own in prompts.items() if any(counts[prompt] > 1 for prompt in own)}
+    if len(rivals) == 2:
+        largest = max(map(len, rivals.values()))
+        usual = {prompt for own in rivals.values() if len(own) == largest for prompt in own}
+    else:
+        usual = {prompt for prompt, count in counts.items() if 2 * count > len(rivals)}
+    return {
+        method: Shortfall(len(usual & own), len(usual))
+        for method, own in rivals.items()
+        if len(usual - own) > MAX_MISSING_FRACTION * len(usual)
+    }
+
+
+def measure_coverage(records: Sequence[Record]) -> Coverage:
+    """Return what is unfinished, given the records of the models without the trivial baselines.
+
+    Result files may have other prompts for each dimension, so their row is unfinished only if all of its metrics are.
+    """
+    videos: dict[str, set[str]] = {}
+    scores: dict[str, dict[str, set[str]]] = {}  # by metric and method
+    for method, own in group_by(records, lambda record: record.method).items():
+        finished = [record for record in own if record.status == "ok" and not is_stray(record)]
+        errors = {record.prompt_key for record in own if has_own_error(record)}
+        if finished and not isinstance(finished[0], ResultFileRecord):
+            videos[method] = errors | {record.prompt_key for record in finished}
+        for record in finished:
+            for metric, score in record.scores.items():
+                if score.status == "ok" and not ("imported" in score.settings and omits_videos(metric, score.parts)):
+                    scores.setdefault(metric, {}).setdefault(method, set(errors)).add(record.prompt_key)
+
+    rows = find_shortfalls(videos)
+    by_metric = {metric: find_shortfalls(by_method) for metric, by_method in scores.items()}
+    metrics = {}
+    for method in {method for shortfalls in by_metric.values() for method in shortfalls} - rows.keys():
+        unfinished = {metric: found[method] for metric, found in by_metric.items() if method in found}
+        if len(unfinished) == sum(method in by_method for by_method in scores.values()):
+            rows[method] = max(unfinished.values())
+        else:
+            metrics[method] = frozenset(unfinished)
+    return Coverage(rows, metrics)
