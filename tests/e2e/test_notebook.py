@@ -89,14 +89,14 @@ def test_one_call_plots_a_line_per_model(folder, in_memory):
 @pytest.mark.slow
 def test_a_comparison_prints_the_table_of_the_command(folder):
     versions = [f"{folder}/run:steady", f"{folder}/run:self_forcing"]
-    printed = CliRunner().invoke(cli, ["compare", *versions, "--fail-if-worse"]).stdout
+    printed = CliRunner().invoke(cli, ["compare", *versions, "--fail-if-worse", "--details"]).stdout
     assert repr(bench.compare(*versions)) == printed.rstrip("\n")
 
 
 @pytest.mark.slow
 def test_the_terminal_shows_measured_metrics_under_the_titles_of_the_page(folder):
     arguments = ["score", str(folder / "steady"), "--metrics", "stillness,flickering,clip", "--out", str(folder / "b")]
-    arguments += ["--set", "metrics.clip.weights=mini:clip_score", "--executor", "serial"]
+    arguments += ["--set", "metrics.clip.weights=mini:clip_score", "--executor", "serial", "--details"]
     header = CliRunner().invoke(cli, arguments).stdout.splitlines()[0]  # Without a prompt, clip has no value.
     assert " ".join(header.split()) == "video prompt model frames Frozen frames ↓ Flicker-free ↑ status"
 

@@ -73,7 +73,7 @@ def test_command_for_a_paper(blank_figures):
     bench.score(write_models("ours", "base"), "prompts.txt", metrics="stable_time,degradation,scuts")
     (command,) = (code for code in read_blocks("guides/read-the-report.md", "bash") if "--highlight" in code)
     result = CliRunner().invoke(cli, shlex.split(command.replace("\\\n", " "))[3:], catch_exceptions=False)
-    named = re.findall(r"[\w-]+\.(?:tex|pdf)", result.stdout.splitlines()[-1])
+    named = re.findall(r"[\w/-]+\.(?:tex|pdf)", result.stdout.splitlines()[-1])
     assert len(named) == 4  # The curves of SCuts are all zero.
     assert all(Path("table-scorecard", name).is_file() for name in named)
     assert "& Cuts" in Path("table-scorecard/paper-table.tex").read_text()

@@ -44,7 +44,7 @@ USELESS_VERSIONS = [
     (videos.zoom_still, "moving still", "still"),
     (videos.loop, "loop", "loop"),
     (videos.loop_with_cross_fade, "loop", "loop"),
-    (videos.play_back_and_forth, "reversal", "revers"),
+    (videos.play_back_and_forth, "reversal", "long loop"),
     (videos.reset_every_8_seconds, "reset", "reset"),
     (videos.slow_down, "relative motion", "times as much"),
     (videos.blur, "blur", "less sharpness"),

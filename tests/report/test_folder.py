@@ -375,7 +375,7 @@ def test_a_report_waits_for_another_one_in_its_folder(route, request, monkeypatc
             assert "waiting for another report" in messages.get(timeout=600)
             write(FIRST)
         second.result()
-    assert snapshot().keys() - {"videos"} == {*list_report_files(PAPER), FILE_LIST}
+    assert snapshot().keys() - {"videos", "figures"} == {*list_report_files(PAPER), FILE_LIST}
 
 
 def test_a_folder_that_cannot_take_the_lock_gets_the_advice_to_use_another(monkeypatch):

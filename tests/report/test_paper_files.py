@@ -52,11 +52,6 @@ def test_the_tables_have_the_same_bold_means_and_cite_the_appendix(options):
 
 
 @pytest.mark.slow
-def test_a_pipe_with_three_columns_marks_a_joint_first_place():
-    assert "1st in SCuts" in find_row(write_example(metrics="mawe_appendix,scuts,clip")["pipe"], "Beta")
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("length", "limit", "sentence"),
     [

@@ -20,7 +20,6 @@ from bench.analysis.result_files.imports import is_imported_column
 from bench.analysis.sentences.names import format_p_value
 from bench.analysis.sentences.outcomes import name_first_failure
 from bench.analysis.temporal.breaks import KINDS
-from bench.analysis.titles import display_unit
 from bench.reporting.figures.model_plot import has_small_multiples
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.table_1_curves import CUMULATIVE_FIGURE, WINDOWS_FIGURE
@@ -66,7 +65,6 @@ TEMPLATE_HELPERS: dict[str, object] = {
     "describe_broken": describe_broken,
     "describe_evidence": describe_evidence,
     "describe_status": describe_status,
-    "display_unit": display_unit,
     "format_header": formatting.format_header,
     "format_model_name": formatting.format_model_name,
     "format_p_value": format_p_value,

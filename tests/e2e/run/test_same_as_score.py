@@ -175,5 +175,5 @@ def test_the_plan_lists_the_deviations_of_the_report(run):
     write_profile(CLIP, extends="table1")
     planned = re.findall(r"^- (.*)", run("--frames 8 --dry-run", metrics="scuts").err, re.MULTILINE)
     assert {"videos of 8 frames, not 240", "videos of 96 × 64, not 720 × 720"} < set(planned)
-    reported = re.findall(r"^- (.*)", run("--frames 8 --details", metrics="scuts").out, re.MULTILINE)
+    reported = re.findall(r"^Deviation: (.*)\.$", run("--frames 8 --details", metrics="scuts").out, re.MULTILINE)
     assert planned == reported

@@ -129,8 +129,8 @@ def test_judge_reads_the_answers_and_keeps_the_options_of_the_report(store, caps
     assert "2 prompts, 1 reviewer" in output
     assert json.loads((page.parent / FILE_LIST).read_text()) | {"sha256": None} == options
     assert "Our study" in page.read_text()
-    assert re.search(r"Ours .* 4\.00 & 2/2", (page.parent / "paper-table.tex").read_text())
-    assert re.search(r"Walrus .* 6\.00 & 2/2", (page.parent / "paper-table.tex").read_text())
+    assert re.search(r"Ours .* 4\.0 s & 2/2", (page.parent / "paper-table.tex").read_text())
+    assert re.search(r"Walrus .*6\.0 s} & 2/2", (page.parent / "paper-table.tex").read_text())
 
 
 @pytest.mark.slow

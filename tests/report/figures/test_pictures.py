@@ -41,10 +41,10 @@ def test_a_report_replaces_links_and_follows_none(store: Store, tmp_path: Path, 
     (mine / "thesis.txt").write_text("years of work")
     report = copy.path / "report"
     report.mkdir()
-    names = ("curve-wobble.svg", "curve-wobble.pdf", "together.png", "table1.md", "index.html", ".files.json")
+    names = ("table1.txt", "index.html", ".files.json")
     for name in names:
         (report / name).symlink_to(mine / "thesis.txt")
-    for name in ("strips", "videos"):
+    for name in ("figures", "strips", "videos"):
         (report / name).symlink_to(mine)
     write_report(copy)
     assert [path.name for path in mine.iterdir()] == ["thesis.txt"]

@@ -112,7 +112,7 @@ def test_previews_go_to_borderline_failures_and_then_to_other_failures(tmp_path,
     assert keys == {"a-p2", "b-p2", "a-p3", "b-p3"}
     monkeypatch.setattr(preview_selection, "PREVIEW_PIXELS", 0)
     assert preview_selection.limit_previews(report, keys, required=()) == {"a-p3", "b-p3"}
-    assert write_report(store).with_name("together.png").exists()
+    assert (write_report(store).parent / "figures" / "together.png").exists()
 
 
 @pytest.mark.slow

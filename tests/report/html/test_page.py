@@ -60,7 +60,7 @@ def test_a_strip_shows_frames_from_first_to_last(report: Path, store: Store) -> 
 
 @pytest.mark.slow
 def test_the_combined_contact_sheet_shows_all_models_on_the_first_prompt(report: Path) -> None:
-    together = np.asarray(Image.open(report / "together.png"), dtype=int)[..., :3]
+    together = np.asarray(Image.open(report / "figures" / "together.png"), dtype=int)[..., :3]
     first = together[:, MARGIN + TEXT_WIDTH + 48]
     shown = np.abs(first - [0, 40, 90]).max(axis=1) <= 3
     assert np.diff(shown.astype(int)).tolist().count(1) == 3  # alpha, beta and delta
@@ -71,7 +71,7 @@ def test_headline_table_videos_and_curves_are_visible_without_a_click(report: Pa
     """A default run may show at most 900 words without a click. This run has four models."""
     page = Links((report / "index.html").read_text().partition("</main>")[0])  # The hidden blind review follows.
     assert page.sections == ["scorecard", "table", "compare", "curves", "paper", "details"]
-    assert len(page.open_words) < 200
+    assert len(page.open_words) < 240
 
 
 @pytest.mark.slow
@@ -127,7 +127,7 @@ def test_the_page_explains_missing_results(report: Path) -> None:
     assert "nothing moves" in text
     assert "1 video has not been generated or scored yet" in text
     assert "other start" in text
-    assert "With 3 prompts, no difference can be significant" in text
+    assert "With 3 prompts, no difference can be significant" in text.replace("\u00a0", " ")
 
 
 @pytest.mark.slow

@@ -63,6 +63,16 @@ def test_a_slice_of_loaded_scores_summarizes_its_own_rows(tmp_path):
         pd.concat([scores, load(save(tmp_path / "b", *unequal_seeds()))]).summarize()
 
 
+def test_a_summary_says_which_means_compete(tmp_path):
+    info, records = stability_run({name: [stability_scores()] for name in ("ours", "base", "blank", "tuned")})
+    records[2] = replace(records[2], broken="blank")
+    tuned = replace(records[3].scores["stagnation"], settings={"size": 2})
+    records[3] = replace(records[3], scores={**records[3].scores, "stagnation": tuned})
+    summary = load(save(tmp_path, info, records)).summarize()
+    assert set(summary.query("not ranked")["method"]) == {"blank"}
+    assert summary.query("not compared")[["method", "metric"]].values.tolist() == [["tuned", "stagnation"]]
+
+
 def test_breaks_list_every_video_that_counts_as_stagnating():
     report = stability_report({"ours": [stability_scores(stagnation=onset) for onset in (0.0, 4.0, None)]})
     breaks = tabulate_video_breaks(report.results)

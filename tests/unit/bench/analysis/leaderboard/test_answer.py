@@ -79,7 +79,7 @@ def test_every_format_has_the_same_answer_once_although_latex_renames_toy_models
     report = change_row(build_report(TWO_MODELS), "seine", is_toy=True)
     formats = write_formats(report)
     assert "toy Seine &" in formats["table1.tex"]
-    for name in ("terminal", "pipe", "page", "table1.tex", "table1.md", "table1.txt"):
+    for name in ("terminal", "details", "page", "table1.tex", "table1.md", "table1.txt"):
         assert " ".join(formats[name].split()).count(f"{SEINE_LEADS}, {SURVIVES}.") == 1, name
 
 

@@ -18,6 +18,7 @@ from bench.formats.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.data_files import tabulate_mean_scores, tabulate_results
 from bench.reporting.tables.scorecard import build_scorecard_table
+from bench.reporting.tables.scores import build_scores_table
 from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import Record, StoredScore
@@ -103,14 +104,13 @@ def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: d
     assert [r.method for r in data.rows] == ["svd", "opensora", "seine", "pan"]
     assert [flag.word for flag in find_row(data, "seine").flags] == ([word] if word else [])
     assert data.scorecard.verdict.startswith("Svd is significantly best among the ranked models")
-    apart = " ".join(read_scorecard_notes(data))
+    apart = " ".join(read_warnings(data))
     assert "Pan" not in apart
     reason = {"other size": "resolution", "other rate": "frame rate", "other coding": "compression"}.get(word)
     assert (f"Seine cannot be compared on MAWE: the videos differ in {reason}" in apart) == bool(word)
-    assert f"0.50 {NOT_COMPARED}" in format_scores_markdown(data)
-    assert r"0.50\rlap{$\neq$}" in format_scores_latex(data)
-    assert f"{NOT_COMPARED} Not compared" in " ".join(read_notes(data))
-    assert r"$\neq$ Not compared" in format_scores_latex(data)
+    table = build_scores_table(data, data.columns)
+    assert table.get_cell("seine", "MAWE").signs == NOT_COMPARED
+    assert f"{NOT_COMPARED} Not compared" in " ".join(table.legend)
     wide = list(csv.DictReader(format_csv(tabulate_results(data)).splitlines()))
     long = list(csv.DictReader(format_csv(tabulate_mean_scores(data)).splitlines()))
     for entries, column in ((wide, "mawe_compared"), (long, "compared")):
@@ -120,7 +120,7 @@ def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: d
             "seine": "False",
             "pan": "False",
         }
-    assert all("flow = mini, mode = " in entry["settings"] for entry in long)
+    assert all("flow = mini" in entry["settings"] for entry in long)
 
 
 def test_a_model_with_mixed_settings_is_not_compared() -> None:

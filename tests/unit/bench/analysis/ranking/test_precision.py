@@ -41,13 +41,15 @@ def test_close_means_differ_in_every_table():
 
 @pytest.mark.slow
 def test_the_ends_of_an_interval_differ():
-    assert "0.9980 [0.9979, 0.9981]" in write_formats(build_with_own_metric({"a": 0.998}))["table1.md"]
+    text = write_formats(build_with_own_metric({"a": 0.998}))["scores.tex"]
+    assert "0.9980" in text
+    assert "0.9979, 0.9981" in text
 
 
 @pytest.mark.slow
 def test_a_built_in_metric_gets_no_digits_for_unmarked_means():
     report = build_with_own_metric({"a": 0.99812, "b": 0.99814, "c": 2.0, "d": 3.0}, replace(MINE, is_plugin=False))
-    assert "0.998" not in write_formats(report)["pipe"]
+    assert "0.998" not in write_formats(report)["details"]
 
 
 @pytest.mark.parametrize("scale", [1e-9, 1e-3, 0.05, 1.0, -1.0, 250.0, 1e6])

@@ -322,7 +322,7 @@ def test_a_metric_without_any_score_is_named_below_the_table_instead_of_filling_
     store = Store(tmp_path / "run")
     store.open(replace(info, metrics=(*info.metrics, STILLNESS)))
     store.save(write_video(store, records[0]))
-    table, _, below = write_report(store).read_text().partition('id="table-1"')[2].partition("</table>")
+    table, _, below = write_report(store).read_text().partition('class="scores')[2].partition("</table>")
     assert "Stagnation" in table
     assert "Frozen frames" not in table
     assert "No model in this table has a score for Frozen frames" in below

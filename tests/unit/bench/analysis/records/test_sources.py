@@ -98,7 +98,7 @@ def test_titles_from_earlier_releases_are_sanitized(tmp_path: Path) -> None:
     store = run(tmp_path / "a", info("a", ["ours"]), {"ours": 1.0}, title="Ours\n(24\u2029fps)\x1b[1m")
     assert {row.title for row in build_report(store).rows} == {r"Ours (24 fps)\x1b[1m"}
     write_report(store)
-    for name in ("index.html", "table1.md", "table1.csv"):
+    for name in ("index.html", "table1.txt", "table1.csv"):
         assert "\x1b" not in (store.path / "report" / name).read_text()
 
 
@@ -350,7 +350,7 @@ def test_the_page_shows_external_videos_from_their_original_location(shown: Stor
     text = write_report(shown).read_text()
     assert f'href="{(tmp_path / "one 40.mkv").as_uri()}"' in text
     assert "was moved" not in text
-    assert not (shown.path / "report" / "together.png").exists()
+    assert not (shown.path / "report" / "figures" / "together.png").exists()
 
 
 @pytest.mark.slow

@@ -357,7 +357,7 @@ def test_the_review_of_a_large_report_reaches_every_output_and_a_bundle(tmp_path
     for name in ("paper-table.tex", "stability.tex", "scores.tex"):
         table = (page.parent / name).read_text()
         assert "1 prompt, 1 reviewer" in table
-        assert (table.count("& 1/1 &"), table.count("& 1.50 &")) == (2, 2)
+        assert (table.count("& 1/1 &"), table.count("& 1.5 s &")) == (2, 2)
     assert REVIEWED_METRIC in set(pd.read_csv(page.parent / "comparisons.csv")["metric"])
 
     write_report(store, options=ReportOptions(bundle=tmp_path / "run.zip"))

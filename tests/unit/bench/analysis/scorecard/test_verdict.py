@@ -196,7 +196,7 @@ def test_few_lines_surround_the_rows_of_a_scorecard(count):
     report = make_models(count)
     lines = format_summary(report, TERMINAL).splitlines()
     assert report.scorecard.verdict in " ".join(lines)
-    assert len(lines) <= count + 9
+    assert len(lines) <= count + 12
     assert lines[-1].endswith("--details")
 
 

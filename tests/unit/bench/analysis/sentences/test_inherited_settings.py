@@ -122,7 +122,7 @@ def test_the_commands_name_inherited_and_swept_values(run_command):
 
     for all_runs in (False, True):
         comparison = bench.compare("out:base", "out:ours", all_runs=all_runs)
-        text = format_comparison_text(comparison, screen=Screen(width=200, height=8, details=False))
+        text = format_comparison_text(comparison, screen=Screen(width=200, details=False))
         assert "out:ours selects speed=3. Also stored: ours_2 (speed=2)." in text
         assert "out:ours has speed=3; its parent out:base has speed=1." in text
     assert "out:ours_2 selects speed=2." in run_command("compare out:base out:ours_2").out

@@ -157,6 +157,6 @@ def test_a_program_of_fixed_length_gets_advice_and_then_a_note_in_every_output(r
     assert read_clip_counts([output.err]) == read_clip_counts([output.out]) == [2]
     assert read_clip_counts([run_command("compare out out").out]) == [2]
     run_command("report out")
-    for name in ("index.html", "table1.md", "scores.tex", "paper-table.tex"):
+    for name in ("index.html", "scores.tex", "paper-table.tex"):
         assert 2 in read_clip_counts([Path("out/report", name).read_text(encoding="utf-8")]), name
     assert not read_clip_counts([run_command("report out --frames 20").text])

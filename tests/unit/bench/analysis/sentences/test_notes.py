@@ -182,8 +182,8 @@ def test_unknown_words_are_a_caveat_only_if_a_toy_has_read_them(text, options, i
 @pytest.mark.slow
 def test_every_format_says_once_that_the_toys_lack_a_word_and_no_caption_quotes_it():
     formats = write_formats(build_toy_report("A red 虎", model="mini:svd", clip="mini:clip_score"))
-    latex = ("table1.tex", "paper-table.tex", "table1.tex", "scores.tex")
-    for name in ("terminal", "pipe", "page", "table1.md", "table1.md", *latex):
+    latex = ("table1.tex", "paper-table.tex", "scores.tex")
+    for name in ("terminal", "details", "page", "table1.md", *latex):
         assert " ".join(formats[name].split()).count("outside the vocabulary") == 1, name
     assert [name for name in latex if "虎" in formats[name]] == []
     assert "'虎'" in formats["terminal"]

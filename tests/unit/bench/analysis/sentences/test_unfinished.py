@@ -57,7 +57,7 @@ def test_the_answer_of_a_scorecard_starts_with_the_sentence():
 @pytest.mark.parametrize("others", [{}, {"c": FINISHED}], ids=["one model", "two models"])
 def test_every_format_of_table_1_has_the_sentence(others):
     formats = write_formats(build_from_values({"a": FINISHED, "b": [], **others}, planned=2))
-    for name in ("terminal", "pipe", "page", "table1.txt", "table1.md", "drift.md", "table1.md"):
+    for name in ("terminal", "details", "page", "table1.txt", "table1.md", "drift.md"):
         assert formats[name].count("Unfinished: ") == 1, name
 
 

@@ -42,7 +42,7 @@ def test_a_drift_report_keeps_the_curves_of_its_metrics(store: Store, tmp_path: 
     text = write_report(store, folder=tmp_path, options=ReportOptions(drift="start_end_15")).read_text()
     assert "Wobble, start_end_15" in text
     assert "# Drift" in (tmp_path / "drift.md").read_text()
-    assert (tmp_path / "curve-wobble.pdf").is_file()
+    assert (tmp_path / "figures" / "curve-wobble.pdf").is_file()
     with pytest.raises(ConfigError, match="Use only one of them"):
         write_report(store, folder=tmp_path, options=ReportOptions(drift="start_end_15", scale="vbench"))
 
@@ -69,7 +69,7 @@ def test_the_worst_window_of_a_model_names_its_video(report: Path) -> None:
 
 @pytest.mark.slow
 def test_means_over_time_report_how_many_videos_they_include(report: Path) -> None:
-    text = (report / "breaks.svg").read_text()
+    text = (report / "figures" / "breaks.svg").read_text()
     assert "<!-- Alpha (2 of 3) -->" in text
     assert "<!-- Beta -->" in text
 
@@ -96,8 +96,8 @@ def test_an_unreadable_series_affects_only_that_metrics_curves(store: Store, tmp
     copy.open(replace(store.info(), plugins=(str(plugin),)))
     text = write_report(copy, options=ReportOptions(plugins=[str(plugin)])).read_text()
     assert "No scores over time for Wobble: metric wobble on its own series raised KeyError" in text
-    assert (copy.path / "report" / "curve-match.svg").is_file()
-    assert not (copy.path / "report" / "curve-wobble.svg").exists()
+    assert (copy.path / "report" / "figures" / "curve-match.pdf").is_file()
+    assert not (copy.path / "report" / "figures" / "curve-wobble.pdf").exists()
 
 
 def test_points_over_fewer_videos_are_hollow_and_the_legend_counts_them(data: Report) -> None:
@@ -122,5 +122,5 @@ def test_a_metric_without_a_curve_does_not_hide_other_curves(data: Report, tmp_p
     found = replace(data, columns=columns)
     vars(found)["summary"] = pd.DataFrame(lines)
     draw_figures(found, ReportFolder(tmp_path))
-    assert (tmp_path / "curve-match_long.svg").is_file()
-    assert not (tmp_path / "curve-match.svg").exists()
+    assert (tmp_path / "figures" / "curve-match_long.pdf").is_file()
+    assert not (tmp_path / "figures" / "curve-match.pdf").exists()
