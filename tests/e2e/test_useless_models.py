@@ -141,12 +141,13 @@ def test_reencoding_passes_with_the_p_values_of_the_report(origins):
     assert set(fewer_columns["family_size"]) == {len(comparison.rows)}
 
 
-def test_a_baseline_of_an_earlier_release_passes_equal_videos_and_catches_loops(origins):
+def test_a_baseline_with_outdated_scores_fails_the_gate_on_them(origins):
     baseline = []
     for video in score_source(origins):
         scores = drop_newer_series(video.scores)
         scores |= {name: replace(scores[name], version="2") for name in ("degradation", "stable_time")}
         baseline.append(replace(video, scores=scores))
     same = [replace(video, method="derived", key=f"derived-{video.key}") for video in score_source(origins)]
-    assert {row.verdict for row in run_gate(combine(baseline, same)).rows} == {"equal"}
-    assert "time_to_failure" in run_gate(combine(baseline, score_version(origins, videos.loop))).failures
+    gate = run_gate(combine(baseline, same))
+    assert {row.metric for row in gate.rows if row.verdict != "equal"} == {*gate.failures}
+    assert {*gate.failures} == {"time_to_failure", "degradation", "stable_time"}

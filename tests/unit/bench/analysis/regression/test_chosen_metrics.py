@@ -109,6 +109,14 @@ def test_bars_in_only_one_version_fail_the_gate(tmp_path, old_bars, new_bars, pa
     assert [*failures] == ([] if passed else ["metric_0"])
 
 
+def test_a_version_that_mixes_two_checkpoints_fails_the_gate(tmp_path):
+    old, new = (write_run(tmp_path / name / "run", ["metric_0"]) for name in ("old", "new"))
+    store = Store(new)
+    for number, video in enumerate(store.records()):
+        store.save(replace(video, fingerprints={"last.ckpt": str(number % 2) * 64}))
+    assert compare(old, new).failures["metric_0"][0].startswith("cannot be compared")
+
+
 def test_a_metric_that_failed_fails_the_gate(tmp_path):
     old, new = (write_run(tmp_path / name, ("metric_0", "degradation")) for name in ("old", "new"))
     store = Store(new)
