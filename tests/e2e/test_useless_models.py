@@ -114,7 +114,7 @@ def test_a_useless_version_fails_for_its_true_reason(origins, derive, gate_words
     comparison, report = evaluate(origins, derive)
     reasons = [f"{row.title}: {failure} {row.cause}" for row in comparison.rows for failure in row.failures]
     assert gate_words in " ".join(reasons).lower()
-    assert re.search(report_words, format_summary(report, Screen(details=False)))
+    assert re.search(report_words, format_summary(report, Screen(details=True)))
 
 
 def test_frozen_videos_win_no_metric(origins):

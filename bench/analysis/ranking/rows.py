@@ -110,7 +110,7 @@ class TableRow:
     @property
     def ranked(self) -> bool:
         """True if the model takes part in rankings and tests."""
-        return is_ranked(self.block, self.flags)
+        return self.block == "systems" and not any(flag.unranked for flag in self.flags)
 
     @property
     def unranked(self) -> str:
@@ -180,11 +180,6 @@ class TableRow:
 def find_block(method: MethodInfo | None) -> Block:
     """Return the section of the table for a method. One without a description is a regular model."""
     return BLOCK_BY_GROUP.get(method.group, "systems") if method else "systems"
-
-
-def is_ranked(block: Block, flags: Sequence[Flag]) -> bool:
-    """Return whether a row in this section and with these flags takes part in rankings and tests."""
-    return block == "systems" and not any(flag.unranked for flag in flags)
 
 
 def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow]:

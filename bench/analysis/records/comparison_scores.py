@@ -3,27 +3,13 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
+from bench._system.console import join_words
 from bench.analysis.metric_names import EXPOSURE
 from bench.analysis.records.sources import Sources
 from bench.analysis.temporal.derived_scores import BLUR, BREAKS, NOISE, with_breaks, with_noise_and_blur
 from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS, with_motion_and_contrast
 from bench.store.records import Record
 from metrics.stability import DEGRADATION, STAGNATION
-
-NO_NOISE_AND_BLUR_NOTE = (
-    "Noise and blur are not compared: they need `exposure` scores, which are outdated for both versions. "
-    "Score both versions into new folders, with `exposure` among the metrics."
-)
-"""The warning for a comparison that cannot detect added noise or blur."""
-
-NO_BREAKS_NOTE = (
-    "The number of breaks (freezes, loops and cuts) is not compared: it needs the metrics scuts, stillness, exposure "
-    "and collapse. Score both versions with `--profile gate`, which needs neither weights nor optical flow."
-)
-"""The warning for a comparison that cannot detect frozen videos."""
-
-NO_MOTION_NOTE = "Motion and contrast are not compared: they need the metrics stillness and exposure."
-"""The warning for a comparison that cannot detect slow or pale videos."""
 
 
 def add_derived_metrics(versions: Sources) -> Sources:
@@ -33,11 +19,12 @@ def add_derived_metrics(versions: Sources) -> Sources:
     """
     if not any(EXPOSURE in record.scores for record in versions.records):
         return versions
+    lacking: list[str] = []
     existing_names = {metric.name for metric in versions.info.metrics}
-    for derive, metrics, note in (
-        (with_noise_and_blur, (NOISE, BLUR), NO_NOISE_AND_BLUR_NOTE),
-        (_add_breaks, (BREAKS,), NO_BREAKS_NOTE),
-        (with_motion_and_contrast, RELATIVE_METRICS, NO_MOTION_NOTE),
+    for derive, metrics in (
+        (with_noise_and_blur, (NOISE, BLUR)),
+        (_add_breaks, (BREAKS,)),
+        (with_motion_and_contrast, RELATIVE_METRICS),
     ):
         if any(metric.name in existing_names for metric in metrics):
             continue  # a plugin metric has this name
@@ -46,8 +33,9 @@ def add_derived_metrics(versions: Sources) -> Sources:
             info = replace(versions.info, metrics=(*versions.info.metrics, *metrics))
             versions = replace(versions, info=info, records=records)
         else:
-            versions = replace(versions, notes=(*versions.notes, note))
-    return versions
+            lacking += [metric.title for metric in metrics]
+    note = f"Neither version has the scores for {join_words(lacking)}. Score both with `--profile gate` to add them."
+    return replace(versions, notes=(*versions.notes, note)) if lacking else versions
 
 
 def _list_versions(records: Sequence[Record], metric: str) -> list[str]:

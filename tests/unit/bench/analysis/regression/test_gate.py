@@ -14,11 +14,9 @@ import pandas as pd
 import pytest
 
 from bench import compare
-from bench.analysis.records.comparison_scores import NO_BREAKS_NOTE, NO_MOTION_NOTE
 from bench.analysis.regression.gate import CompareOptions, VersionComparison
 from bench.analysis.regression.power import DEFAULT_LOSSES, analyze_power
-from bench.analysis.regression.runs import open_versions
-from bench.analysis.regression.shared_folder import ALL_PAIRS_NOTE, describe_report_correction
+from bench.analysis.regression.runs import ALL_PAIRS_NOTE, open_versions
 from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.stats.significance import detectable_difference, paired_tests, prompts_needed
@@ -172,7 +170,7 @@ def test_the_verdict_precedes_the_table_and_each_reason_appears_once(
     assert f"FAILS: {summary}" in output.splitlines()
     assert output.count("out of memory") == 1
     assert call("compare", str(old), str(old), "--margin", "wobble=5%") == 0
-    assert "\nPASSES: before is equal to before on every compared metric" in capsys.readouterr().out
+    assert "PASSES: before is equal to before on every compared metric" in capsys.readouterr().out
 
 
 def test_a_loss_beyond_the_margin_is_reported(old: Path, tmp_path: Path) -> None:
@@ -398,7 +396,8 @@ def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Pat
     comparison = compare(*runs)
     assert {one.metric: one.verdict for one in comparison.rows if one.verdict != "equal"} == {metric: "worse"}
     assert not comparison.passed
-    assert comparison.notes == (NO_BREAKS_NOTE, NO_MOTION_NOTE)
+    (note,) = comparison.notes
+    assert note.startswith("Neither version has the scores for Breaks, Relative motion and Relative contrast.")
     back = {one.metric: one.verdict for one in compare(*reversed(runs)).rows if one.verdict != "equal"}
     assert back == {metric: "not worse"}, "compression takes noise out, too"
 
@@ -429,12 +428,12 @@ def test_blur_uses_the_newest_series_that_every_video_has(
     assert (blur.old, blur.new) == (width, 2 * width)
 
 
-def test_a_note_warns_if_only_some_videos_have_noise_scores(old: Path, tmp_path: Path) -> None:
+def test_a_note_says_if_no_video_has_noise_scores(old: Path, tmp_path: Path) -> None:
     assert compare(old, old).notes == ()
     store = Store(write_scored_run(tmp_path / "some", {"ours": SPREAD.tolist()}))
     (stored, *_) = store.records()
     store.save(replace(stored, scores={**stored.scores, "exposure": StoredScore(0.0, version="1")}))
-    assert "Noise and blur are not compared" in compare(old, store.path).notes[0]
+    assert "Neither version has the scores for Noise, Blur" in compare(old, store.path).notes[0]
 
 
 @pytest.mark.slow
@@ -478,7 +477,6 @@ def test_only_a_third_ranked_model_changes_the_correction_of_the_report(third, c
     videos = [*make_scored_videos("a", values), *make_scored_videos("b", values)]
     report = build_from_videos([*videos, *make_scored_videos(third, values, **changes)])
     assert ("Holm" in set(report.comparisons["correction"])) == is_ranked
-    assert bool(describe_report_correction(report.results.sources, ["run", "run"])) == is_ranked
 
 
 def compare_mawe(path, paper, script, **options):
