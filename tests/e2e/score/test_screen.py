@@ -46,7 +46,7 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
     score_all()
     output, messages = capsys.readouterr()
     lines = output.splitlines()
-    assert [line for line in lines if ".mkv" in line] == [
+    assert [line for line in lines if "clips/" in line] == [
         "error: clips/model9/clip1.mkv",
         "error: clips/model10/clip0.mkv (brightness)",
     ]

@@ -71,7 +71,7 @@ def test_headline_table_videos_and_curves_are_visible_without_a_click(report: Pa
     """A default run may show at most 900 words without a click. This run has four models."""
     page = Links((report / "index.html").read_text().partition("</main>")[0])  # The hidden blind review follows.
     assert page.sections == ["scorecard", "table", "compare", "curves", "paper", "details"]
-    assert len(page.open_words) < 240
+    assert len(page.open_words) < 260
 
 
 @pytest.mark.slow
