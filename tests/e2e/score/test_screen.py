@@ -50,8 +50,8 @@ def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, ca
         "error: clips/model9/clip1.mkv",
         "error: clips/model10/clip0.mkv (brightness)",
     ]
-    assert sum(bool(re.match(r"model\d+( \(.*\))?  ", line)) for line in lines) == 11
-    assert any(line.startswith("model9 (1/2 videos)  ") for line in lines)
+    assert sum(bool(re.match(r"model\d+( .*‡)?  ", line)) for line in lines) == 11
+    assert any(line.startswith("model9 (1/2 videos) ‡") for line in lines)
     assert max(len(line) for line in lines if " " in line) <= 80
     assert lines[-1] == "Next: python -m bench report results/scores"
     assert ": ok, " not in messages
