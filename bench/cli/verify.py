@@ -20,7 +20,8 @@ def verify(run: str | None) -> None:
     """
     from bench.store.findings.mixed_videos import format_repair_command, name_mixed_videos
     from bench.store.findings.verify import verify as verify_store
-    from bench.store.store import find_latest_run, open_store
+    from bench.store.run_to_report import find_latest_run
+    from bench.store.store import open_store
 
     store = open_store(run or str(find_latest_run(Path("results"))))
     result = verify_store(store)

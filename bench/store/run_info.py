@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from itertools import chain, count
 from pathlib import Path
@@ -219,6 +219,14 @@ def generated_methods(info: RunInfo) -> tuple[str, ...]:
 def get_run_color_conversion(info: RunInfo) -> str:
     """Return the color conversion of a run's external videos. Earlier releases always used the exact one."""
     return str(_section(info, "run").get("color_conversion", "exact"))
+
+
+def with_current_prompt_ids(records: Sequence[Record], info: RunInfo) -> Iterator[Record]:
+    """Yield the records with the IDs and tags that their prompts have now."""
+    prompts = {prompt.text_hash: prompt for prompt in info.prompts if prompt.text}
+    for record in records:
+        current = prompts.get(record.prompt.text_hash, record.prompt)
+        yield replace(record, prompt=replace(record.prompt, id=current.id, tags=current.tags))
 
 
 def settings_of_runs(info: RunInfo) -> list[Settings]:

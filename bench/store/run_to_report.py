@@ -1,12 +1,17 @@
-"""Choose the results folder of a `report` or a `judge` that names none."""
+"""Choose the results folder of a command that names none."""
 
+from contextlib import suppress
+from datetime import UTC, datetime
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, log_message, pluralize
 from bench.errors import CorruptFileError, StoreError
-from bench.store.files import list_visible
+from bench.store.files import (
+    CREATE_RUN_HINT,
+    list_visible,
+)
 from bench.store.records import read_record
-from bench.store.store import list_runs
+from bench.store.store import Store
 
 
 def find_run_to_report(results: Path) -> Path:
@@ -22,6 +27,28 @@ def find_run_to_report(results: Path) -> Path:
             escape_text(f"note: reporting on {chosen}, because {abbreviate(newer, 3)} {verb} no finished video")
         )
     return chosen
+
+
+def find_latest_run(results: Path) -> Path:
+    """Return the most recently used results folder. The time in run.json decides, because copying changes mtimes."""
+    return list_runs(results)[0]
+
+
+def list_runs(results: Path) -> list[Path]:
+    """Return the results folders, the most recently used first. Raise StoreError if there is none."""
+    runs = [folder for folder in list_visible(results) if Store(folder).exists()]
+    if not runs:
+        raise StoreError(f"{results}: no run found; {CREATE_RUN_HINT}, or name its results folder")
+    return sorted(runs, key=_last_used, reverse=True)
+
+
+def _last_used(run: Path) -> tuple[datetime, float]:
+    """Return the time stored in run.json (the earliest possible if it is corrupt), and its mtime to break ties."""
+    info = Store(run).info_or_none()
+    time = datetime.min
+    with suppress(ValueError):
+        time = datetime.fromisoformat((info.latest or info.created) if info else "")
+    return time.replace(tzinfo=time.tzinfo or UTC), (run / "run.json").stat().st_mtime
 
 
 def _may_have_video(run: Path, *, is_latest: bool) -> bool:

@@ -9,10 +9,9 @@ file under a final name. Several processes may write to the same run; see `bench
 from __future__ import annotations
 
 import stat
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
-from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
 
@@ -33,7 +32,6 @@ from bench.store.external_videos import (
 )
 from bench.store.ffv1 import read_verified_video
 from bench.store.files import (
-    CREATE_RUN_HINT,
     file_digest,
     find_file,
     list_visible,
@@ -54,7 +52,7 @@ from bench.store.record_secrets import RecordRedactor
 from bench.store.records import Record, write_record
 from bench.store.relocation import Relocation
 from bench.store.remote_report import RemoteReport
-from bench.store.run_info import RunInfo, external_methods, read_secrets, write_info
+from bench.store.run_info import RunInfo, external_methods, read_secrets, with_current_prompt_ids, write_info
 from bench.store.scored_files import ScoredFiles
 from generators.api import Frames, InitialChunk
 from generators.paths import exists, is_dir, is_file
@@ -581,14 +579,6 @@ class Store:
         return self.coordination.lock(cell, start=start, wait=wait)
 
 
-def with_current_prompt_ids(records: Sequence[Record], info: RunInfo) -> Iterator[Record]:
-    """Yield the records with the IDs and tags that their prompts have now."""
-    prompts = {prompt.text_hash: prompt for prompt in info.prompts if prompt.text}
-    for record in records:
-        current = prompts.get(record.prompt.text_hash, record.prompt)
-        yield replace(record, prompt=replace(record.prompt, id=current.id, tags=current.tags))
-
-
 def name_log(owner: str, key: str) -> str:
     """Return the file of a run that keeps the output of child processes, such as those of a method for one video."""
     return f"logs/{owner}/{key}.log"
@@ -618,28 +608,6 @@ def read_record_file(path: Path) -> Record:
 def is_results_folder(path: Path) -> bool:
     """Return whether `open_store` finds results in a local folder."""
     return is_dir(path) and (exists(path / "run.json") or holds_earlier_scores(path))
-
-
-def find_latest_run(results: Path) -> Path:
-    """Return the most recently used results folder. The time in run.json decides, because copying changes mtimes."""
-    return list_runs(results)[0]
-
-
-def list_runs(results: Path) -> list[Path]:
-    """Return the results folders, the most recently used first. Raise StoreError if there is none."""
-    runs = [folder for folder in list_visible(results) if Store(folder).exists()]
-    if not runs:
-        raise StoreError(f"{results}: no run found; {CREATE_RUN_HINT}, or name its results folder")
-    return sorted(runs, key=_last_used, reverse=True)
-
-
-def _last_used(run: Path) -> tuple[datetime, float]:
-    """Return the time stored in run.json (the earliest possible if it is corrupt), and its mtime to break ties."""
-    info = Store(run).info_or_none()
-    time = datetime.min
-    with suppress(ValueError):
-        time = datetime.fromisoformat((info.latest or info.created) if info else "")
-    return time.replace(tzinfo=time.tzinfo or UTC), (run / "run.json").stat().st_mtime
 
 
 def _file_name(cell: Cell | Record, extension: str) -> str:

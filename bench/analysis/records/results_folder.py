@@ -21,8 +21,15 @@ from bench.store.findings.hidden_videos import HiddenVideo, find_foreign_records
 from bench.store.findings.interim_saves import find_interim_saves
 from bench.store.records import Record
 from bench.store.renaming import restore_former_models
-from bench.store.run_info import OWN_PROMPTS, FormerModel, RunInfo, external_method_info, generated_methods
-from bench.store.store import Store, with_current_prompt_ids
+from bench.store.run_info import (
+    OWN_PROMPTS,
+    FormerModel,
+    RunInfo,
+    external_method_info,
+    generated_methods,
+    with_current_prompt_ids,
+)
+from bench.store.store import Store
 
 
 @dataclass(frozen=True)

@@ -83,7 +83,7 @@ def relative_to_larger(values: Array) -> Array:
 def with_motion_and_contrast(records: Sequence[Record]) -> list[Record]:
     """Add both scores to the records that have the series for them.
 
-    Motion is measured on thumbnails, which blur, grain and compression hardly affect. If an earlier release scored some
+    Motion is measured on thumbnails, which blur, grain and compression hardly affect. If the scores lack them for some
     of the videos, it is measured on the full frames of all of them.
     """
     measurable = [record for record in records if _is_measurable(record)]

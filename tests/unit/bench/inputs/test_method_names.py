@@ -19,7 +19,8 @@ from bench.inputs.manifest import VideoEntry
 from bench.inputs.method_names import MAX_NAME_LENGTH, assign_method_names, choose_model_titles, make_method_name
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.findings.verify import verify
-from bench.store.store import Store, find_latest_run
+from bench.store.run_to_report import find_latest_run
+from bench.store.store import Store
 from metrics.decoding import probe
 from metrics.decoding.sources import find_existing_spelling
 from metrics.errors import VideoError

@@ -3,8 +3,8 @@ from dataclasses import replace
 
 import pytest
 
-from bench.store.run_to_report import find_run_to_report
-from bench.store.store import Store, find_latest_run
+from bench.store.run_to_report import find_latest_run, find_run_to_report
+from bench.store.store import Store
 from tests.support import stores
 
 FINISHED = stores.record("still", stores.PROMPTS[0], 1.0)

@@ -27,7 +27,8 @@ from bench.store.files import atomic_write, file_digest
 from bench.store.folder import LOCAL_FOLDER_PREFIX, ObjectStorage, _object_state
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
-from bench.store.store import Store, find_latest_run, open_store
+from bench.store.run_to_report import find_latest_run
+from bench.store.store import Store, open_store
 from generators.api import InitialChunk
 from metrics.api import MetricInfo
 
