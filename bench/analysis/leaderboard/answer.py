@@ -6,6 +6,7 @@ many stagnant videos (`_is_remarkable_stagnation`). A stagnant video hardly chan
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from statistics import median
 
 import numpy as np
@@ -53,6 +54,7 @@ def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Ranking], resul
         fact = f"is nothing to compare {competitors[0].title} with" if competitors else "are no models to compare"
         return f"No best model: there {fact}{_format_uncounted(map(_name_excluded_group, models))}."
 
+    columns = [own if own.barred.isdisjoint(own.best) else replace(own, best=()) for own in columns]
     scored = [ranking for ranking in columns if any(model.scores[ranking.column.name].n for model in competitors)]
     counted = [ranking for ranking in scored if ranking.places]
     contenders = [model for model in competitors if not _list_gaps(model, scored)]

@@ -192,7 +192,7 @@ def _drop_windows_of_broken_videos(scores: pd.DataFrame, records: Sequence[Recor
 def _average_minutes(scores: pd.DataFrame, records: Sequence[Record]) -> pd.Series[float]:
     """Return how long the counted videos last in a window on average, by method and window. Some may end within it."""
     counted = scores.dropna(subset=["value"])
-    frame_rates = [records[video].fps or np.nan for video in counted["video"]]
+    frame_rates = [records[video].fps if records[video].status == "ok" else np.nan for video in counted["video"]]
     minutes = (counted["stop"] - counted["start"]) / frame_rates / 60
     return minutes.groupby([counted["method"], counted["window"]], observed=True).mean()
 

@@ -27,6 +27,7 @@ from metrics.decoding import END_UNKNOWN, UNEVEN_FPS_PREFIX
 from metrics.decoding.sources import IRREGULAR_STEPS, NON_SQUARE_PIXELS
 from metrics.failures.freezes import can_rule_out_freeze
 from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks
+from metrics.motion.moving_stills import count_required_frames
 from metrics.packed_series import has_values, to_array
 
 APPEARANCE_SERIES = ("luma", "saturation", "contrast")
@@ -327,6 +328,11 @@ def detect_static(record: Record) -> str | None:
     if len(is_unchanged) and is_unchanged.mean() >= MIN_STATIC_FRACTION:
         return "frozen"
     return ""
+
+
+def is_too_short_to_check(record: Record) -> bool:
+    """Return whether a video is too short for the check for moving stills and loops."""
+    return bool(record.fps) and record.num_frames < count_required_frames(record.fps)
 
 
 def _is_free_of_freezes(record: Record) -> bool:

@@ -10,7 +10,7 @@ from typing import Literal
 import pandas as pd
 
 from bench.analysis.dataframes.comparisons import count_fewest_prompts, significant_pairs
-from bench.analysis.metric_names import GUARD_METRICS, HEADLINE_METRICS, is_survival_time
+from bench.analysis.metric_names import GUARD_METRICS, HEADLINE_METRICS, MAWE, MAWE_SCRIPT, is_survival_time
 from bench.analysis.ranking.precision import is_same_mean, round_value, widen_decimals
 from bench.analysis.ranking.rows import BLOCKS, TableRow
 from bench.analysis.ranking.stability import ModelStability
@@ -106,6 +106,8 @@ def rank_columns(
     """
     competitors = [round_as_printed(row, as_printed) for row in rows if not row.is_variant_below_rule]
     barred = dict.fromkeys(HEADLINE_METRICS, frozenset(model.row.method for model in stability if not model.can_win))
+    # A moving still wins MAWE, because it has motion but almost no warp error.
+    barred |= dict.fromkeys((MAWE, MAWE_SCRIPT), frozenset(row.method for row in rows if row.has_short_files))
     barred |= dict.fromkeys(GUARD_METRICS, frozenset(row.method for row in rows))
     return {
         column.name: replace(rank_models(competitors, column, comparisons), barred=barred.get(column.name, frozenset()))

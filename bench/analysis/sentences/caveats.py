@@ -14,7 +14,7 @@ from bench.analysis.broken import (
 )
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import GUARD_METRICS, MAWE, MAWE_SCRIPT, STILLNESS
-from bench.analysis.ranking.flags import FlagKind, detect_static
+from bench.analysis.ranking.flags import FlagKind, detect_static, is_too_short_to_check
 from bench.analysis.ranking.mismatches import (
     FLOW,
     depends_on_duration,
@@ -224,7 +224,7 @@ def _warn_of_skipped_checks(
     """Yield warnings if a static video could pass or win, because it is too short or lacks the score to expose it."""
     contests = columns if len(models) > 1 else ()
     ranks_mawe = any(scoring.methods[column.name] for column in contests if column.name in MAWE_COLUMNS)
-    short = [record for record in finished if record.fps and record.num_frames < count_required_frames(record.fps)]
+    short = list(filter(is_too_short_to_check, finished))
     if short and (ranks_mawe or scoring.with_stillness):
         seconds = max(count_required_frames(record.fps) / record.fps for record in short)
         owners = _name_owners(models, {record.method for record in short})

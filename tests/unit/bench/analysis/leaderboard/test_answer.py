@@ -152,10 +152,10 @@ def test_models_that_do_not_compete_are_not_mentioned_if_the_leader_is_better():
 
 
 @pytest.mark.slow
-def test_a_lead_from_failing_on_the_hard_prompts_does_not_survive():
+def test_a_model_that_lacks_the_hard_prompts_does_not_lead():
     videos = make_scored_videos("a", GOOD, range(20)) + make_scored_videos("b", GOOD, range(20))
     videos += make_scored_videos("b", POOR, range(20, 40))
-    assert build_from_videos(videos).table_1.answer.endswith(f"{FRAGILE}. But A has only 20/40 videos.")
+    assert build_from_videos(videos).table_1.answer.startswith("No best model: there is nothing to compare B with")
 
 
 def test_a_model_whose_mawe_is_undefined_does_not_win_on_the_other_columns():
@@ -203,7 +203,7 @@ def make_random_videos(rng):
             video = make_scored_video(model, number, values, seed=seed, broken="blank" * (fault == "broken"))
             if fault == "failed":
                 video = replace(video, status="failed", scores={})
-            if fault != "missing":
+            if fault != "missing" or not seed:  # A model without a prompt would be unfinished.
                 videos.append(video)
     return videos
 

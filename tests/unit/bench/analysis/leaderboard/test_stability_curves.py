@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from bench import load
+from bench.analysis.broken import ENDS_EARLY
 from bench.analysis.leaderboard.stability_curves import (
     score_in_windows,
     summarize_windows,
@@ -47,6 +48,8 @@ def make_random_run(seed, *, is_uniform):
                 fps = rng.choice([1.0, 10.0, 16.0, 29.97], p=[0.05, 0.65, 0.2, 0.1])
             errors = rng.uniform(1, 90, num_frames - 1)
             fault = rng.choice(["none", "failed", "unscored", "undefined"], p=[0.7, 0.1, 0.1, 0.1]) if index else "none"
+            if is_uniform and fault != "unscored":  # The worst windows do not add up to the worst video.
+                fault = "none"
             if fault == "undefined":
                 errors[rng.integers(len(errors))] = np.nan
             prompt_number, video_seed = divmod(index, 2)
@@ -73,7 +76,7 @@ def make_random_run(seed, *, is_uniform):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_windows_of_equally_long_videos_add_up_to_the_mean_of_the_table(seed):
     report = make_random_run(seed, is_uniform=True)
-    points = report.table_1.curves.points
+    points = report.table_1.curves.summarize()
     fps = report.results.records[0].fps
     assert points.groupby(["method", "metric"]).ngroups == 9
     for (method, metric), curve in points.groupby(["method", "metric"]):
@@ -103,7 +106,11 @@ def test_one_window_over_the_whole_video_equals_the_table(seed):
             in_table, point = row.scores[metric.name], points.loc[row.method]
             minutes = 1.0
             if metric.name == "scuts":
-                counted = [video for video in results.finished(row.method) if video.scores or video.broken]
+                counted = [
+                    video
+                    for video in results.finished(row.method)
+                    if video.scores or video.broken or ENDS_EARLY in video.flags
+                ]
                 minutes = np.mean([video.num_frames / video.fps / 60 for video in counted])
             expected = np.array([in_table.mean, in_table.low, in_table.high], dtype=float)
             np.testing.assert_allclose(point[["mean", "low", "high"]].to_numpy(float) * minutes, expected, rtol=1e-12)
@@ -113,7 +120,7 @@ def test_one_window_over_the_whole_video_equals_the_table(seed):
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_every_frame_pair_and_cut_of_any_video_counts_in_exactly_one_window(seed):
-    videos = [video for video in make_random_run(seed, is_uniform=False).results.records if video.scores]
+    videos = [video for video in make_random_run(seed, is_uniform=False).results.sources.records if video.scores]
     videos = [video for video in videos if video.scores["mawe"].value is not None]
     videos = {video.key: replace(video, method=video.key, broken="") for video in videos}  # A curve is one video.
     stored = [replace(video, scores={name: video.scores[name] for name in METRICS}) for video in videos.values()]

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from bench.analysis.dataframes.breaks import summarize_break_kinds
+from bench.analysis.leaderboard.answer import write_answer
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
@@ -132,6 +133,17 @@ def test_a_model_with_mixed_settings_is_not_compared() -> None:
     mixed = make_report(data.info, records)
     assert all(r.incomparable == {"mawe"} and not read_marks(mixed, r.method) for r in mixed.rows)
     assert mixed.comparisons.empty
+
+
+@pytest.mark.parametrize(("num_frames", "leaders"), [(40, []), (80, ["b"])])
+def test_files_that_are_too_short_to_rule_out_a_moving_still_do_not_win_mawe(num_frames, leaders) -> None:
+    data = report_from_scores({"a": [2.0] * 8, "b": [1.0] * 8})
+    report = make_report(
+        data.info, [replace(own, source="/a.mp4", num_frames=num_frames) for own in data.results.records]
+    )
+    assert report.rankings["mawe"].leaders == leaders
+    answer = write_answer(report.scorecard.rows, [report.rankings["mawe"]], report.results)
+    assert answer.startswith("B leads") == bool(leaders)
 
 
 def test_extra_videos_unrank_nobody_and_the_notes_count_shared_prompts() -> None:
