@@ -44,7 +44,7 @@ MAX_TRUNCATED_FRACTION = 0.25
 """If more of a model's videos end early, the model has another length, and none of them counts as truncated."""
 
 ENDS_EARLY = "ends early"
-"""The entry of `Record.flags` that `flag_truncated` adds. It is never stored."""
+"""The entry of `Record.flags` that `flag_truncated` adds. It is not stored."""
 
 MACHINE_CAUSES = ("killed", "broken GPU", "full disk", "outage", "missing weights")
 """The causes of an error that say nothing about the model. Such a video is missing rather than lost."""

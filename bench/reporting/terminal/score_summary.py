@@ -3,6 +3,7 @@
 from collections.abc import Collection, Sequence
 
 from bench._system.console import print_output
+from bench.analysis.broken import ENDS_EARLY, flag_truncated
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.metric_names import is_time_to_failure
@@ -54,7 +55,7 @@ def print_score_summary(
     if len(records) > SCREEN_VIDEOS:
         video_table = encode_text(scores_table.format_video_table(records, columns) + "\n")
         remarks.append(f"Scores of each video: {store.write_output(VIDEO_TABLE, video_table)}")
-    stored = list(store.records_without_series())
+    stored = [video for video in flag_truncated(list(store.records_without_series())) if ENDS_EARLY not in video.flags]
     remarks.append(advise_on_formats(stored, str(store), is_cut=bool(find_common_lengths(stored))))
     if screen.details:
         remarks.append(scores_table.describe_earliest_failure(records))

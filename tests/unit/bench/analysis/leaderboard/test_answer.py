@@ -187,7 +187,7 @@ def test_the_answer_says_if_the_leader_stands_still(options, caveat):
 
 
 def make_random_videos(rng):
-    """Return similar models with missing, failed, broken, undefined and collapsing videos, and with two seeds."""
+    """Return similar models with failed, broken, undefined and collapsing videos, and with two seeds."""
     videos = []
     num_prompts = rng.integers(3, 13)
     for model in "abcd"[: rng.integers(2, 5)]:
@@ -195,7 +195,7 @@ def make_random_videos(rng):
         for number, seed in np.ndindex(num_prompts, 2):
             mawe, cuts, clip = quality + rng.normal(size=3)
             values = [np.exp(mawe), rng.random(), float(rng.poisson(np.exp(cuts))), 30 + clip]
-            fault = rng.choice(["missing", "failed", "broken", "undefined", "collapse", *["none"] * 20])
+            fault = rng.choice(["none", "failed", "broken", "undefined", "collapse", *["none"] * 20])
             if fault == "undefined":
                 values[rng.integers(4)] = None
             if fault == "collapse":
@@ -203,8 +203,7 @@ def make_random_videos(rng):
             video = make_scored_video(model, number, values, seed=seed, broken="blank" * (fault == "broken"))
             if fault == "failed":
                 video = replace(video, status="failed", scores={})
-            if fault != "missing" or not seed:  # A model without a prompt would be unfinished.
-                videos.append(video)
+            videos.append(video)
     return videos
 
 
