@@ -23,6 +23,7 @@ from bench.reporting.tables.scores import build_scores_table
 from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import Record, StoredScore
+from generators.api import TextChange
 from metrics.api import MetricInfo
 from metrics.decoding.sources import IRREGULAR_STEPS
 from tests.support.rankings import find_row, with_other_settings
@@ -44,6 +45,28 @@ def test_models_that_generate_their_own_first_chunk_are_marked() -> None:
     assert [r.own_start for r in data.rows] == [False, True]
     assert "† Generates its own first frames." in read_notes(data)
     assert [data.results.shared_frames(record) for record in data.results.records] == [0, 16]
+
+
+@pytest.mark.parametrize(
+    ("follower_group", "changes", "ranked"),
+    [
+        ("table", (TextChange(20, "a dog"),), ["follows"]),
+        ("table", (), ["ignores", "other", "follows"]),
+        ("ceiling", (TextChange(20, "a dog"),), ["ignores", "other"]),
+    ],
+)
+def test_a_method_that_ignores_prompt_changes_is_not_ranked_beside_a_model_that_follows_them(
+    follower_group, changes, ranked
+) -> None:
+    scores = {"ignores": [1.0] * 8, "other": [2.0] * 8, "follows": [3.0] * 8}
+    data = report_from_scores(scores, groups={"follows": follower_group})
+    infos = {name: replace(info, follows_prompts=name == "follows") for name, info in data.info.method_infos.items()}
+    records = [replace(video, prompt=replace(video.prompt, changes=changes)) for video in data.results.records]
+    prompts = tuple(dict.fromkeys(video.prompt for video in records))
+    report = make_report(replace(data.info, method_infos=infos, prompts=prompts), records)
+    assert report.rankings["mawe"].methods == ranked
+    assert read_marks(report, "ignores") == ({"mawe": "best"} if "ignores" in ranked else {})
+    assert find_row(report, "ignores").scores["mawe"].mean == 1.0
 
 
 @pytest.mark.parametrize(("missing", "is_ranked"), [(1, True), (2, False)])

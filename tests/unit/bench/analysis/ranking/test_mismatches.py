@@ -1,13 +1,19 @@
-"""Which lengths and first chunks count as equal."""
+"""Which videos count as equal, and on which metrics the others are not compared."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from bench.analysis.ranking.mismatches import find_mismatched_models
+from bench.analysis.sentences.signs import NOT_COMPARED
+from bench.config.prompt import Prompt
+from bench.reporting.tables.table_1 import build_table_1
 from bench.store.external_videos import ASSUMED_RATE_FLAG
-from bench.store.records import Record
+from bench.store.records import Record, StoredScore
 from tests.support.sample_run import PROMPTS, record
+from tests.support.table_1 import build_from_videos, make_scored_videos
 
 
 def test_equal_durations_at_different_frame_rates_are_the_same_length() -> None:
@@ -36,3 +42,48 @@ def test_the_most_common_first_chunk_is_the_shared_one() -> None:
     assert find_mismatched_models([made("a", "x"), made("b", "y"), made("c", "y")], "start") == {"a"}
     assert find_mismatched_models([made("a", "x"), made("b", "y")], "start") == {"b"}
     assert find_mismatched_models([made("a", "x"), made("b", "")], "start") == frozenset()
+
+
+def make_videos(model, values, count):
+    """Return videos whose scores state an optical flow estimator and an English CLIP model."""
+    settings = {"mawe": {"flow": "dis"}, "clip": {"model": "ViT-L-14"}}
+    videos = []
+    for video in make_scored_videos(model, values, range(count)):
+        scores = {name: replace(score, settings=settings.get(name, {})) for name, score in video.scores.items()}
+        videos.append(replace(video, scores=scores))
+    return videos
+
+
+@pytest.mark.parametrize(
+    ("with_bars", "is_compared"), [({"a": 0, "b": 4}, True), ({"a": 0, "b": 5}, False), ({"a": 8, "b": 8}, True)]
+)
+def test_a_model_that_alone_has_bars_in_most_videos_is_not_compared_on_adjacent_frames(with_bars, is_compared) -> None:
+    bars = {"degradation": StoredScore(0.0, {"notes": "bars"}, version="1")}
+    videos = [
+        replace(video, scores=video.scores | bars) if number < with_bars[model] else video
+        for model, values in {"a": (20, 20, 1, 20), "b": (10, 10, 1, 30)}.items()
+        for number, video in enumerate(make_videos(model, values, 8))
+    ]
+    table = build_table_1(build_from_videos(videos))
+    mawe = table.get_cell("b", "MAWE")
+    assert (mawe.value, mawe.mark, mawe.signs) == ((10, "best", "") if is_compared else (10, "", NOT_COMPARED))
+    assert table.get_cell("b", "CLIP").mark == "best"
+
+
+@pytest.mark.parametrize(
+    ("num_chinese", "scored_as", "is_compared"), [(1, "", True), (2, "", False), (20, "A cat runs on grass", True)]
+)
+def test_english_clip_is_not_compared_if_over_a_twentieth_of_its_prompts_are_not_latin(
+    num_chinese, scored_as, is_compared
+) -> None:
+    videos = [
+        replace(video, prompt=Prompt(f"p{number}", f"一只猫在草地上奔跑 {number}", score_prompt=scored_as))
+        if number < num_chinese
+        else video
+        for model, values in {"a": (20, 20, 1, 20), "b": (10, 10, 1, 30)}.items()
+        for number, video in enumerate(make_videos(model, values, 20))
+    ]
+    table = build_table_1(build_from_videos(videos))
+    clip = table.get_cell("b", "CLIP")
+    assert (clip.value, clip.mark, clip.signs) == ((30, "best", "") if is_compared else (30, "", NOT_COMPARED))
+    assert table.get_cell("b", "MAWE").mark == "best"
