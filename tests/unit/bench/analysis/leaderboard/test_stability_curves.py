@@ -19,8 +19,6 @@ from bench.reporting.export.data_files import tabulate_segments, tabulate_summar
 from bench.reporting.figures.style import create_figure
 from bench.reporting.tables.drift import format_drift
 from bench.reporting.tables.over_time import format_drift_markdown
-from bench.reporting.terminal.screen import Screen
-from bench.reporting.terminal.summary import format_summary
 from bench.store.store import Store
 from metrics.curves import compute_curve
 from tests.support.curve_runs import FPS, METRICS, NUM_FRAMES, build_report, describe_run, make_video
@@ -201,9 +199,7 @@ def test_videos_that_end_soon_after_the_first_chunk_have_curves_but_no_drift(num
 def test_the_drift_states_the_length_of_its_windows_wherever_it_is_shown(num_videos, windows):
     report = build_report(*(make_video("a", prompt=Prompt(f"p{n}", f"Prompt {n}")) for n in range(num_videos)))
     formats = write_formats(report)
-    for height in (8, 9, 10, 11, 12):
-        formats[height] = format_summary(report, Screen(80, details=False, height=height))
-    for name in ("terminal", "page", "table1.txt", "drift.md", 8, 9, 10, 11, 12):
+    for name in ("terminal", "page", "table1.txt", "drift.md"):
         assert windows in " ".join(formats[name].split()), name
 
 

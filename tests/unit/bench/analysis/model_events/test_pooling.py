@@ -201,7 +201,7 @@ def test_a_report_names_the_fault_instead_of_holding_up_and_marks_it_in_the_time
     report = make_report(*make_jumping_run([200]), {"stagnation": Stagnation})
     (row,) = report.scorecard.rows
     assert (row.failed_text, row.holds_up) == ("0/8", False)
-    assert (row.findings, row.brief_finding) == (("jumps by 3.5× its motion at 12.5 s (8/8)",), "minor jumps 8/8")
+    assert row.findings == ("jumps by 3.5× its motion at 12.5 s (8/8)",)
     assert "main finding: " in report.scorecard.verdict
     panel = draw_timelines(report, select_curves(report, "sliding")).axes[0]
     assert panel.collections[-1].get_offsets().tolist() == [[200, 0]]

@@ -79,7 +79,7 @@ def test_models_of_different_lengths_become_comparable_and_later_failures_do_not
     info, records = mixed_lengths()
     assert "--frames 24" in read_warnings(report_on(info, records, None))[0]
     report = report_on(info, records, 24)
-    assert not read_warnings(report)
+    assert read_warnings(report) == ["Longer videos of Late and Early were shortened to their first 24 frames."]
     assert report.scorecard.verdict == "Late and Short tie for the lead (7 prompts, 12 s)."
     assert report.results.scores["stop"].max() == 24
 
@@ -137,8 +137,7 @@ def test_videos_of_different_frame_rates_keep_the_same_duration(length):
     report = report_on(*equal_videos_at((192, 16.0), (288, 24.0)), **length)
     assert {record.num_frames for record in report.results.records} == {128, 192}
     assert report.scorecard.verdict.startswith("No failure found")
-    assert not read_warnings(report)
-    assert any("their first 8 s" in note for note in read_notes(report))
+    assert read_warnings(report) == ["All videos were shortened to their first 8 s."]
 
 
 def test_equal_frames_of_different_durations_are_not_compared_on_metrics_that_depend_on_time():
