@@ -230,7 +230,7 @@ def test_model_lost_in_a_concurrent_write_of_run_json_is_restored(workdir: Path)
             "return Sum(self)", "import shutil; shutil.copy('before.json', 'out/run.json'); return Sum(self)"
         )
     )
-    assert score(("10.mkv", CIRCLE, "Ours", "")) == 0
+    assert score(("10.mkv", CIRCLE, "Ours", ""), options=("--accept-changes",)) == 0
     assert Store("out").info().methods == ("still", "ours")
 
 

@@ -124,8 +124,8 @@ def test_neural_metric_explains_how_to_install_torch(videos: Path) -> None:
 def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None:
     scored = command(videos, "score", "new", "--reference", "old", "--out", "default")
     assert scored.returncode == 0, scored.stderr
-    counts = read_counts(scored.stdout)
-    assert (counts["ok"], counts["not computed"][0]) == (2, "clip")
+    assert read_counts(scored.stdout) == {"ok": 2}
+    assert "skipped mawe, clip, seams and lpips: the light installation has no torch" in scored.stderr
     assert "weights are missing" not in scored.stdout + scored.stderr
 
 

@@ -29,7 +29,7 @@ def test_an_added_metric_gets_the_same_settings_as_in_a_new_folder(tmp_path, mon
     settings = Store("extended").info().settings["metrics"]["mawe"]
     assert settings["flow_weights"] == "mini:raft"
     assert settings == Store("new").info().settings["metrics"]["mawe"]
-    assert extended.query("metric == 'mawe'").value.item() == new.value.item()
+    assert extended.query("metric == 'mawe'").value.item() == new.query("metric == 'mawe'").value.item()
 
 
 @pytest.mark.usefixtures("blank_figures")

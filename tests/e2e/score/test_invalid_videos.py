@@ -102,7 +102,7 @@ def test_a_truncated_record_is_scored_again_and_keeps_nothing_else(
 @pytest.mark.slow
 def test_corrupt_frames_are_reported_and_rejected_on_request(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     video = shared_data("inputs", "dmg_flip_base.mp4")
-    content = score(str(video))
+    content = score(str(video), "--details")
     assert (content["videos"][0]["status"], content["videos"][0]["damaged"]) == ("ok", 2)
     output = capsys.readouterr()
     assert "ok; 2 damaged frames" in output.out

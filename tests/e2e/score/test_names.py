@@ -32,7 +32,7 @@ def test_a_folder_named_as_the_output_is_rejected_before_any_work(here: Path) ->
 def test_names_that_cannot_be_printed_are_scored_and_escaped(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     name = os.fsdecode(b"caf\xe9\n\x1b[31m.mkv")
     shutil.copy("a.mkv", name)
-    content = score(name)
+    content = score(name, "--details")
     assert get_brightness(content) == [10]
     assert content["videos"][0]["source"] == str(here / name)
     output = capsys.readouterr()

@@ -120,7 +120,7 @@ def test_shards_divide_the_videos(score):
 @pytest.mark.slow
 def test_a_run_needs_no_plugin_and_keeps_its_videos(score, generated, capsys):
     assert "2 to score again, by up to 2" in score("--metrics flickering --workers 2 --dry-run")
-    assert f"\nramp · {generated[0].prompt.id} · seed" in score("--metrics flickering --json scores.json")
+    assert f"\nramp · {generated[0].prompt.id} · seed" in score("--metrics flickering --json scores.json --details")
     assert len(json.loads(Path("scores.json").read_text())["videos"]) == 2
     records = Store("out").records()
     Path("ramp.py").write_text(RAMP)
@@ -202,7 +202,7 @@ def test_an_empty_list_of_paths_is_still_an_error(score):
 
 
 @pytest.mark.slow
-def test_the_name_of_a_derived_formula_selects_mawe(score):
+def test_mawe_appendix_selects_mawe(score):
     score("a --metrics scuts")
     score("--metrics mawe_appendix --flow dis --set metrics.mawe.size=64")
-    assert {*bench.load("out")["metric"]} == {"scuts", "mawe"}
+    assert {*bench.load("out")["metric"]} == {"scuts", "mawe", "mawe_script"}
