@@ -1,7 +1,7 @@
 """The numbers of Table 1's curves and of its drift column: the table's means, restricted to time windows.
 
-A frame pair or a cut belongs to the window of its later frame. As in the table, a video without a score is left out,
-and a broken video is no better than the worst intact one. For intact videos of one length, the windows add up to the
+A frame pair or a cut belongs to the window of its later frame. As in the table, an unscored video is left out,
+and a lost video is no better than the worst intact one. For intact videos of one length, the windows add up to the
 table's mean, except for MAWE, which is a ratio of means.
 """
 

@@ -28,7 +28,7 @@ def format_label(row: TableRow, counts: pd.Series) -> str:
     if not counts.any():
         return row.title
     fewest = counts[counts > 0].min()
-    return row.title if fewest == row.ok else f"{row.title} ({fewest} of {row.ok})"
+    return row.title if fewest >= row.ok else f"{row.title} ({fewest} of {row.ok})"
 
 
 def measure_text(text: str, *, size: float = FONT_SIZE, is_bold: bool = False) -> float:

@@ -55,10 +55,8 @@ def make_random_videos(method, count, *, num_frames=NUM_FRAMES, fps=FPS):
 
 
 def score_by_hand(video, metric, start_seconds, stop_seconds):
-    """Return a video's score in a window, without any code of the product. None if the video has failed."""
+    """Return a video's score in a window, without any code of the product."""
     start, stop = round(start_seconds * video.fps), round(stop_seconds * video.fps)
-    if video.status != "ok":
-        return None
     series = video.scores[metric].series
     if metric == "clip":
         return 100 * np.mean(series["cosine"][start:stop])
@@ -85,9 +83,11 @@ def test_every_drawn_point_is_in_the_csv_file_and_follows_from_the_stored_series
     assert {*table["method"]} == {"whole", "faster", "partial"}
 
     for point in table.itertuples():
+        window = (point.metric, point.start_seconds, point.stop_seconds)
+        intact = [score_by_hand(video, *window) for video in videos if video.status == "ok"]
+        worst = min(intact) if point.metric == "clip" else max(intact)
         own_videos = [video for video in videos if video.method == point.method]
-        scores = [score_by_hand(video, point.metric, point.start_seconds, point.stop_seconds) for video in own_videos]
-        scores = [score for score in scores if score is not None]
+        scores = [score_by_hand(video, *window) if video.status == "ok" else worst for video in own_videos]
         assert (point.mean, point.videos) == (pytest.approx(np.mean(scores)), len(scores))
         assert not min(scores) - 1e-9 > point.low
         assert not max(scores) + 1e-9 < point.high
@@ -194,7 +194,8 @@ def test_the_caption_names_only_the_metrics_that_are_drawn():
 
 @pytest.mark.slow
 def test_the_caption_is_on_the_page_and_in_a_comment_of_the_latex_file(tmp_path, blank_figures):
-    videos = [make_video("a", seams=(16,)), make_video("b", error=np.nan)]
+    # No model has a MAWE for the first prompt, so nothing replaces the undefined scores.
+    videos = [make_video("a", error=np.nan, seams=(16,)), make_video("b", error=np.nan)]
     videos += [make_video(method, prompt=PROMPTS[1], seams=(16,)) for method in "ab"]
     store = Store(tmp_path)
     store.open(replace(describe_run(videos, continuing=["a"]), plugins=()))

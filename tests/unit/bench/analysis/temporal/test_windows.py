@@ -16,12 +16,14 @@ from bench.analysis.temporal.windows import prefix_lengths
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
+from bench.reporting.figures.curves import select_curves
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.plots import _label_models, _plot_means, draw_figures
 from bench.reporting.folder import ReportFolder
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from metrics.aggregation.drift import PREFIX_LENGTHS
+from tests.support.curve_runs import build_report, make_video
 from tests.support.reports import make_report
 from tests.support.sample_run import NUM_FRAMES, PLUGIN, PROMPTS, read_csv, record, run_info
 
@@ -55,7 +57,11 @@ def test_curves_match_the_window_scores_of_the_metrics(report: Path) -> None:
     for n, line in beta.items():
         assert float(line["mean"]) == pytest.approx(8.0 * np.mean([1 + t / NUM_FRAMES for t in range(n)]))
     alpha = [line for line in lines if (line["metric"], line["method"]) == ("wobble", "alpha")]
-    assert {line["undefined"] for line in alpha} == {"1"}
+    assert {(line["n"], line["undefined"]) for line in alpha} == {("3", "0")}
+    # Alpha's undefined score counts as the worst one in each window, which is Beta's.
+    levels = [4.0 if prompt.id == "crane" else 1.0 + index for index, prompt in enumerate(PROMPTS)]
+    expected = [float(line["mean"]) / 4.0 * np.mean(levels) for line in beta.values()]
+    assert [float(line["mean"]) for line in alpha] == pytest.approx(expected)
 
 
 @pytest.mark.slow
@@ -68,10 +74,23 @@ def test_the_worst_window_of_a_model_names_its_video(report: Path) -> None:
 
 
 @pytest.mark.slow
-def test_means_over_time_report_how_many_videos_they_include(report: Path) -> None:
-    text = (report / "figures" / "breaks.svg").read_text()
+def test_means_over_time_report_how_many_videos_they_include(store: Store, tmp_path: Path) -> None:
+    copy = Store(tmp_path / "copy")
+    shutil.copytree(store.path, copy.path, ignore=shutil.ignore_patterns("report"))
+    video = next(video for video in copy.records() if video.key == "alpha-crane")
+    copy.video_path(video).with_suffix(".json").unlink()
+    copy.save(replace(video, scores={"match": video.scores["match"]}))  # An unscored video is missing, not lost.
+    text = (write_report(copy).parent / "figures" / "breaks.svg").read_text()
     assert "<!-- Alpha (2 of 3) -->" in text
     assert "<!-- Beta -->" in text
+
+
+def test_a_legend_has_no_count_if_the_means_include_a_video_with_an_error() -> None:
+    videos = [make_video(method, prompt=prompt) for method in "ab" for prompt in PROMPTS]
+    data = build_report(replace(videos[0], status="failed", scores={}), *videos[1:])
+    curves = select_curves(data, "prefix")["clip"]
+    assert {*curves["a"]["n"]} == {3}
+    assert _label_models(data, curves) == {"a": "A", "b": "B"}
 
 
 def test_windows_match_the_paper_and_extend_to_the_end_of_longer_videos() -> None:
