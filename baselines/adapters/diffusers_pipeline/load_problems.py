@@ -5,6 +5,7 @@ from importlib.util import find_spec
 from typing import Any
 
 from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
+from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
 from baselines.adapters.diffusers_pipeline.modular import is_modular
 from baselines.adapters.diffusers_pipeline.signature import find_pipeline_class
 from generators.pipelines import DTYPES, describe_single_file, describe_unknown_dtype, quiet_libraries
@@ -53,16 +54,3 @@ def check_local_loras(settings: Mapping[str, Any]) -> None:
     loras = parse_loras(*map(settings.get, ("lora", "lora_scale", "lora_part", "lora_config_scale")))
     with quiet_libraries():
         prepare_loras(find_pipeline_class(settings["pipeline"]), loras, folder, part_folders, weights_dir)
-
-
-def describe_missing_lora_loader(pipeline_class: Any) -> str:
-    """Return the message for a pipeline that takes no LoRAs, such as HunyuanVideo 1.5, Cosmos 2 or Cosmos 3."""
-    if is_modular(pipeline_class):
-        return (
-            f"lora: the benchmark cannot load LoRAs into a modular pipeline such as {pipeline_class.__name__}. Merge "
-            "the LoRA into the model, and set parts.transformer to the merged model's folder"
-        )
-    return (
-        f"lora: diffusers cannot load LoRAs into {pipeline_class.__name__}. Merge the LoRA into the model, and set "
-        "weights to the merged pipeline's folder"
-    )

@@ -35,10 +35,10 @@ from baselines.adapters.diffusers_pipeline.checks import (
     resolve_spec,
 )
 from baselines.adapters.diffusers_pipeline.context import conditioning_arguments, select_context
-from baselines.adapters.diffusers_pipeline.load_problems import describe_missing_lora_loader
 from baselines.adapters.diffusers_pipeline.lora.file import try_read_lora_files
 from baselines.adapters.diffusers_pipeline.lora.scales import read_config_scales
 from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
+from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
 from baselines.adapters.diffusers_pipeline.modular import (
     is_modular,
     load_modular_pipeline,

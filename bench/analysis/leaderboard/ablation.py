@@ -6,9 +6,7 @@ the models. The report's other tables keep their rankings.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 import pandas as pd
@@ -22,6 +20,8 @@ from bench.analysis.dataframes.comparisons import (
     pair_values,
     prompt_codes,
 )
+from bench.analysis.leaderboard.ablation_content import Ablation, AblationColumn
+from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.protocol.table import ProtocolTable
@@ -30,46 +30,11 @@ from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pa
 from bench.analysis.ranking.rows import TableRow, has_any_mean
 from bench.analysis.records.selection import find_shown_model, list_selected_names
 from bench.analysis.results import Results
-from bench.analysis.stats.joint_test import PairedScores
 from bench.analysis.stats.totals import split_for_paired_test
 from bench.analysis.temporal.windows import column_metric, column_reading
 from bench.analysis.titles import list_column_titles
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
-
-if TYPE_CHECKING:
-    from bench.analysis.leaderboard.content import Report
-
-
-@dataclass(frozen=True)
-class AblationColumn:
-    """A metric, or a column of a protocol.
-
-    Attributes:
-        info: Its description.
-        rows: The rows that have its means, by method.
-        scores: The scores of each model that can be tested against the baseline, by method.
-        scale: The factor from the unit of the tests to that of the means.
-        is_from_protocol: Whether it is a column of the report's protocol.
-        is_total: Whether it is a protocol's total.
-    """
-
-    info: MetricInfo
-    rows: Mapping[str, TableRow]
-    scores: Mapping[str, PairedScores] = field(repr=False)
-    scale: float = 1.0
-    is_from_protocol: bool = False
-    is_total: bool = False
-
-
-@dataclass(frozen=True, eq=False)
-class Ablation:
-    """A baseline, the other models, and their paired tests, in which `second` is always the baseline."""
-
-    baseline: TableRow
-    variants: tuple[TableRow, ...]
-    columns: tuple[AblationColumn, ...]
-    comparisons: pd.DataFrame
 
 
 def build_ablation(report: Report, options: ReportOptions) -> Ablation | None:

@@ -10,7 +10,7 @@ import pandas as pd
 
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
-from bench.analysis.leaderboard.ablation import Ablation
+from bench.analysis.leaderboard.ablation_content import Ablation
 from bench.analysis.leaderboard.main_columns import (
     find_table_1_columns,
     has_own_main_table,

@@ -7,7 +7,7 @@ import pandas as pd
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import HOLM, significant_pairs
-from bench.analysis.leaderboard.ablation import Ablation, AblationColumn
+from bench.analysis.leaderboard.ablation_content import Ablation, AblationColumn
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.notes import list_notes
 from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings

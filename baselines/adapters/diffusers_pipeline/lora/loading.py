@@ -15,11 +15,11 @@ from typing import Any
 
 from torch import Tensor, nn
 
-from baselines.adapters.diffusers_pipeline.load_problems import describe_missing_lora_loader
 from baselines.adapters.diffusers_pipeline.lora.conversion import WRONG_MODEL_ADVICE, convert_lora
 from baselines.adapters.diffusers_pipeline.lora.file import LoraFile, copy_without, read_lora_file
 from baselines.adapters.diffusers_pipeline.lora.scales import Scales, read_config_scales, read_own_scales
 from baselines.adapters.diffusers_pipeline.lora.settings import EXPERTS, Lora, find_lora_file
+from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
 from generators.pipelines import build_empty_network, quiet_libraries
 
 DENOISERS = ("transformer", "unet")
