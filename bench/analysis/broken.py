@@ -26,6 +26,7 @@ from bench._system.containers import group_by
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
+from bench.analysis.temporal.windows import VIDEO
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo, Score
@@ -206,6 +207,24 @@ def describe_lost_videos(records: Sequence[Record]) -> Iterator[str]:
         yield f"{without_backticks(title)} lost {join_words(names, most=MAX_NAMED_VIDEOS)}."
     if lost:
         yield HOW_LOST_VIDEOS_COUNT
+
+
+def describe_replaced_scores(scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
+    """Count the undefined scores of whole videos that `penalize_lost` has replaced. "" without any.
+
+    Broken videos and those of `find_lost_videos` have their own sentences.
+    """
+    replaced = scores[(scores["reading"] == VIDEO) & scores["measured"].isna() & scores["value"].notna()]
+    clauses = []
+    for metric in metrics:
+        videos = [records[index] for index in replaced.loc[replaced["metric"] == metric.name, "video"]]
+        intact = [video for video in videos if video.status == "ok" and not (video.broken or ENDS_EARLY in video.flags)]
+        for title, own in group_by(intact, lambda video: video.title).items():
+            clauses.append(f"{metric.title} of {title} ({count_noun(len(own), 'video')})")
+    if not clauses:
+        return ""
+    listed = without_backticks(join_words(clauses, most=MAX_NAMED_VIDEOS))
+    return f"An undefined score counts as the worst intact video's: {listed}."
 
 
 def list_broken_videos(broken: Sequence[Record]) -> str:

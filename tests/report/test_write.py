@@ -65,7 +65,7 @@ def test_a_missing_value_in_an_extra_column_is_not_written_as_nan(tmp_path: Path
 def test_csv_holds_full_precision(report: Path, data: Report) -> None:
     lines = {line["method"]: line for line in read_csv(report / "table1.csv")}
     assert float(lines["alpha"]["wobble_mean"]) == row(data, "alpha").scores["wobble"].mean
-    assert lines["alpha"]["wobble_undefined"] == "1"
+    assert (lines["alpha"]["wobble_n"], lines["alpha"]["wobble_undefined"]) == ("3", "0")  # One score is replaced.
     assert lines["gamma"]["match_mean"] == ""
     assert (lines["delta"]["ranked"], lines["delta"]["flags"]) == ("False", "other start")
     assert float(lines["beta"]["peak_rss_mb"]) == 104.0

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
+from bench.analysis.broken import describe_replaced_scores
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.fidelity import warn_of_uncompared
 from bench.analysis.metric_names import STABILITY_METRICS, is_time_to_failure
@@ -24,6 +25,7 @@ def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
     metrics = [column_metric(column.name) for column in columns]
     yield from make_warnings(describe_toys(rows, columns, records), in_caption=True)
     yield from warn_about_scores(rows, columns, records)
+    yield from make_warnings(describe_replaced_scores(results.scores_with(()), records, columns), in_caption=True)
     yield from (note for note in report.notes if not note.metrics or not {*note.metrics}.isdisjoint(metrics))
     yield from make_warnings(*warn_of_uncompared(results), *describe_unscored(report, columns))
     yield from make_warnings(*describe_context(records, metrics))

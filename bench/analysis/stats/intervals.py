@@ -65,7 +65,7 @@ class Summary:
         low: Lower bound of the 95 % bootstrap confidence interval of the mean. See `Interval`.
         high: Upper bound of the interval.
         n: Number of videos with a defined value.
-        undefined: Number of finished videos whose value is undefined.
+        undefined: Number of finished videos that the mean omits, because their value is undefined.
     """
 
     mean: float | None

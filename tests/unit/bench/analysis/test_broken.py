@@ -25,6 +25,7 @@ from tests.support.reports import make_report, report_from_scores
 from tests.support.stable_runs import stability_report, stability_scores
 from tests.support.stores import WOBBLE, info, record
 from tests.support.synthetic_scenes import FPS, make_pan
+from tests.support.tables import read_warnings
 
 PROMPTS = [Prompt(f"p{number}", f"prompt {number}") for number in range(12)]
 
@@ -207,11 +208,15 @@ def test_a_lost_video_counts_as_the_worst_intact_one(loss):
     table = lose_hard_video(LOSSES[loss])
     assert table.rankings["mawe"].order == [("a", 2.0), ("b", 2.0)]
     assert (f"B lost p7 ({loss})" in " ".join(describe_lost_videos(table.results.records))) == (loss != "undefined")
+    replaced = "An undefined score counts as the worst intact video's: MAWE of B (1 video)."
+    assert (replaced in read_warnings(table)) == (loss == "undefined")
 
 
 @pytest.mark.parametrize("loss", ["error", "undefined"])
 def test_a_prompt_that_every_model_lost_penalizes_nobody(loss):
-    assert lose_hard_video(LOSSES[loss], "ab").rankings["mawe"].order == [("a", 1.0), ("b", 1.0)]
+    table = lose_hard_video(LOSSES[loss], "ab")
+    assert table.rankings["mawe"].order == [("a", 1.0), ("b", 1.0)]
+    assert not any("worst intact video" in warning for warning in read_warnings(table))
 
 
 def test_a_video_that_the_machine_lost_is_missing():
