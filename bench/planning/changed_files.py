@@ -17,7 +17,7 @@ from bench.errors import Remedies
 from bench.identity.comparison import Fingerprints
 from bench.identity.plugin import WEIGHTS_DIR, Identity
 from bench.planning.grid import Grid, first_chunk_class
-from bench.planning.reuse.finished_table import conflict, count_videos, list_kept_records
+from bench.planning.reuse.finished_table import conflict, count_videos, list_kept_records, select_samples
 from bench.planning.reuse.moved_project import relocate_fingerprints
 from bench.planning.task import find_pending_work, is_regenerated_as_broken
 from bench.store.findings.hidden_videos import list_shown_records
@@ -184,12 +184,8 @@ def _describe(changes: Sequence[Change], noun: str, owner: str) -> str:
 
 def _advise_generating(methods: Collection[str], grid: Grid, store: Store, stored: StoredResults) -> Remedies:
     """Return the options that generate the whole rows of some methods again."""
-    options = {"--methods": ",".join(methods), "--out": str(store), "--redo": "all"}
     records = [record for method in methods for record in stored.list_row(method)]
-    if not {record.seed for record in records} <= set(grid.seeds):
-        options["--seeds"] = ",".join(map(str, sorted({*grid.seeds, *(record.seed for record in records)})))
-    if not {record.prompt.text_hash for record in records} <= {prompt.text_hash for prompt in grid.prompts}:
-        options["--prompts"] = f"{store}/run.json"
+    options = {"--methods": ",".join(methods), "--redo": "all", **select_samples(records, grid, store)}
     if grid.reference and grid.reference not in methods:
         options["--reference"] = ""
     titles = join_words([grid.titles[name] for name in methods])

@@ -71,8 +71,20 @@ def check_run(grid: Grid, catalog: Catalog, store: Store) -> None:
             store,
             f"has {count_videos(replaced)} with other settings or code, which this command would remove from the "
             "table. Only a command with all their prompts and seeds replaces them",
+            {"To replace them": select_samples(replaced, grid, store)},
         )
     check_metric_settings(grid, kept, catalog, store)
+
+
+def select_samples(records: Sequence[Record], grid: Grid, store: Store) -> dict[str, str]:
+    """Return the options with which a `run` in this folder has the prompts and seeds of some stored videos."""
+    options = {"--out": str(store)}  # The name of the default folder may depend on the prompts.
+    seeds = {record.seed for record in records}
+    if not seeds <= set(grid.seeds):
+        options["--seeds"] = ",".join(map(str, sorted(seeds.union(grid.seeds))))
+    if not {record.prompt.text_hash for record in records} <= {prompt.text_hash for prompt in grid.prompts}:
+        options["--prompts"] = f"{store}/run.json"
+    return options
 
 
 def _check_format(own: dict[str, float], others: Sequence[Record], store: Store) -> None:

@@ -104,6 +104,17 @@ def test_a_trial_that_would_replace_the_table_is_refused_with_a_command_that_wor
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("options", "count"), [("--prompts 1", 2), ("--seeds 1", 4)])
+def test_the_printed_command_replaces_the_whole_row_after_a_change(options, count, capsys):
+    run()
+    earlier = set(load("out").video)
+    run(f"--set methods.truth.chunk=4 {options}", code=2)
+    assert call(*shlex.split(re.search("To replace them: python -m bench (.*)", capsys.readouterr().err)[1])) == 0
+    videos = set(load("out").video)
+    assert len(videos - earlier) == len(videos) == count
+
+
+@pytest.mark.slow
 def test_a_command_that_begins_before_the_first_has_a_video_hides_nothing(monkeypatch):
     def run_after_another_command(phases, *arguments):
         monkeypatch.setattr(Phases, "run", original)
