@@ -8,6 +8,8 @@ Example:
     ([2], [2])
     >>> find_continuations(["A cat sleeps.", "It dreams.", "A dog runs."])
     ([], [1])
+    >>> find_continuations(["A fox runs, 4k,", "A cat sleeps.", "A dog runs."])
+    ([], [1])
 """
 
 import re
@@ -26,7 +28,7 @@ _TEXT_FILE_LINE = re.compile(r".*\.(?:txt|md), line \d+", re.IGNORECASE | re.DOT
 
 _SENTENCE_END = re.compile(r"[.!?…。！？\]][\"'”’»)]*\Z")
 
-_DANGLING_END = re.compile(r"(?:[,，、]|\s(?:a|an|the|and|or|of|with|while|whose|its|their|into))\Z")
+_DANGLING_END = re.compile(r"(?:[，、]|\s(?:a|an|the|and|or|of|with|while|whose|its|their|into))\Z")
 """A line end that leaves the sentence unfinished, such as `a row of`."""
 
 
@@ -43,9 +45,11 @@ def find_continuations(texts: Sequence[str]) -> tuple[list[int], list[int]]:
         lacks_capital = most_are_capitalized and is_lowercase[index]
         is_tail = is_lowercase[index] and 2 * len(texts[index]) < len(previous)
         is_full = is_open[index - 1] and is_tail and len(previous) == longest and longest in WRAP_WIDTHS
-        if _DANGLING_END.search(previous) or (lacks_period and lacks_capital):
+        has_comma = previous.endswith(",")  # Before a capital letter, it may only end a list of style keywords.
+        is_dangling = _DANGLING_END.search(previous) or (has_comma and not texts[index][:1].isupper())
+        if is_dangling or (lacks_period and lacks_capital):
             probable.append(index)
-        if index in probable or lacks_period or lacks_capital or is_full or MID_PARAGRAPH.match(texts[index]):
+        if is_dangling or has_comma or lacks_period or lacks_capital or is_full or MID_PARAGRAPH.match(texts[index]):
             possible.append(index)
     return probable, possible
 

@@ -29,6 +29,7 @@ def pair_by_number(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]
     """Yield each pairing in which a number in the names is the prompt's index, or a running index of the videos."""
     names = [tokenize_name(name) for name in videos.names]
     fields = _relabel_batches_as_prompts(find_number_fields(names, videos.names[0]))
+    fields = _relabel_samples_as_prompts(fields, len(listing.deduplicate()))
     if batched := _pair_by_batches(names, fields, listing):
         yield batched
         return
@@ -52,6 +53,15 @@ def _relabel_batches_as_prompts(fields: list[NumberField]) -> list[NumberField]:
     if any(field.varies and field.may_count_prompts for field in fields):
         return fields
     return [replace(field, label="") if field.label in BATCH_LABELS and field.varies else field for field in fields]
+
+
+def _relabel_samples_as_prompts(fields: list[NumberField], num_prompts: int) -> list[NumberField]:
+    """Drop the label `sample` from a leading number that alone covers a long list: `sample_49_1` for 50 prompts."""
+    varying = [field for field in fields if field.varies]
+    covering = [field for field in varying if field.num_distinct >= num_prompts > SMALL_SET_SIZE]
+    if len(covering) != 1 or varying[0].label != "sample" or varying[0].num_distinct != num_prompts:
+        return fields
+    return [replace(field, label="") if field is varying[0] else field for field in fields]
 
 
 def _restarts_per_job(names: Sequence[Tokens], fields: Sequence[NumberField]) -> bool:

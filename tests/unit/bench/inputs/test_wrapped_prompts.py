@@ -44,6 +44,8 @@ def test_a_wrapped_prompt_that_explains_the_missing_videos_is_rejected(lines, na
     [
         (["Waves rock the boats.", "The camera pans left."], 4),
         (["Snow covers", "Mount Fuji."], 4),
+        (["Snow covers Kyoto,", "Japan."], 4),
+        (["Waves rock boats,", "and gulls circle."], 3),
         (["Waves rock small", "fishing boats."], 3),  # a partial run
     ],
 )
@@ -58,6 +60,7 @@ def test_weaker_evidence_of_a_wrapped_prompt_is_rejected_with_the_pattern_that_o
         (["Waves rock small", "fishing boats."], [0, 1, 2, 3, 4], ""),  # The generator read the same five lines.
         (["Waves rock small", "fishing boats."], [0, 1, 2, 3], "{n0}"),
         (["Waves rock boats.", "Gulls circle."], [0, 1, 2, 3], ""),
+        (["Waves rock boats, 4k,", "Gulls circle."], [0, 1, 2], ""),
         (["The camera follows a car.", "The camera rises."], [0, 1, 2, 3], ""),
     ],
 )

@@ -239,6 +239,14 @@ def test_a_partial_run_is_paired_if_its_layout_marks_the_prompt(template):
     assert pair(write(lines)) == lines
 
 
+@pytest.mark.parametrize("template", ["sample_{line}_{seed}", "sample{line}-{seed}", "sample_{seed}_{line}"])
+def test_the_number_that_alone_covers_a_long_list_is_the_prompt_despite_the_word_sample(template):
+    names = {template.format(line=line, seed=seed): f"Tram {line}" for line in range(9) for seed in range(2)}
+    folder = write(names)
+    Path("p.txt").write_text("\n".join(dict.fromkeys(names.values())))
+    assert {Path(video.path).stem: video.prompt for video in collect([folder], "p.txt", "")} == names
+
+
 def test_a_finished_model_settles_the_numbers_of_a_partial_one():
     partial = write([f"{line}_{sample}" for line in range(2) for sample in range(2)])
     finished = write([f"{line}_{sample}" for line in range(4) for sample in range(2)], "finished")
