@@ -11,6 +11,9 @@ from bench.analysis.result_files.reader import ResultsFile
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
 
+MODEL_FOLDER_DEPTH = 2
+"""The number of folders above a video that may name its model, as in `base/videos`. A higher one may be the project."""
+
 
 class ImportProblem(NamedTuple):
     """A problem with one dimension of a model's result file. `text` is a clause, and `cause` groups equal problems."""
@@ -79,13 +82,17 @@ def find_wrong_files(files: Sequence[tuple[str, ResultsFile]], models: Mapping[s
     for method, results, own in folders:
         if not own.isdisjoint(names[method]):
             parents.setdefault(method, set()).update(map(posixpath.dirname, results.paths))
+    all_names = set[str]().union(*names.values())
+    named = {method for method, _, own in folders if not own.isdisjoint(all_names)}
+    elsewhere = {method for method, _ in files} - named  # The models with results whose paths name no model.
     problems: dict[str, str] = {}
     for method, results, own in folders:
         own_parents = set(map(posixpath.dirname, results.paths))
         for other in models:
             if other in parents and own_parents.isdisjoint(parents[other]):
                 continue  # The other model's name is that of a common parent, such as the project's folder.
-            has_other_folder = not own.isdisjoint(names[other] - names[method])
+            candidates = _list_folders(results, MODEL_FOLDER_DEPTH) if other in elsewhere else own
+            has_other_folder = not candidates.isdisjoint(names[other] - names[method])
             if has_other_folder and own.isdisjoint(_select_distinctive(names, method, other)):
                 title, owner = models[method].title, models[other].title
                 problem = f"{results.file} was imported for {title}, but its videos are in the folder of {owner}."
@@ -111,10 +118,10 @@ def _select_distinctive(names: Mapping[str, Set[str]], method: str, other: str) 
     return (names[method] - names[other]) or names[method]
 
 
-def _list_folders(results: ResultsFile) -> set[str]:
-    """Return the names of all folders in the paths of a file, in the form of method names."""
+def _list_folders(results: ResultsFile, depth: int = 0) -> set[str]:
+    """Return the folders in the paths of a file as method names: all of them, or the last `depth` of each path."""
     parents = {path.rpartition("/")[0] for path in results.paths}
-    return {make_method_name(name) for parent in parents for name in re.findall(r"[^/]+", parent)}
+    return {make_method_name(name) for parent in parents for name in re.findall(r"[^/]+", parent)[-depth:]}
 
 
 def _join_files(names: Sequence[str]) -> str:
