@@ -79,9 +79,18 @@ def _adopt_keys(grid: Grid, video_set: VideoSet, finished: dict[str, Record]) ->
 
 
 def note_edited_plugins(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
-    """Yield a note for each method whose videos are about to be replaced because its own code has changed."""
+    """Yield a note for each method whose videos are about to be replaced because its own code has changed.
+
+    A reverted edit gets no note, because the videos of that version return.
+    """
+    info = store.info_or_none()
+    if info is None or grid.accepts_changes:
+        return
     planned = {cell.key for cell in grid.cells}
-    for method in (method for method in grid.methods if grid.sources[method].digest and not grid.accepts_changes):
+    for method in (method for method in grid.methods if grid.sources[method].digest):
+        earlier = (record for record in store.list_earlier_records(info) if record.status == "ok")
+        if any(record.method == method and record.key in planned for record in earlier):
+            continue
         finished = [record for record in store.records_without_series() if record.status == "ok"]
         replaced = [record for record in finished if record.method == method and record.key not in planned]
         identity = Identity(catalog.methods[method].cls, grid.methods[method])

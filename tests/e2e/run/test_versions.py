@@ -220,6 +220,19 @@ def test_an_edited_plugin_generates_again_unless_the_edit_is_accepted(capsys):
 
 
 @pytest.mark.slow
+def test_reverting_an_edit_restores_its_videos_and_announces_no_work(capsys):
+    generate("out")
+    written = {file: file.stat().st_mtime_ns for file in Path("out/cells").rglob("*.mkv")}
+    write({"model.py": MODEL.replace("level = ", "level = 1 + ")})
+    assert get_means(generate("out")) == {"ours": 101}
+    capsys.readouterr()
+    write({"model.py": MODEL})
+    assert get_means(generate("out")) == {"ours": 100}
+    assert "--accept-changes" not in capsys.readouterr().err
+    assert [file.stat().st_mtime_ns for file in written] == [*written.values()] != []
+
+
+@pytest.mark.slow
 def test_accepting_an_edit_keeps_no_video_of_other_settings():
     generate("out")
     write({"model.py": MODEL + "# edited", "other.ckpt": 200})
