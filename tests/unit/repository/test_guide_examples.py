@@ -146,7 +146,7 @@ def test_add_a_method(run_command) -> None:
     run += " --set methods.streaming_t2v.num_inference_steps=2 --set first_chunk.num_inference_steps=1"
     run_command(*split_command(run))
     assert len({record.video_sha256 for record in Store("results/color").records_without_series()}) == 4
-    comparison = run_command(*split_command(compare)).out
+    comparison = run_command(*split_command(compare), "--details").out
     assert "corrected for 3 tests" in comparison
     assert "MAWE" in comparison
 
@@ -195,7 +195,7 @@ def follow_table_guide(selection: str) -> str:
 
 
 def read_imaging_scores(folder: str) -> list[tuple[str, float]]:
-    rows = re.findall(r"(?m)^(base|ours) & (.*) \\\\$", Path(folder, "protocol.tex").read_text(encoding="utf-8"))
+    rows = re.findall(r"(?m)^(base|ours) [^&]*& (.*) \\\\$", Path(folder, "protocol.tex").read_text("utf-8"))
     return [(model, float(re.findall(r"\d+\.\d+", cells)[6])) for model, cells in rows]
 
 
@@ -210,7 +210,7 @@ def test_paper_table() -> None:
     for model in ("base", "ours"):
         write_long_files(f"eval/{model}", ["0", "1"])
     output = follow_table_guide(r" eval/\*|results/checked")
-    assert output.count("(2 prompts, too few for a test)") == 4
+    assert output.count("(2 prompts, too few for a test)") == 3  # Once per command.
     assert 'id="scorecard"' in Path("results/checked/report/index.html").read_text(encoding="utf-8")
 
 
@@ -278,7 +278,7 @@ def test_measure_vbench_long(run_command) -> None:
     scores = [record.scores["flickering"] for record in Store("results/1024k").records()]
     assert [score.settings["clip_encoding"] for score in scores] == ["1024k", "1024k"]
     run_command("score ours --prompts prompts.txt --profile vbench-long-quality --metrics flickering --out crf23")
-    assert "not compared on" in run_command("report crf23 results/1024k --out mixed --details").out
+    assert "base cannot be compared on" in run_command("report crf23 results/1024k --out mixed --details").out
     columns = get_protocol(load_profile("in-clip.toml")).columns
     assert [column.title for column in columns.values() if column.part == "in_clip"] == ["Subject", "Background"]
     assert "~" in metric_settings(find_plugins(), load_profile("reuse.toml"))["imaging_quality"]["weights"]
