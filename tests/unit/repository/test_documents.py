@@ -81,7 +81,7 @@ def test_readme_opens_with_two_commands() -> None:
     assert all(line.endswith(" &&") for line in first_lines)  # It is one command.
     assert max(map(len, run.splitlines())) <= 80
     assert first_lines[-1] == "  python -m bench run --methods all --prompts 1 --out results/toy &&"
-    assert last_line == "  python -m bench report"
+    assert last_line == "  python -m bench report results/toy"
     assert tests.endswith("tox\n")
     assert f"run: {tests}" in (REPOSITORY / ".github/workflows/tests.yml").read_text("utf-8")
 
