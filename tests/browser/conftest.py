@@ -149,7 +149,7 @@ def locate(request: pytest.FixtureRequest) -> Iterator[Callable[[Path], str]]:
         yield Path.as_uri if request.param == "file" else lambda page: servers.enter_context(serve(page))
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")  # A page that stays open keeps playing, and slows down all later tests.
 def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
     """A headless browser that reaches only servers on this machine."""
     selenium = pytest.importorskip("selenium.webdriver")
