@@ -425,6 +425,7 @@ def find_plugins(files: Sequence[str] = (), *, user_methods: bool = True) -> Cat
     return reduce(add_plugin_file, files, Catalog(methods, metrics, broken, classes, frozenset(unusable_methods)))
 
 
+@withhold_stdin()
 def add_plugin_file(catalog: Catalog, file: str) -> Catalog:
     """Return a catalog with the methods and metrics of one more file. Raise PluginError if it cannot be used."""
     found_methods, found_metrics = load_plugin_file(file)
