@@ -133,9 +133,11 @@ def test_a_hidden_word_that_is_the_default_needs_no_option():
     assert add_model() == "ok"
 
 
-def test_a_folder_with_a_hidden_word_merges_with_a_new_one():
+def test_a_word_that_run_json_names_is_restored_and_merges_with_a_new_folder():
     run(*SET_WORD)
+    description = Path("out/run.json").read_bytes()
     replace_stored_value(WORD, hide(WORD))
+    Path("out/run.json").write_bytes(description)
     run(*SET_WORD, "--set", "run.seeds=[1]", out="new")
     merged = gather([Store("out"), Store("new")])
     assert {record.title for record in merged.records} == {"Gray"}
