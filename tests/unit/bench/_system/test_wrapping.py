@@ -87,11 +87,11 @@ def test_commands_fit_80_columns(terminal, capsys, words):
 
 def test_an_interim_table_is_printed_only_for_a_new_leader(monkeypatch):
     def make_report(order, leader=""):
-        models = [SimpleNamespace(method=name, ok=1, is_model=True, leads=name == leader) for name in order]
-        return SimpleNamespace(scorecard=SimpleNamespace(rows=[SimpleNamespace(model=model) for model in models]))
+        rows = [SimpleNamespace(method=name, ok=1, is_model=True) for name in order]
+        return SimpleNamespace(ordered_rows=rows, rankings={"mawe": SimpleNamespace(leaders=set(leader))})
 
     reports = iter([*map(make_report, ["", "a", "ab", "cab", "acb"]), make_report("acb", "a"), make_report("abc", "a")])
-    monkeypatch.setattr(summary, "gather", lambda stores: None)
+    monkeypatch.setattr(summary, "load_results", lambda stores: None)
     monkeypatch.setattr(summary, "build_run_report", lambda sources: next(reports))
     monkeypatch.setattr(summary, "format_summary", lambda *arguments: "table")
     interim = summary.InterimSummary(None, PIPE, ())

@@ -51,7 +51,7 @@ def test_late_torch_import_gets_our_settings(tmp_path: Path) -> None:
 def test_metrics_without_networks_are_scored_without_torch(tmp_path: Path) -> None:
     with VideoWriter(tmp_path / "a.mkv", 8.0) as video:
         video.write(np.random.default_rng(0).integers(0, 256, (24, 64, 64, 3), np.uint8))
-    words = ["score", "a.mkv", "--metrics", "scuts,drift,flickering", "--no-cache", "--executor", "serial"]
+    words = ["score", "a.mkv", "--metrics", "scuts,drift,flickering", "--no-cache", "--details", "--executor", "serial"]
     code = (
         "import sys\nfrom bench.cli import main\n"
         f"sys.argv = ['bench', *{words!r}]\n"

@@ -120,7 +120,7 @@ def test_plan_and_report_name_the_same_options(
     assert note in capsys.readouterr().err
     page = bench.report(tmp_path / "out").read_text(encoding="utf-8")
     assert "score them with --size 32x32 --frames 18" in page
-    assert "≠ Not compared with the other models" in page
+    assert "≠ Not compared with the other models" in " ".join(page.split())
     assert "No difference is significant" not in page
 
 

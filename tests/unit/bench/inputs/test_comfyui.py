@@ -188,7 +188,7 @@ def test_columns_that_describe_the_prompt_give_no_warning(capsys):
     assert "warning" not in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("options", [["--dry-run"], []])
+@pytest.mark.parametrize("options", [["--dry-run"], ["--details"]])
 def test_terminal_escape_codes_in_a_prompt_are_dropped_from_tables(capsys, options):
     write_video("videos/a.mp4")
     prompt = "\x1b]0;title\x07a \x1b[1;31mred\x1b[0m kite"

@@ -25,4 +25,4 @@ def test_every_subset_finds_a_difference_that_every_prompt_shows(tmp_path):
     clip = {"seine": 30.0, "svd": 25.0}
     save_run(tmp_path, [make_scored_video(name, n, (9.0, 3.0, 0.0, clip[name])) for name in clip for n in range(13)])
     lines = tabulate_findings(str(tmp_path)).splitlines()
-    assert lines[-2:] == ["| All 3 | 100% | 100% |", "| Table 1's three | 100% | 100% |"]
+    assert lines[-2:] == ["| All 4 | 100% | 100% |", "| Table 1's three | 100% | 100% |"]
