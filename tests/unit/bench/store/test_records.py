@@ -246,6 +246,20 @@ def from_json_alone(folder: Path) -> dict[str, dict[tuple[str, int], float | Non
     return found
 
 
+def count_lost_as_worst(found):
+    """Replace each undefined score with the highest of all, if its model has a value and a rival has its prompt."""
+    defined = {
+        method: {video: value for video, value in own.items() if value is not None} for method, own in found.items()
+    }
+    worst = max((value for own in defined.values() for value in own.values()), default=None)
+    counted = {}
+    for method, own in found.items():
+        rival_prompts = {text for other in defined if other != method for text, _ in defined[other]}
+        lost = [(text, seed) for text, seed in own if defined[method] and text in rival_prompts]
+        counted[method] = own | dict.fromkeys(lost, worst) | defined[method]
+    return counted
+
+
 def mean(values: Sequence[float | None]) -> float | None:
     known = [value for value in values if value is not None]
     return fmean(known) if known else None
@@ -267,7 +281,7 @@ def test_every_mean_matches_the_stored_records(
 ) -> None:
     store = Store(tmp_path_factory.mktemp("run"))
     run_tasks(store, commands, lambda *_: random.choice([None, random.random(), random.random(), random.random()]))
-    found = from_json_alone(store.path)
+    found = count_lost_as_worst(from_json_alone(store.path))
     data = make_report(store.info(), store.records(), classes={"m": Mean})
     for row in csv.DictReader(io.StringIO(format_csv(tabulate_results(data)))):
         values = found[row["method"]]

@@ -171,7 +171,7 @@ def test_pages_report_undefined_unmeasured_and_out_of_tolerance_results(cards):
     assert "`raft_large` was not measured" in (cards / "flow.md").read_text()
     assert "come from a quick run" in (cards / "README.md").read_text()
     assert "0 of 1 measurements stay within their tolerance. The table gives the median change" in index
-    assert "| MAWE (script, DIS flow) | 40% |" in index
+    assert "| MAWE (DIS flow) | 40% |" in index
     assert "| to another background | 1 | 1 | 1 | 1 | 1.000 | 1.000 | 1.000 |" in index
     assert "- Undefined for: freeze\n" in (cards / "mawe.md").read_text()
     assert "Synthetic corruptions" not in (cards / "clip.md").read_text()
