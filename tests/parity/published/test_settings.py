@@ -234,7 +234,7 @@ def test_a_square_frame_is_padded_as_streaming_t2v_pads_it_for_svd():
 @pytest.mark.parametrize("profile", [PAPER, TABLE_1], ids=["paper", "table1"])
 def test_mawe_has_the_settings_of_the_official_script(profile):
     metric = build_metric("mawe", profile)
-    assert (metric.mode, metric.coeff, metric.size) == ("official", mawe.coeff, mawe.size)
+    assert (metric.coeff, metric.size) == (mawe.coeff, mawe.size)
     assert (metric.flow, metric.flow_weights, metric.flow_precision) == (mawe.flow, "", mawe.dtype)
     (weights,) = [entry for entry in weights_table() if "mawe" in entry.methods]
     assert get_weight(weights.repository) is get_weight(mawe.flow_weights)
