@@ -209,14 +209,15 @@ def test_profile_gives_the_same_scores_as_bench(tmp_path: Path, monkeypatch: pyt
     expected = dict(zip(table.metric, table.value, strict=True))
     scores = score_frames(frames, fps=8, prompt="a red circle on sand", metrics=names, profile="mini")
     assert {name: result.value for name, result in scores.items()} == expected
-    assert list(score_frames(frames, fps=8, profile="mini")) == [*load_profile("mini").run.metrics, "time_to_failure"]
+    expected = [*load_profile("mini").run.metrics, "mawe_script", "time_to_failure"]
+    assert list(score_frames(frames, fps=8, profile="mini")) == expected
 
 
 def test_missing_weights_skip_only_the_affected_metric(tmp_path: Path) -> None:
     frames = make_moving_frames(4)
     without_weights = ClipScore(weights=str(tmp_path))
     with pytest.warns(UserWarning, match="clip is not scored: CLIP"):
-        result = score_frames(frames, fps=8, metrics=["scuts", without_weights, "exposure"])
+        result = score_frames(frames, fps=8, prompt="a square", metrics=["scuts", without_weights, "exposure"])
     assert [(name, s.value is None) for name, s in result.items()] == [
         ("scuts", False),
         ("clip", True),
@@ -224,7 +225,7 @@ def test_missing_weights_skip_only_the_affected_metric(tmp_path: Path) -> None:
     ]
     assert "open_clip_config.json" in result["clip"].reason
     with pytest.raises(WeightsError, match=r"open_clip_config\.json"):
-        score_frames(frames, fps=8, metrics=[without_weights])
+        score_frames(frames, fps=8, prompt="a square", metrics=[without_weights])
 
 
 def test_unknown_profile_is_named_in_the_error() -> None:

@@ -95,7 +95,7 @@ def test_exposure_has_no_slope_without_a_rate():
 @pytest.mark.slow
 def test_mawe_is_undefined_for_black_frames(metrics):
     reasons = collect_undefined_reasons(metrics, np.zeros((NUM_FRAMES, 64, 64, 3), np.uint8))
-    assert set(reasons) == {"mawe"}
+    assert set(reasons) == {"mawe", "mawe_script"}
     assert "no motion" in reasons["mawe"]
 
 
