@@ -114,7 +114,7 @@ def _list_columns(
 def _list_protocol_columns(
     table: ProtocolTable, results: Results, baseline: TableRow, variants: Sequence[TableRow]
 ) -> Iterator[AblationColumn]:
-    """Yield the columns of a protocol. A total is tested in the table's unit, and any other in that of its metric."""
+    """Yield the columns of a protocol. A total is tested in the table's unit, and other columns in their own."""
     ranking = table.ranking
     assert ranking is not None
     rows = ranking.tested_rows

@@ -18,7 +18,7 @@ class AblationColumn:
         info: Its description.
         rows: The rows that have its means, by method.
         scores: The scores of each model that can be tested against the baseline, by method.
-        scale: The factor from the unit of the tests to that of the means.
+        scale: The factor that converts a tested difference to the unit of the means.
         is_from_protocol: Whether it is a column of the report's protocol.
         is_total: Whether it is a protocol's total.
     """

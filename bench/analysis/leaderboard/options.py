@@ -50,7 +50,7 @@ class ReportOptions:
 
     @property
     def selection(self) -> Selection:
-        """What the report loads from its folders."""
+        """The models, imports and plugins that the report loads."""
         return Selection(methods=self.methods, imports=self.imports, plugins=self.plugins, all_runs=self.all_runs)
 
     def with_lengths(self, frames: Sequence[int], seconds: Sequence[float]) -> "ReportOptions":

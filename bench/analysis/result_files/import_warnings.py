@@ -90,7 +90,7 @@ def find_wrong_files(files: Sequence[tuple[str, ResultsFile]], models: Mapping[s
         own_parents = set(map(posixpath.dirname, results.paths))
         for other in models:
             if other in parents and own_parents.isdisjoint(parents[other]):
-                continue  # The other model's name is that of a common parent, such as the project's folder.
+                continue  # A common parent, such as the project's folder, has the other model's name.
             candidates = _list_folders(results, MODEL_FOLDER_DEPTH) if other in elsewhere else own
             has_other_folder = not candidates.isdisjoint(names[other] - names[method])
             if has_other_folder and own.isdisjoint(_select_distinctive(names, method, other)):

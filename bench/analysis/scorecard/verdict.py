@@ -35,7 +35,7 @@ def write_verdict(
     comparisons: pd.DataFrame,
     results: Results,
 ) -> str:
-    """Return the verdict on the rankings of some columns or, if there are none, on that of the time to failure."""
+    """Return the verdict on the rankings of some columns or, if there are none, on the time to failure."""
     models = [row for row in rows if row.model.is_model and row.model.ok]
     if not any(row.model.ok for row in rows):
         return "No model has a score yet."

@@ -55,7 +55,7 @@ class ColumnValues:
         num_unmatched: The number of further videos in an imported mean, which match no record.
         is_filtered: Whether VBench's static filter omitted the videos that move.
         is_partly_replaced: Whether the model's imports mix two folders of videos. See `PARTLY_REPLACED`.
-        scale: The factor from the metric's unit to that of the table.
+        scale: The factor that converts the metric's unit to the table's unit.
     """
 
     mean: float
