@@ -42,6 +42,12 @@ WRITERS = (
 )
 """Each writer needs both first chunks. The last one also shares a video with each shard."""
 
+COLLISION = re.compile(r"cells/two/.*`run` regenerates it|^1 x (flickering|exposure) has no score$", re.MULTILINE)
+"""Without locks, one writer of a video can replace another's file or record, as `bench.store.coordination` describes.
+
+The loser must say so, and `check` requires the repair.
+"""
+
 
 class Machine:
     """The state of this process: a number that changes its frames, and its connection to the scheduler."""
@@ -209,8 +215,7 @@ def main(storage):
         lifetimes = {1: step, 2: step, 3: step} | {1 + step % 3: 10**6}
         results = interleave(out, rng, lifetimes)
         for code, output in results.values():
-            # Two writers of one video can still collide. The loser must say so, and `check` requires the repair.
-            assert code == 0 or re.search(r"cells/two/.*`run` regenerates it", output), output
+            assert code == 0 or COLLISION.search(output), output
         check(out)
         if len(results) == len(WRITERS):
             return
