@@ -37,8 +37,6 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.loader import Selection, load_results
 from bench.analysis.protocols.table_1 import find_published_row
-from bench.analysis.ranking.marks import Ranking
-from bench.analysis.ranking.rows import TableRow
 from bench.errors import ConfigError
 from bench.reporting.figures.table_1_curves import WINDOWS_FIGURE, draw_table_1_curves
 from bench.reporting.folder import ReportFolder
@@ -51,7 +49,6 @@ from bench.store.bundles import open_records, open_runs
 from bench.store.store import Store
 from generators.api import Frames
 from metrics import read_frames
-from metrics.api import MetricInfo
 
 PAGE = Path("docs/studies/toy-benchmark.md")
 README = Path("README.md")
@@ -107,28 +104,17 @@ def format_readme_scorecard(store: Store) -> str:
 
 
 def format_readme_table_1(report: Report) -> str:
-    """Return the paper's models and two baselines as Markdown: the three ranked means, and the published ones."""
+    """Return the paper's models and two baselines as Markdown, with the three ranked means."""
     assert report.table_1 is not None
     rows = tuple(row for row in report.rows if row.published or row.method in README_BASELINES)
     table = tabulate_means(replace(report, rows=rows, original=report), report.table_1.columns, is_table_1=True)
     toy_columns = [replace(column, title=f"Toy {column.title}") for column in table.columns[1:]]
     table = replace(table, columns=[MODEL_COLUMN, *toy_columns], answer=report.table_1.answer)
-    for column in report.table_1.columns:
-        table = table.add_column(Column(f"Paper's {column.title}"), _format_published_means(rows, column))
     return _format_with_bold_answer(table)
 
 
 def _format_with_bold_answer(table: Table) -> str:
     return f"**{table.answer}**\n\n{to_markdown(replace(table, answer='', notes=()))}"
-
-
-def _format_published_means(rows: Sequence[TableRow], column: MetricInfo) -> dict[str, Cell]:
-    """Return the paper's means in a column with their marks, by method."""
-    means = {row.method: row.published[column.name] for row in rows if row.published}
-    order = sorted(means.items(), key=lambda pair: pair[1], reverse=column.better == "higher")
-    ranking = Ranking(column, order, best=[order[0][0]])
-    decimals = max(len(f"{mean:g}".partition(".")[2]) for mean in means.values())
-    return {method: Cell(f"{mean:.{decimals}f}", ranking.get_mark(method)) for method, mean in order}
 
 
 def format_toy_table(report: Report) -> str:

@@ -1,7 +1,7 @@
 """Motion, contrast and sharpness: qualities that a model can give up to score better on stability.
 
 A slow or pale video may be what its prompt asks for. A loss therefore shows only against another model's video of the
-same prompt. docs/guides/regression-gate.md defines the four `QUALITY_METRICS`.
+same prompt. metrics/cards/exposure.toml defines the four `QUALITY_METRICS`.
 
 All four are measured until the first prompt change. Contrast and motion also end where a video degrades, but not before
 `MIN_SECONDS`.
