@@ -39,7 +39,6 @@ class Selection:
         plugins: Plugin files, in addition to the trusted ones that the folders list.
         all_runs: Whether to include the hidden videos of earlier commands.
         wanted: Models that the caller will select. Like those in `methods`, they are included even if they are hidden.
-        keeps_variants: Whether each video keeps its own variant of `degradation`, because the caller selects models.
     """
 
     methods: str = ""
@@ -48,7 +47,6 @@ class Selection:
     plugins: Sequence[str] = ()
     all_runs: bool = False
     wanted: str = ""
-    keeps_variants: bool = False
 
 
 EVERYTHING = Selection()
@@ -61,17 +59,10 @@ def load_results(stores: Sequence[Store], selection: Selection = EVERYTHING) -> 
         ConfigError: A model is not in any folder, or an imported file matches no model.
         StoreError: A run.json cannot be read.
     """
-    sources = gather(
-        stores,
-        selection.methods,
-        selection.imports,
-        keep_variants=True,
-        all_runs=selection.all_runs,
-        wanted=selection.wanted,
-    )
+    sources = gather(stores, selection.methods, selection.imports, all_runs=selection.all_runs, wanted=selection.wanted)
     if selection.keys is not None:
-        sources = sources.with_videos(selection.keys)
-    return LoadedResults(sources if selection.keeps_variants else sources.with_common_variant(), selection.plugins)
+        sources = sources.with_videos(selection.keys).with_named_variants()
+    return LoadedResults(sources, selection.plugins)
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,7 @@
 """The variants of `degradation` and `stable_time`, and how to read a simpler variant's result from a score.
 
 A variant is the model that judges the frames. A score also stores the results of the simpler variants, under keys with
-the variant's name as a prefix. Scores of different variants can then be compared by a variant they share.
+the variant's name as a prefix. The studies compare the variants by them.
 
 Example: a score of the SigLIP variant that also stores the result of the pixels variant.
     >>> score = Score(2.0, {"variant": SIGLIP, "kinds": "blur", "pixels_value": 1.0, "pixels_kinds": ""})

@@ -13,7 +13,6 @@ from bench._system.containers import group_by
 from bench.analysis.broken import fail_if_broken
 from bench.analysis.records.plugins import load_usable_plugins
 from bench.analysis.records.reviews import REVIEWED_METRIC
-from bench.analysis.records.variants import with_common_variant
 from bench.analysis.temporal.derived_scores import add_script_mawe
 from bench.analysis.temporal.windows import can_read_series, restore_metric
 from bench.config.importing.scopes import use_modules_of
@@ -94,7 +93,7 @@ def _compute_curves(rows: pd.DataFrame, metric_class: type[Any]) -> list[pd.Data
 
 def _read_curves(rows: pd.DataFrame, metric_class: type[Any]) -> Iterator[pd.DataFrame]:
     info: MetricInfo = metric_class.info
-    _, records, _ = with_common_variant([], [read_record_file(Path(path)) for path in rows["record"]])
+    records = [read_record_file(Path(path)) for path in rows["record"]]
     for record, video in zip(records, rows[[*VIDEO_COLUMNS]].to_dict("records"), strict=True):
         score = fail_if_broken(add_script_mawe(record)).scores.get(info.name)
         if score is None or not score.series:

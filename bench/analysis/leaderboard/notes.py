@@ -6,7 +6,7 @@ from bench.analysis.broken import describe_replaced_scores
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.fidelity import warn_of_uncompared
 from bench.analysis.metric_names import STABILITY_METRICS, is_time_to_failure
-from bench.analysis.records.time_to_failure import list_limiting_scores
+from bench.analysis.records.time_to_failure import describe_unchecked_videos
 from bench.analysis.sentences import footnotes
 from bench.analysis.sentences.caveats import warn_about_scores
 from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations, explain_formulas
@@ -30,7 +30,7 @@ def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
     yield from make_warnings(*warn_of_uncompared(results), *describe_unscored(report, columns))
     yield from make_warnings(*describe_context(records, metrics))
     if any(map(is_time_to_failure, columns)):
-        yield from make_warnings(*list_limiting_scores(results.sources))
+        yield from make_warnings(*describe_unchecked_videos(results.records))
     yield from make_warnings(report.shortening_note, in_caption=True)
     yield from make_remarks(report.length_note, in_caption=True)
     if citations := cite_formulas(columns, records):

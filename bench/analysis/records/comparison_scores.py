@@ -6,6 +6,7 @@ from dataclasses import replace
 from bench._system.console import join_words
 from bench.analysis.metric_names import EXPOSURE
 from bench.analysis.records.sources import Sources
+from bench.analysis.records.variants import get_variant
 from bench.analysis.temporal.derived_scores import BLUR, BREAKS, NOISE, with_breaks, with_noise_and_blur
 from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS, with_motion_and_contrast
 from bench.store.records import Record
@@ -38,10 +39,10 @@ def add_derived_metrics(versions: Sources) -> Sources:
     return replace(versions, notes=(*versions.notes, note)) if lacking else versions
 
 
-def _list_versions(records: Sequence[Record], metric: str) -> list[str]:
-    """Return the versions of a metric that computed the scores of these videos."""
+def _list_versions(records: Sequence[Record], metric: str) -> set[tuple[str, str]]:
+    """Return the versions and variants of a metric that computed the scores of these videos."""
     scores = (record.scores.get(metric) for record in records if record.status == "ok")
-    return sorted({score.version for score in scores if score is not None and score.status == "ok"})
+    return {(score.version, get_variant(score)) for score in scores if score is not None and score.status == "ok"}
 
 
 def _add_breaks(records: Sequence[Record]) -> list[Record]:

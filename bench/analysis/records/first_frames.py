@@ -52,7 +52,7 @@ def keep_first_frames(sources: Sources, frames: int, classes: Mapping[str, type[
     that `frames` frames take at the highest rate.
 
     Args:
-        sources: The runs, with the stability scores already in one variant.
+        sources: The runs.
         frames: The number of frames to keep.
         classes: The metric classes by name. A metric without one has no score on a shortened video.
 

@@ -25,6 +25,7 @@ from bench.analysis.records.model_versions import (
 )
 from bench.analysis.records.results_folder import RunRecords
 from bench.analysis.records.training_runs import merge_training_runs
+from bench.analysis.records.variants import get_variant, rank_variant
 from bench.config.prompt import Prompt
 from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.records import Record, StoredScore
@@ -140,9 +141,9 @@ def _rank_record(record: Record) -> tuple[int, bool]:
     return STATUS_ORDER.index(record.status), record.refused
 
 
-def _rank_score(score: StoredScore) -> tuple[int, bool]:
-    """Return how far the work on a score has come. A finished score may still lack an optional part."""
-    return STATUS_ORDER.index(score.status), OMITTED not in score.parts
+def _rank_score(score: StoredScore) -> tuple[int, bool, int]:
+    """Return how far the work on a score has come. A finished one may lack an optional part, or a better detector."""
+    return STATUS_ORDER.index(score.status), OMITTED not in score.parts, rank_variant(get_variant(score))
 
 
 def _merge_records(first: Record, other: Record) -> Record:

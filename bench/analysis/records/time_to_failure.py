@@ -1,7 +1,8 @@
 """Add the column `time_to_failure` to the records of a table. `bench.analysis.loader` does so for every command.
 
-`metrics.failures` finds the failures of each whole video, by all checks that its own scores allow. A video that fewer
-checks have passed must not seem to last longer, so it gets no time. The column is therefore never stored.
+`metrics.failures` finds the failures of each whole video, by all checks that its own scores allow. A video that has
+passed fewer checks, or a weaker variant of `degradation`, must not seem to last longer, so it gets no time. The column
+is therefore never stored.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -9,15 +10,18 @@ from dataclasses import replace
 
 from bench._system.console import count_noun, join_words
 from bench._system.containers import group_by
-from bench.analysis.records.sources import Sources
-from bench.analysis.records.variants import MAX_NAMED_MODELS, describe_mixed_variants
+from bench.analysis.records.variants import get_variant, rank_variant
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
+from generators.weights import fetch_command
 from metrics.api import MetricInfo, Part
 from metrics.failures.rules import FAILURE_KINDS, Failures, ScoredVideo, find_degradation_metric, find_failures
 from metrics.failures.switches import Switches
 from metrics.failures.time_to_failure import MAIN_CHECKS, TIME_TO_FAILURE, read_checks, score_failures
 from metrics.stability import DEGRADATION
+from metrics.stability.variants import BUNDLED, LABELS
+
+MAX_NAMED_MODELS = 3
 
 
 def add_time_to_failure(
@@ -46,8 +50,8 @@ def add_time_to_failure(
     if not scores:
         return tuple(metrics), tuple(records)
 
-    checks = max(map(read_checks, scores.values()), key=len)
-    unchecked = {index: _list_missing_checks(score, checks) for index, score in scores.items()}
+    standard = _find_most_checked(scores.values())
+    unchecked = {index: _describe_missing_checks(score, standard) for index, score in scores.items()}
     timed_models = {
         method
         for method, indices in group_by(scores, lambda index: records[index].method).items()
@@ -58,7 +62,7 @@ def add_time_to_failure(
         record = records[index]
         # Dropping a single failed video would raise its model's mean.
         if unchecked[index] and not (score.parts["cause"] and record.method in timed_models):
-            score = replace(score, value=None, reason=f"not checked for {join_words(unchecked[index])}")
+            score = replace(score, value=None, reason=unchecked[index])
         extended[index] = replace(record, scores={**record.scores, name: score})
     return (*metrics, TIME_TO_FAILURE), tuple(extended)
 
@@ -73,12 +77,34 @@ def _score_video(record: Record, whole: Record) -> StoredScore | None:
     score = score_failures(Failures(first_frames, found.checked, record.num_frames, found.fps))
     if record.num_frames < whole.num_frames:
         score = replace(score, parts={**score.parts, **_describe_degradation(whole, score.parts["cause"])})
-    return _select_template(whole).with_score(score)
+    metric = find_degradation_metric(whole.scores)
+    if metric is None:
+        return StoredScore(None, version=TIME_TO_FAILURE.version).with_score(score)
+    # The time is comparable where degradation is. The variant is no setting here, because it counts as a check.
+    detector = whole.scores[metric]
+    settings = {name: value for name, value in detector.settings.items() if name != "model"}
+    score = replace(score, parts={**score.parts, "detector": get_variant(detector)})
+    return replace(detector, settings=settings).with_score(score)
 
 
-def _list_missing_checks(score: StoredScore, checks: Iterable[str]) -> list[str]:
-    """Name those of `checks` that a video lacks."""
-    return [FAILURE_KINDS[check].noun for check in checks if check not in read_checks(score)]
+def _get_detector(time: StoredScore) -> str:
+    """Return the variant of `degradation` on which a time rests, or "" if there is none."""
+    return str(time.parts.get("detector", ""))
+
+
+def _find_most_checked(scores: Iterable[StoredScore]) -> StoredScore:
+    """Return the time that rests on the most checks, and among these on the best variant of `degradation`."""
+    return max(scores, key=lambda score: (len(read_checks(score)), rank_variant(_get_detector(score))))
+
+
+def _describe_missing_checks(score: StoredScore, standard: StoredScore) -> str:
+    """Say which checks of `standard` a video lacks, or return "" if it has them all."""
+    missing = [FAILURE_KINDS[check].noun for check in read_checks(standard) if check not in read_checks(score)]
+    if missing:
+        return f"not checked for {join_words(missing)}"
+    variant = _get_detector(standard)
+    is_weaker = rank_variant(_get_detector(score)) < rank_variant(variant)
+    return f"not checked with the {LABELS[variant]} variant of degradation" if is_weaker else ""
 
 
 def read_table_checks(records: Iterable[Record]) -> tuple[str, ...]:
@@ -121,34 +147,26 @@ def to_scored_video(record: Record) -> ScoredVideo:
     )
 
 
-def _select_template(record: Record) -> StoredScore:
-    """Return the score whose version and settings the column takes, so that it is comparable where degradation is."""
-    metric = find_degradation_metric(record.scores)
-    return record.scores[metric] if metric else StoredScore(None, version=TIME_TO_FAILURE.version)
-
-
-def list_limiting_scores(sources: Sources) -> list[str]:
-    """Return the notes on scores that allow fewer checks, or a simpler detector, than those of other videos."""
-    stored_records = []  # These still have their own variant of the detector.
-    for record in sources.records:
-        _, stored = sources.places.get(record.key, (None, record))  # A study's records are in no folder.
-        stored_records.append(replace(stored, title=record.title))
-    notes = [*_describe_unchecked_videos(sources.records), describe_mixed_variants(stored_records)]
-    return [note for note in notes if note]
-
-
-def _describe_unchecked_videos(records: Sequence[Record]) -> list[str]:
+def describe_unchecked_videos(records: Sequence[Record]) -> list[str]:
     """Name the models whose videos get no time for lack of some checks, and count the failures found in them."""
     name = TIME_TO_FAILURE.name
-    unchecked = [record for record in records if read_checks(record.scores.get(name))]
-    unchecked = [record for record in unchecked if record.scores[name].value is None]
+    checked = [record for record in records if read_checks(record.scores.get(name))]
+    unchecked = [record for record in checked if record.scores[name].value is None]
     notes = []
     for reason, videos in group_by(unchecked, lambda video: video.scores[name].reason).items():
         models = join_words([*dict.fromkeys(video.title for video in videos)], most=MAX_NAMED_MODELS)
         failed = sum(bool(video.scores[name].parts["cause"]) for video in videos)
         found = f" Other checks found a failure in {failed}." if failed else ""
-        notes.append(
-            f"No time to failure for {count_noun(len(videos), 'video')} of {models}: {reason}.{found} "
-            "Score them with the default metrics, into a new folder."
-        )
+        advice = _advise_on_scoring(_get_detector(_find_most_checked(record.scores[name] for record in checked)))
+        subject = f"{count_noun(len(videos), 'video')} of {models}"
+        notes.append(f"No time to failure for {subject}: {reason}.{found} {advice}")
     return notes
+
+
+def _advise_on_scoring(variant: str) -> str:
+    """Say how to score videos so that they have all checks, with this variant of `degradation`."""
+    if not variant:
+        return "Score them into a new folder, with the default metrics."
+    option = f"--set metrics.{DEGRADATION}.model={variant}"
+    first_step = "Score" if variant in BUNDLED else f"Run `{fetch_command([DEGRADATION])} {option}`, and score"
+    return f"{first_step} them into a new folder, with the default metrics and `{option}`."

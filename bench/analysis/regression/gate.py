@@ -25,7 +25,7 @@ from bench.analysis.ranking.flags import find_static_flag
 from bench.analysis.records.common_duration import list_truncated_videos
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
-from bench.analysis.records.time_to_failure import list_limiting_scores
+from bench.analysis.records.time_to_failure import describe_unchecked_videos
 from bench.analysis.regression import runs
 from bench.analysis.regression.broken_videos import (
     HOW_BROKEN_PAIRS_COUNT,
@@ -251,7 +251,7 @@ def _align_versions(versions: Sources) -> _AlignedVersions:
     loaded = LoadedResults(versions, list_pairs=runs.pair_videos)
     cut, note = loaded.common.sources, loaded.common.note
     results = Results(add_derived_metrics(replace(cut, notes=(note, *cut.notes)) if note else cut), only_broken=True)
-    rules_notes = tuple(list_limiting_scores(results.sources))
+    rules_notes = tuple(describe_unchecked_videos(results.records))
     truncated = _describe_truncated_videos(Results(loaded.whole)) if note else ()
     return _AlignedVersions(results, rules_notes, length_note=note, truncated=truncated)
 

@@ -8,7 +8,7 @@ from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.marks import Ranking
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import summarize_stability
-from bench.analysis.records.time_to_failure import list_limiting_scores
+from bench.analysis.records.time_to_failure import describe_unchecked_videos
 from bench.analysis.results import Results
 from bench.analysis.scorecard import notes
 from bench.analysis.scorecard.card import Scorecard, build_rows
@@ -68,7 +68,7 @@ def build_scorecard(
     named_events = [event for event in events if name_counted_event(event) in findings[event.method]]
     further_events = [event for event in events if event not in named_events]
     limits = [
-        *list_limiting_scores(results.sources),
+        *describe_unchecked_videos(results.records),
         notes.describe_jumps_at_switches(records),
         warn_about_bars(records),
     ]

@@ -1,4 +1,4 @@
-"""Which variant of `degradation` the commands use, and that tables never mix the variants."""
+"""Which variant of `degradation` the commands use, and that tables name it."""
 
 import hashlib
 import os
@@ -10,8 +10,7 @@ import numpy as np
 import pytest
 from msgspec.structs import replace
 
-from bench import Monitor, compare, run, score
-from bench.analysis.records.sources import gather
+from bench import Monitor, compare, load, run, score
 from bench.analysis.temporal.single_video import score_and_find_breaks
 from bench.config.degradation_default import marker_path
 from bench.errors import ConfigError
@@ -262,27 +261,25 @@ def test_an_explicit_model_applies_to_both_metrics(score_into):
 
 
 @pytest.mark.slow
-def test_tables_use_and_name_the_variant_that_all_videos_have(score_into):
-    bundled = score_into("bundled")
+def test_each_video_keeps_its_variant_and_the_advice_gives_the_weaker_one_a_time(score_into, capsys):
+    bundled = score_into("bundled", metrics=())
     assert call("fetch", "degradation") == 0
-    fetched = score_into("fetched")
-    mixed = compare(bundled, fetched)
-    assert [(row.title, row.verdict) for row in mixed.rows if row.metric != "stagnation"] == [
-        ("Degradation (texture)", "equal"),
-        ("Stable time (texture)", "equal"),
+    fetched = score_into("fetched", "other", metrics=())
+    marker_path().unlink()
+    rows = compare(bundled, fetched, metrics=["degradation", "time_to_failure"]).rows
+    assert [(row.title, row.verdict) for row in rows] == [
+        ("Degradation (DINOv2)", "equal"),
         ("Time to failure", "equal"),
     ]
-    (note,) = mixed.rules_notes
-    assert note in mixed.notes
-    assert f"(texture: {bundled}; DINOv2: {fetched})" in note
-    same = compare(fetched, fetched)
-    assert same.rows[0].title == "Degradation (DINOv2)"
-    assert same.rows[0].old != mixed.rows[0].old
 
-    score_into("fetched", "other", set={"metrics.degradation.model": TEXTURE})
-    joined = gather([Store(fetched), Store(bundled)])
-    assert {video.scores["degradation"].value for video in joined.records} == {mixed.rows[0].old}
-    assert compare(f"{fetched}:model", f"{fetched}:model").rows[0].title == "Degradation (DINOv2)"
+    capsys.readouterr()
+    times = load(bundled, fetched).query("metric == 'time_to_failure'")
+    assert times["value"].notna().tolist() == [False, True]
+    warning = " ".join(capsys.readouterr().err.split())
+    command, setting, model = re.search("`python -m bench (.*?)`.*?`--set (.*?)=(.*?)`", warning).groups()
+    assert call(*shlex.split(command)) == 0
+    followed = score_into("followed", metrics=(), set={setting: model})
+    assert load(followed, fetched).query("metric == 'time_to_failure'")["value"].notna().all()
 
 
 @pytest.mark.slow

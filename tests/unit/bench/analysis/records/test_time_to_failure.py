@@ -11,7 +11,9 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import gather
-from bench.analysis.records.time_to_failure import add_time_to_failure, list_limiting_scores
+from bench.analysis.records.time_to_failure import add_time_to_failure, describe_unchecked_videos
+from bench.analysis.regression.gate import CompareOptions, compare_versions
+from bench.analysis.regression.runs import combine_versions
 from bench.analysis.sentences.outcomes import describe_video
 from bench.analysis.temporal.stability import VideoStability
 from bench.reporting import write_report
@@ -28,6 +30,7 @@ from metrics.failures.switches import Switches
 from metrics.stability import accuracy
 from metrics.stability.degradation import Degradation
 from metrics.stability.severity import build_series
+from metrics.stability.variants import DINOV2
 from tests.support.reports import make_report, make_sources
 from tests.support.sample_run import FPS, NUM_FRAMES, PROMPTS, write_video
 from tests.support.sample_run import record as make_record
@@ -157,9 +160,48 @@ def read_times(videos):
 def test_a_found_failure_stays_and_a_model_with_fewer_checks_gets_no_time():
     report = stability_report({"new": [FREEZES] * 2, "old": [stability_scores(), stability_scores(7.0)]})
     assert {row.method: row.scores["time_to_failure"].mean for row in report.rows} == {"new": 4.0, "old": None}
-    (note,) = list_limiting_scores(report.results.sources)
+    (note,) = describe_unchecked_videos(report.results.records)
     assert note.startswith("No time to failure for 2 videos of Old: not checked for freeze")
     assert "Other checks found a failure in 1." in note
+
+
+def with_variant(scores, variant):
+    """Return scores of a variant that also store the verdict of `pixels`, which has found nothing."""
+    parts = {"variant": variant, "pixels_value": 0.0, "pixels_onset_frame": None}
+    detected = {name: scores[name] for name in ("degradation", "stable_time")}
+    return scores | {name: replace(score, parts={**score.parts, **parts}) for name, score in detected.items()}
+
+
+def test_a_weaker_detector_removes_no_failure_and_gets_no_time():
+    report = stability_report({"a": [CLEAN] * 2, "b": [CLEAN] * 2, "c": [with_variant(BLURS, DINOV2)] * 2})
+    assert {row.method: row.scores["time_to_failure"].mean for row in report.rows} == {"a": None, "b": None, "c": 7.0}
+    assert report.rankings["time_to_failure"].methods == ["c"]
+    assert not report.rankings["degradation"].leaders
+    (note,) = describe_unchecked_videos(report.results.records)
+    assert f"`python -m bench fetch degradation --set metrics.degradation.model={DINOV2}`" in note
+
+
+@pytest.mark.parametrize("order", [("weak", "strong"), ("strong", "weak")])
+def test_merged_folders_keep_the_verdict_of_the_better_detector(tmp_path, order):
+    for name, scores in (("weak", CLEAN), ("strong", with_variant(BLURS, DINOV2))):
+        info, (record,) = stability_run({"a": [scores]})
+        store = Store(tmp_path / name)
+        store.open(info)
+        store.save(write_video(store, record))
+    assert load(*(tmp_path / name for name in order)).query("metric == 'time_to_failure'")["value"].tolist() == [7.0]
+
+
+@pytest.mark.parametrize("sides", [("a", "b"), ("b", "a")])
+@pytest.mark.parametrize("is_identical", [True, False])
+def test_a_gate_compares_different_detectors_only_on_identical_files(sides, is_identical):
+    info, records = stability_run({"a": [CLEAN] * 8, "b": [with_variant(BLURS, DINOV2)] * 8})
+    records = [replace(video, video_sha256=video.prompt.id if is_identical else video.key) for video in records]
+    versions = combine_versions(*((make_sources(info, records), side, side) for side in sides))
+    comparison = compare_versions(versions, CompareOptions(fail_if_worse=True))
+    assert comparison.passed == is_identical
+    verdicts = {row.verdict for row in comparison.rows if row.metric != "stagnation"}
+    assert verdicts == {"equal" if is_identical else "not compared"}
+    assert comparison.overview.old_failed + comparison.overview.new_failed == (16 if is_identical else 8)
 
 
 def test_a_single_video_with_fewer_checks_counts_only_if_it_fails():
