@@ -126,7 +126,8 @@ def test_result_files_give_the_published_gain_of_commit_forcing():
 
     tests = pd.read_csv("tables/comparisons.csv").set_index("metric")
     assert tests.loc["quality", "difference"] == pytest.approx(0.72, abs=0.005)
-    assert tests.loc["quality", "p_adjusted"] == pytest.approx(0.044, abs=0.003)  # The sampling error is 0.0015.
+    # All 2^32 sign patterns give 0.0438. The sampling error is 0.0015, and the videos' names decide the sample.
+    assert tests.loc["quality", "p_adjusted"] == pytest.approx(0.044, abs=0.003)
     assert tests.loc["subject_consistency", "difference"] == pytest.approx(0.0027, abs=0.0001)
     for path in (page, Path("tables/ablation.tex"), Path("tables/ablation.md")):
         assert "+0.72" in path.read_text(encoding="utf-8")
