@@ -27,6 +27,18 @@ def collect_less_often() -> None:
     gc.set_threshold(NEW_OBJECTS_PER_COLLECTION)
 
 
+@contextmanager
+def creating_long_lived_objects() -> Iterator[None]:
+    """Keep the collector from scanning the objects that are created inside the block, such as imported modules.
+
+    Like `collect_less_often`, this is only for the benchmark's own processes.
+    """
+    with gc_disabled():
+        yield
+        gc.freeze()
+        gc.unfreeze()  # Together, these calls move all objects to the oldest generation without a scan.
+
+
 def skip_final_collection() -> None:
     """Leave reference cycles to the operating system at exit. Freeing those of pandas and PyTorch takes over a second.
 

@@ -1,16 +1,14 @@
 """Show the progress of a run: a bar on a terminal, otherwise one line per video, and interim results tables."""
 
+from __future__ import annotations
+
 import os
 import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
-from typing import Any
-
-from rich.console import Console
-from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeElapsedColumn
-from rich.progress import Progress as Bar
+from typing import TYPE_CHECKING, Any
 
 from bench._system.console import escape_lines, escape_text, join_words, log_message, stderr_is_terminal
 from bench._system.portability import quote_argument
@@ -24,6 +22,9 @@ from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_path, shor
 from bench.reporting.terminal.screen import Screen
 from bench.store.records import Record, describe_status
 from bench.store.store import Store
+
+if TYPE_CHECKING:
+    from rich.progress import Progress as Bar
 
 STATUS_WIDTH = len(": broken, 100.0 s")
 
@@ -192,6 +193,10 @@ def _start_new_line() -> None:
 
 
 def _create_bar() -> Bar:
+    from rich.console import Console
+    from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeElapsedColumn
+    from rich.progress import Progress as Bar
+
     texts = [TextColumn(f"{{task.{field}}}") for field in ("description", "fields[speed]", "fields[left]")]
     columns = (texts[0], BarColumn(), MofNCompleteColumn(), texts[1], TimeElapsedColumn(), texts[2])
     return Bar(*columns, console=Console(stderr=True))
@@ -199,6 +204,8 @@ def _create_bar() -> Bar:
 
 def show_spinner(description: str) -> AbstractContextManager[Any]:
     """Show a spinner on a terminal inside the block, for a step of unknown length."""
+    from rich.console import Console
+
     return Console(stderr=True, soft_wrap=True).status(description)  # A long path in a note stays whole.
 
 

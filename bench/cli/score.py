@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from bench._system.console import log_message, print_output, split_commas
-from bench._system.garbage_collection import skip_final_collection
+from bench._system.garbage_collection import creating_long_lived_objects, skip_final_collection
 from bench.cli.advice import after_redo, format_command, format_retry_command
 from bench.cli.help import Command
 from bench.cli.options import (
@@ -213,16 +213,16 @@ def score(
     as one model. The scores are added to the results folder --out. Run the same command again to resume.
     Omitted options are inherited from that folder. Without PATHS, --metrics are added to the videos that it has.
     """
-    import_single_threaded_numpy()
-    from bench.api import score_videos
-    from bench.cli.dry_run import describe_dry_run
-    from bench.cli.progress import ProgressDisplay
-    from bench.inputs.prompt_schedules import parse_frame_rate, parse_resolution
-    from bench.planning.options import ScoreOptions
-    from bench.planning.scoring_settings import parse_seams, scoring_folder
-    from bench.reporting.terminal.plan_table import format_pairs
-    from bench.reporting.terminal.screen import detect_screen
-    from bench.store.output_files import SCORES_JSON, check_output
+    with creating_long_lived_objects():
+        import_single_threaded_numpy()
+        from bench.cli.progress import ProgressDisplay
+        from bench.inputs.prompt_schedules import parse_frame_rate, parse_resolution
+        from bench.planning.options import ScoreOptions
+        from bench.planning.scoring_settings import parse_seams, scoring_folder
+        from bench.reporting.terminal.plan_table import format_pairs
+        from bench.reporting.terminal.screen import detect_screen
+        from bench.scoring import score_videos
+        from bench.store.output_files import SCORES_JSON, check_output
 
     width, height = parse_resolution(size, "--size")
     score_options = ScoreOptions(
@@ -257,6 +257,9 @@ def score(
         requested = find_metric_names(score_options.metrics, work.catalog)
         with after_redo():
             _finish(work, summary, json_path, detect_screen(details=details), requested)
+
+    from bench.cli.dry_run import describe_dry_run
+
     print_output(format_pairs(work.part, work.pairs))
     for line in describe_dry_run(work):
         print_output(line)
@@ -280,11 +283,12 @@ def _finish(
     work: PreparedWork, summary: RunSummary, json_path: Path | None, screen: Screen, requested: Sequence[str]
 ) -> NoReturn:
     """Print the scores, write them as JSON if requested, and exit. `requested` has the metrics that the user named."""
-    from bench.analysis.loader import Selection, load_results
-    from bench.cli.progress import format_last_line
-    from bench.reporting.terminal import scores_table
-    from bench.reporting.terminal.score_summary import print_score_summary
-    from bench.store.records import with_unsaved_failures
+    with creating_long_lived_objects():
+        from bench.analysis.loader import Selection, load_results
+        from bench.cli.progress import format_last_line
+        from bench.reporting.terminal import scores_table
+        from bench.reporting.terminal.score_summary import print_score_summary
+        from bench.store.records import with_unsaved_failures
 
     for line in summary.remarks(retry_command=format_retry_command()):
         log_message(line)

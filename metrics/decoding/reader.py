@@ -74,10 +74,11 @@ class FrameFormat:
 
     def fitted(self, picture: RgbFrame) -> RgbFrame:
         """Resize and center-crop a frame to this resolution."""
-        from PIL import Image, ImageOps
-
         if not self.width or picture.shape[:2] == (self.height, self.width):
             return picture
+
+        from PIL import Image, ImageOps
+
         return np.asarray(ImageOps.fit(Image.fromarray(picture), (self.width, self.height)))
 
 

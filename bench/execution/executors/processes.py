@@ -21,8 +21,6 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from tqdm import tqdm
-
 from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench._system.processes import SHUTDOWN_SECONDS, TERMINATION_SECONDS, delay_ctrl_c, ignore_ctrl_c
@@ -225,6 +223,8 @@ def _initialize_process(
     gc.freeze()  # Collections, including the one at exit, then skip the modules that are loaded by now.
     threading.Thread(target=_end_with_parent, daemon=True).start()
     ignore_ctrl_c()  # Tasks handle Ctrl-C. Between tasks, the parent stops this process.
+    from tqdm import tqdm
+
     # The default lock of tqdm is a system semaphore. If this process is killed, Python warns that it leaked.
     tqdm.set_lock(threading.RLock())
     try:

@@ -34,7 +34,6 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from typing import Any
-from unittest import mock
 
 from bench._system.console import log_message
 from bench._system.resources import count_usable_cores
@@ -270,6 +269,8 @@ def _without_outside_contact() -> Iterator[None]:
 
     Source: Ray 2.60, `start_api_server` and `get_node_ip_address` in _private/services.py.
     """
+    from unittest import mock
+
     replacements = {
         "ray._private.services.start_api_server": lambda *arguments, **options: (None, None),  # as if it had failed
         "ray._private.ray_constants.ENABLE_RAY_CLUSTER": False,

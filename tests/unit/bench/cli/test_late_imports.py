@@ -15,6 +15,8 @@ from tests.conftest import REPOSITORY
 
 HEAVY = ("torch", "open_clip", "transformers", "diffusers", "matplotlib")
 
+UNUSED_BY_A_PIPED_SCORE = ("PIL", "rich.console", "unittest.mock", "bench.cli.dry_run")
+
 LATE = """
 import json, sys
 from bench._system.global_settings import plugin_step
@@ -56,7 +58,7 @@ def test_metrics_without_networks_are_scored_without_torch(tmp_path: Path) -> No
         "import sys\nfrom bench.cli import main\n"
         f"sys.argv = ['bench', *{words!r}]\n"
         "try:\n    main()\nexcept SystemExit as end:\n    assert not end.code\n"
-        f"print([name for name in {HEAVY!r} if name in sys.modules])"
+        f"print([name for name in {HEAVY + UNUSED_BY_A_PIPED_SCORE!r} if name in sys.modules])"
     )
     printed = run("-c", code, folder=tmp_path).splitlines()
     assert any(line.startswith("a.mkv") for line in printed)
