@@ -332,8 +332,8 @@ def check_run_settings(
         earlier_sizes: the values that applied in the releases that did not store them yet.
 
     Raises:
-        ValueError: the settings differ from the stored ones. Only `steps` and `save_every` may change. Also if
-            the folder's run.json is not that of a training.
+        ValueError: the folder's run.json belongs to another command, or a setting other than `steps` and `save_every`
+            differs from the stored one.
     """
     folder.mkdir(parents=True, exist_ok=True)
     requested = {name: value for name, value in asdict(recipe).items() if name not in ("steps", "save_every")}

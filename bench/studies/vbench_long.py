@@ -23,7 +23,8 @@ pins PyAV 13.1, so its clips have 1,024 kbit/s. `--clips 2` and `--clips 1` give
     western              96.67      96.32  96.61  96.67
     piano                97.90      97.82  97.85  97.87
 
-`1024k` limits x264 to AVX2, which was chosen on the western video: the mode `cpu-independent` left an error of 0.62.
+`1024k` limits x264 to AVX2. This setting was tuned on the western video, where x264's mode `cpu-independent` has an
+error of 0.62 points.
 """
 
 from __future__ import annotations

@@ -224,7 +224,7 @@ def draw_held_out_samples(samples: EncodedClips, clips: Clips, fps: float | None
     source = replace(samples, clips=clips, dropout=0.0, shortened=0.0)
     held_out = [source.sample(StepRandom.of("held_out", index).scenes) for index in range(HELD_OUT_WINDOWS)]
     identity: list[object] = [samples.size, *((video.path.name, len(video), caption) for video, caption in clips)]
-    if fps is not None:  # Runs without `--fps` keep the checksum of their checkpoints.
+    if fps is not None:  # Appending None would change the checksum that existing checkpoints store.
         identity.append(fps)
     return held_out, zlib.crc32(json.dumps(identity).encode())
 

@@ -126,7 +126,7 @@ def redact_settings(settings: Any) -> Any:
 
 
 def restore_hidden(settings: Any, known: object) -> Any:
-    """Replace each placeholder whose value occurs in `known`. It may also stand for a long word in a text."""
+    """Replace each placeholder whose value occurs in `known`, as a whole string or as a long word in one."""
     if not has_hidden(settings):
         return settings
     candidates: set[str] = set()

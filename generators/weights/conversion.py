@@ -135,7 +135,7 @@ def _is_usable(copy: Path, parts: Sequence[str]) -> bool:
     if os.access(copy / FILE_LIST, os.R_OK):
         names = (copy / FILE_LIST).read_text(encoding="utf-8").splitlines()
         return all(os.access(copy / name, os.R_OK) for name in names)
-    # A copy without a list may be half of a conversion.
+    # Without a list of files, the copy may come from an interrupted conversion, so check each part.
     for folder in (copy / part for part in parts):
         has_files = (folder / "config.json").is_file() and any(folder.glob("*.safetensors"))
         if not has_files or any(find_damaged_files(folder)):

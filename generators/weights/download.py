@@ -175,7 +175,7 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
         )
     with _translate_errors(entry, destination, weights_dir), _hub_timeout(entry):
         outdated = _list_outdated_files(folder, entry, info, weights_dir)
-        if outdated:  # They are the only usable copy if the Hub denies access to the new files.
+        if outdated:  # Fail before deleting the outdated files if the Hub denies access to the new ones.
             get_hf_file_metadata(hf_hub_url(entry.repository, selected[0], revision=info.sha))
         present = [name for name in selected if name not in linked and name not in outdated]
         intact = [name for name in present if _is_intact(folder, name, sizes[name], entry, info)]
@@ -224,7 +224,7 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
 
 
 def _list_outdated_files(folder: Path, entry: Weights, info: ModelInfo, weights_dir: str) -> list[str]:
-    """Return the downloads of an entry that the Hub has since changed or removed. The cache keeps commits apart."""
+    """Return the downloads in `weights_dir` that have since changed on the Hub. The Hub cache never mixes commits."""
     names = entry.select_files(list_repository_files(folder)) if weights_dir else []
     downloads = [name for name in names if not _is_linked_by_user(folder / name, weights_dir)]
     return list_outdated_files(folder, downloads, str(info.sha), _list_published_hashes(info))

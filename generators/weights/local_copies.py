@@ -1,8 +1,8 @@
 """Decide which files in a copy of a Hub repository a download may replace.
 
 A damaged or truncated file is replaced, and so is an untouched download of an earlier commit. Any other file is kept,
-because it may be the user's own, such as a fine-tuned checkpoint. Only headers are read, and the files that seem to
-have changed since their download, here or on the Hub.
+because it may be the user's own, such as a fine-tuned checkpoint. A file is read in full only if it seems to have
+changed since its download, locally or on the Hub. Otherwise only its header is read.
 """
 
 from __future__ import annotations
@@ -76,10 +76,10 @@ def _has_only_zeros_left(stream: BinaryIO) -> bool:
 
 
 def list_outdated_files(folder: Path, names: Iterable[str], commit: str, published: Mapping[str, str]) -> list[str]:
-    """Return the named files that are untouched downloads of another commit, and that `commit` does not have.
+    """Return the named files that are unmodified downloads of another commit, and that `commit` changes or removes.
 
     Args:
-        published: The hash of each file in `commit`, as far as it is known.
+        published: The known hashes of the files in `commit`, by name.
     """
     outdated = []
     for name in names:
@@ -97,7 +97,7 @@ def list_differing_files(folder: Path, names: Iterable[str], published: Mapping[
     If all files of the folder are newer than their download, the folder was copied, and their times prove nothing.
 
     Args:
-        published: The current hashes of the files on the Hub, as far as it is known.
+        published: The known hashes of the current files on the Hub, by name.
     """
     receipts = {name: receipt for name in list_repository_files(folder) if (receipt := _read_receipt(folder, name))}
     newer = {name for name, receipt in receipts.items() if (folder / name).stat().st_mtime > receipt.timestamp}
@@ -125,7 +125,7 @@ def warn_of_kept_files(folder: Path, names: Iterable[str], repository: str) -> N
 
 
 def write_receipt(folder: Path, name: str, commit: str, digest: str) -> None:
-    """Note a download that bypassed the Hub's client, as the client would."""
+    """Write the Hub client's metadata file for a download that bypassed the client."""
     metadata = _locate_receipt(folder, name)
     metadata.parent.mkdir(parents=True, exist_ok=True)
     metadata.write_text(f"{commit}\n{digest}\n{time.time()}\n", encoding="utf-8")

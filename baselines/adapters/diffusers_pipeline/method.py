@@ -196,10 +196,10 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
 
     @classmethod
     def add_stored_settings(cls, settings: Mapping[str, Any]) -> dict[str, Any]:
-        """Add the properties of the LoRAs' files that change the frames, so that videos without them are not reused.
+        """Return the settings with the properties of the LoRA files that change the frames, for the videos' keys.
 
-        That release ignored `lora_config_scale`, and converted HunyuanVideo's final modulation layer incorrectly. The
-        cache keys of all other LoRAs stay the same.
+        These are a configured scale other than 1, and a LoRA on HunyuanVideo's final modulation layer. Videos that were
+        generated without applying them have other keys, and are not reused. Other LoRAs add nothing to a key.
         """
         completed = dict(settings)
         files = try_read_lora_files(settings.get("lora"), settings["weights_dir"])

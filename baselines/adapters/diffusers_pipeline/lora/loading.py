@@ -178,13 +178,13 @@ def _describe_dropped(keys: Sequence[str], file: LoraFile) -> str:
     call = f"copy_without({str(file.path)!r}, {str(copy)!r}, {patterns!r})"
     return (
         f"lora: {len(keys)} of the {len(file.shapes)} tensors of {file.path} cannot be applied, such as "
-        f"{patterns[0]!r}. To use all of them, merge the LoRA into the model. To do without them, set lora to the "
+        f"{patterns[0]!r}. To use all of them, merge the LoRA into the model. To omit these tensors, set lora to the "
         f'copy {copy} that this command saves: `python -c "from {copy_without.__module__} import copy_without; {call}"`'
     )
 
 
 def _check_experts(loras: Sequence[Lora], paths: Sequence[Path]) -> None:
-    """Raise ValueError if a LoRA is named after the other expert, or if the settings leave an expert out by default."""
+    """Raise ValueError if a LoRA's name mentions another expert than it acts on, or if `lora_part` is not set."""
     named = [_find_named_expert(path) for path in paths]
     parts = [lora.part or EXPERTS["high"] for lora in loras]
     advised = [name or part for name, part in zip(named, parts, strict=True)]
