@@ -44,12 +44,13 @@ class PairScorer:
 
     def load(self, names: Iterable[str]) -> None:
         """Load metrics with their networks. A metric whose weights are missing is skipped later."""
+        weights_dir = self._grid.profile.run.weights_dir
         for name in set(names) - self._metrics.keys() - self._skip_reasons.keys():
             cls = self._catalog.metrics[name].cls
-            identity = self._identities[name] = Identity(cls, self._grid.metrics[name])
+            identity = self._identities[name] = Identity(cls, self._grid.metrics[name], weights_dir)
             identity.start()
             try:
-                settings = with_local_weights(name, self._grid.metrics[name], self._grid.profile.run.weights_dir)
+                settings = with_local_weights(name, self._grid.metrics[name], weights_dir)
                 with identity.activate(), explain_missing_packages(name):
                     require_secrets(name, settings)
                     metric: Fidelity = construct(cls, settings, name)

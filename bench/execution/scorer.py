@@ -102,7 +102,7 @@ class Scorer:
     def _identity(self, name: str, settings: Settings) -> Identity:
         key = (name, repr(sorted(settings.items())))
         if key not in self._identities:
-            self._identities[key] = Identity(self._catalog.metrics[name].cls, settings)
+            self._identities[key] = Identity(self._catalog.metrics[name].cls, settings, self._weights_dir)
             self._identities[key].start()
         return self._identities[key]
 

@@ -14,7 +14,7 @@ What is watched:
   GiB in total, only samples are compared. Only the content counts, so a copy of a file is the same file.
 - A folder that a setting names counts with its first 256 files, including added checkpoints. Logs, images, videos and
   files that the method writes do not count, nor do those that it evidently has not loaded. See `unloaded_files`.
-- The files that a method loads from `weights_dir` or from a "hub:" location count, wherever that folder is.
+- The files that a method or metric loads from `weights_dir` or from a "hub:" location count, wherever they are.
 - A checkpoint counts wherever it is. If the method finds it by listing a folder or resolving a link, a newer checkpoint
   there counts as a change.
 - A file that a subprocess, another thread or a compiled library other than `safetensors` reads counts only if a setting

@@ -20,11 +20,12 @@ from bench._system.portability import make_relative
 from bench.config.damaged_weights import list_local_weights
 from bench.config.importing.file_log import CHECKPOINT_EXTENSIONS, LOG_EXTENSIONS, OUTPUT_EXTENSIONS
 from bench.config.importing.local_imports import find_script_imports
+from bench.config.pretrained_weights import list_named_weights
 from bench.config.sections import Settings
 from bench.identity.comparison import is_checkpoint
 from bench.store.files import is_visible
 from generators.supervision.redaction import ENVIRONMENT
-from generators.weights import find_entry
+from generators.weights import find_entry, find_weights
 
 MAX_FOLDER_FILES = 256
 """The number of files and subfolders that are read in a folder. A checkpoint has fewer; a dataset takes too long."""
@@ -75,7 +76,7 @@ def find_setting_files(settings: Settings, own_folders: Sequence[Path]) -> dict[
 
 
 def find_hub_files(settings: Settings, weights_dir: str) -> dict[str, Path]:
-    """Return a method's "hub:" locations, and the weights and configurations in them, wherever they are stored."""
+    """Return the "hub:" locations in settings, and the weights and configurations in them, wherever they are stored."""
     files = {}
     for _, location, path, replaced in list_local_weights("method", settings, weights_dir):
         if not location.startswith(HUB_PREFIX):
@@ -88,6 +89,16 @@ def find_hub_files(settings: Settings, weights_dir: str) -> dict[str, Path]:
             is_model_file = is_checkpoint(name) or Path(name).suffix in CONFIGURATION_EXTENSIONS
             if is_model_file and name.partition("/")[0] not in replaced:
                 files[f"{location}/{name}"] = path / name
+    return files
+
+
+def find_metric_weights(metric: str, settings: Settings, weights_dir: str) -> dict[str, Path]:
+    """Return the pretrained files that a metric loads, under the same names in `weights_dir` and in the caches."""
+    files = {name: path for name, path in find_hub_files(settings, weights_dir).items() if isfile(path)}
+    for _, entry in list_named_weights(metric, settings):
+        if (path := find_weights(entry, weights_dir)) is not None:
+            folder = path.parent if isfile(path) else path
+            files |= {f"{HUB_PREFIX}{entry.repository}/{name}": folder / name for name in entry.files}
     return files
 
 

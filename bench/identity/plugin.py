@@ -39,6 +39,7 @@ from bench.identity.named_files import (
     HUB_PREFIX,
     INCIDENTAL_SETTINGS,
     find_hub_files,
+    find_metric_weights,
     find_program_files,
     find_setting_files,
     without_outputs,
@@ -61,9 +62,15 @@ class Identity:
 
     The planner calls `list_changes`. A worker calls `start` before it constructs the class, runs the instance inside
     `activate`, and stores `get_fingerprints` with each result.
+
+    Args:
+        cls: The class of the method or metric.
+        settings: Its resolved settings.
+        run_weights_dir: For a metric, the run's `weights_dir`. A method has it among its settings.
     """
 
-    def __init__(self, cls: type[Any], settings: Settings) -> None:
+    def __init__(self, cls: type[Any], settings: Settings, run_weights_dir: str = "") -> None:
+        self._run_weights_dir = run_weights_dir
         self._cls = cls
         self._settings = settings
         self._is_metric = isinstance(getattr(cls, "info", None), MetricInfo)
@@ -100,15 +107,17 @@ class Identity:
             # The plugin may already have left the command's working directory.
             folders = [] if self._scope is None else [*self._scope.own_folders, self._scope.working_directory]
             files = find_setting_files({**self._settings, "": self._list_literal_weights()}, folders)
-        if WEIGHTS_DIR in self._settings and not self._is_metric:
+        if self._is_metric:
+            if self._scope is None and not any(map(is_checkpoint, files)):
+                files = {}  # An option of a built-in metric, such as "crop", matches a folder by chance.
+            files |= find_metric_weights(self._cls.info.name, self._settings, self._run_weights_dir)
+        elif WEIGHTS_DIR in self._settings:
             files |= find_hub_files(self._settings, str(self._weights_dir or ""))
         if self._scope is not None:
             files |= {source.name: source for source in self._sources} | self._list_package_files()
             imported = find_local_imports(self._sources, self._scope.roots, RESERVED_PACKAGES)
             self._imported = {name: normalize_path(path) for name, path in imported.items() if name not in files}
             files |= imported
-        elif self._is_metric and not any(map(is_checkpoint, files)):
-            return {}  # An option of a built-in metric, such as "crop", matches a folder by chance.
         return {name: normalize_path(path) for name, path in files.items()}
 
     @cached_property

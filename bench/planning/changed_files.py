@@ -104,7 +104,7 @@ class StoredResults:
     def find_changed_scores(self, metric: str) -> list[Change]:
         """Return the changes behind the listed scores that have a metric's planned settings and declared version."""
         plugin, settings = self._catalog.metrics[metric], self._grid.metrics[metric]
-        identity = Identity(plugin.cls, settings)
+        identity = Identity(plugin.cls, settings, self._grid.profile.run.weights_dir)
         if not identity.may_have_files:
             return []
         wanted = score_settings(plugin, settings)
@@ -147,7 +147,9 @@ def refuse_changed_files(grid: Grid, catalog: Catalog, store: Store) -> None:
         return
     remedies: Remedies = {}
     if scores:
-        remedies[f"To score only {join_words(list(scores))} again"] = _format_score_command(scores, catalog, store)
+        remedies[f"To score only {join_words(list(scores))} again"] = _format_score_command(
+            scores, grid, catalog, store
+        )
     if videos and not chunks:  # The new videos would continue the old first chunks.
         remedies |= _advise_generating(videos, grid, store, stored)
     remedies["If the change affects no result"] = {"--accept-changes": True}
@@ -192,9 +194,12 @@ def _advise_generating(methods: Collection[str], grid: Grid, store: Store, store
     return {escape_text(f"To generate only {titles} again"): options}
 
 
-def _format_score_command(metrics: Collection[str], catalog: Catalog, store: Store) -> str:
+def _format_score_command(metrics: Collection[str], grid: Grid, catalog: Catalog, store: Store) -> str:
     words = ["python", "-m", "bench", "score", "--out", str(store), "--metrics", ",".join(metrics)]
     plugins = [catalog.metrics[name] for name in metrics]
     for file in dict.fromkeys(plugin.origin for plugin in plugins if is_from_plugin_file(plugin.info)):
         words += ["--plugin", file]
+    weights_dir = grid.profile.run.weights_dir
+    if weights_dir != store.info().settings.get("run", {}).get(WEIGHTS_DIR, ""):  # It would be inherited.
+        words += ["--set", f"run.{WEIGHTS_DIR}={weights_dir}"]
     return join_arguments(words)

@@ -204,7 +204,9 @@ class TaskPlanner:
         self._color_conversion = color_conversion
         self._infos = {name: catalog.metrics[name].info for name in metrics}
         self.settings = {name: score_settings(catalog.metrics[name], settings) for name, settings in metrics.items()}
-        self._identities = {name: Identity(catalog.metrics[name].cls, settings) for name, settings in metrics.items()}
+        self._identities = {
+            name: Identity(catalog.metrics[name].cls, settings, weights_dir) for name, settings in metrics.items()
+        }
         self._series_revisions = {
             name: getattr(catalog.metrics[name].cls, SERIES_REVISION, 0)
             for name, info in self._infos.items()

@@ -1,13 +1,14 @@
 """Compute the fingerprint of a file.
 
 A file of up to 16 MiB has the fingerprint "HASH". A larger one has "SAMPLES/TIME/HASH": the hash of evenly spaced
-blocks, the modification time, and the hash of the whole file. The last hash is kept in the user's cache, so a
+blocks, the modification time, and the hash of the whole file. The hashes are kept in the user's cache, so a
 checkpoint is read only once. A stored fingerprint may also be "SAMPLES/TIME".
 """
 
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
@@ -73,34 +74,38 @@ class FileVersion:
             with self.path.open("rb") as file:
                 if state.size <= MAX_BLOCKS * BLOCK_BYTES:
                     return hashlib.sha256(file.read(state.size)).hexdigest()[:HASH_DIGITS]
-                parts = [_hash_samples(file, state.size), str(state.modified_ns)]
+                parts = [self._hash_once("samples", _hash_samples, file, state), str(state.modified_ns)]
                 if not self._samples_only:
-                    parts.append(self._hash_whole_file(file, state))
+                    parts.append(self._hash_once("fingerprints", _hash_whole_file, file, state))
         except OSError:
             return ""
         return "/".join(parts) if read_state(self.path) == state else UNKNOWN
 
-    def _hash_whole_file(self, file: BinaryIO, state: FileState) -> str:
-        """Return the hash from the user's cache, or compute and cache it."""
-        entry = locate_cache_entry("fingerprints", str(self.path.resolve()))
+    def _hash_once(self, kind: str, compute: Callable[[BinaryIO, int], str], file: BinaryIO, state: FileState) -> str:
+        """Return a hash from the folder `kind` of the user's cache, or compute and cache it."""
+        entry = locate_cache_entry(kind, str(self.path.resolve()))
         stamp = "-".join(map(str, state))
         if entry is not None:
             with suppress(OSError):
                 cached_stamp, _, digest = entry.read_text("ascii", errors="replace").partition(" ")
                 if cached_stamp == stamp and len(digest) == HASH_DIGITS:
                     return digest
-        if state.size >= ANNOUNCED_BYTES:
-            log_message(f"note: hashing {escape_text(self.path.name)} ({state.size / 1e9:.0f} GB) to identify it")
-        file.seek(0)
-        whole = hashlib.sha256()
-        while block := file.read(2**20):
-            whole.update(block)
-        digest = whole.hexdigest()[:HASH_DIGITS]
+        digest = compute(file, state.size)
         if entry is not None and self._is_settled:
             with suppress(OSError):  # Without the entry, the next command reads the file again.
                 entry.parent.mkdir(parents=True, exist_ok=True)
                 entry.write_text(f"{stamp} {digest}", "ascii")
         return digest
+
+
+def _hash_whole_file(file: BinaryIO, size: int) -> str:
+    if size >= ANNOUNCED_BYTES:
+        log_message(f"note: hashing {escape_text(Path(file.name).name)} ({size / 1e9:.0f} GB) to identify it")
+    file.seek(0)
+    digest = hashlib.sha256()
+    while block := file.read(2**20):
+        digest.update(block)
+    return digest.hexdigest()[:HASH_DIGITS]
 
 
 def _hash_samples(file: BinaryIO, size: int) -> str:

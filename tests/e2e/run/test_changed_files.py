@@ -11,11 +11,13 @@ import pytest
 from click.testing import CliRunner
 
 from bench.cli import cli
+from bench.config.catalog import find_plugins
 from bench.config.importing import file_versions, local_imports
 from bench.errors import ConfigError
 from bench.identity.named_files import find_program_files
+from bench.identity.plugin import Identity
 from bench.store.store import Store
-from generators.weights import resolve_weights
+from generators.weights import required_weights, resolve_weights
 from tests.support.commands import override
 
 PLUGIN = """
@@ -299,3 +301,28 @@ def test_the_weights_of_a_built_in_model_in_weights_dir_are_watched():
     run(f"{command} stock")
     assert "Reused 1 of 1 video." in run(f"{command} copy")
     assert "hub:me/model/unet/config.json changed" in refuse(f"{command} tuned")[0]
+
+
+def test_the_weights_that_a_metric_selects_by_name_are_watched():
+    (entry,) = required_weights("mawe")
+    for folder in ("stock", "copy", "tuned"):
+        Path(folder, "torchvision").mkdir(parents=True)
+        Path(folder, "torchvision", entry.files[0]).write_text(str(folder == "tuned"))
+    cls, settings = find_plugins().metrics["mawe"].cls, {"flow": "raft_large", "flow_weights": ""}
+    identity = Identity(cls, settings, "stock")
+    identity.start()
+    assert not Identity(cls, settings, "copy").list_changes(identity.get_fingerprints())
+    (changed,) = Identity(cls, settings, "tuned").list_changes(identity.get_fingerprints())
+    assert changed.endswith(entry.files[0])
+
+
+@pytest.mark.parametrize("samples_only", [False, True])
+def test_an_unchanged_large_file_is_read_only_once(samples_only, monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setattr(file_versions, "BLOCK_BYTES", 1)
+    monkeypatch.setattr(file_versions, "is_settled", lambda _: True)
+    Path("last.ckpt").write_bytes(bytes(1000))
+    first = file_versions.FileVersion(Path("last.ckpt"), samples_only=samples_only).fingerprint
+    for name in ("_hash_samples", "_hash_whole_file"):
+        monkeypatch.setattr(file_versions, name, lambda *_: pytest.fail("read again"))
+    assert file_versions.FileVersion(Path("last.ckpt"), samples_only=samples_only).fingerprint == first

@@ -72,6 +72,30 @@ def score_into(tmp_path):
     return score_video
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("earlier", "later"), [("stock", "stock"), ("", "stock"), ("stock", "")])
+def test_other_weights_are_refused_until_the_column_is_scored_again(tmp_path, score_into, earlier, later):
+    def score_with(folder, method):
+        settings = {"run.weights_dir": folder and str(tmp_path / folder), "metrics.degradation.model": DINOV2}
+        return score_into("out", method, metrics="degradation", set=settings)
+
+    assert call("fetch", "degradation") == 0
+    assert call("fetch", "degradation", "--weights-dir", str(tmp_path / "stock")) == 0
+    score_with(earlier, "first")
+    weights = find_weights(WEIGHTS[0], later and str(tmp_path / later))
+    (weights / "spare.safetensors").write_text("unused")
+    score_with(later, "copy")
+    score_with(earlier, "first")
+
+    (weights / "model.safetensors").write_text("fine-tuned")
+    with pytest.raises(ConfigError, match=r"2 scores of degradation .*dinov2-small.*/model.safetensors") as refusal:
+        score_with(later, "second")
+    assert call(*shlex.split(re.search("`python -m bench (.*?)`", str(refusal.value))[1])) == 0
+    scores = [record.scores["degradation"] for record in Store(score_with(later, "second")).records()]
+    tuned = hashlib.sha256(b"fine-tuned").hexdigest()[:16]
+    assert [tuned in score.fingerprints.values() for score in scores] == [True] * 3
+
+
 def test_only_fetch_makes_dinov2_the_default(tmp_path, score_into):
     assert call("fetch", "stable_time") == 0  # puts the same weights into the hub cache
     assert variants_in(score_into("before")) == {TEXTURE}
