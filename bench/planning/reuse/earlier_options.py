@@ -15,7 +15,7 @@ from bench.inputs.method_names import make_method_name
 from bench.inputs.prompt_schedules import Switches
 from bench.planning.model_names import ModelNames
 from bench.planning.options import ScoreOptions
-from bench.planning.scoring_settings import MAX_SEAM_FRAME
+from bench.planning.scoring_settings import MAX_SEAM_FRAME, scoring_folder
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.external_videos import has_same_frames, is_resampled, truncation_flag, video_may_exist
 from bench.store.findings.hidden_videos import list_shown_records
@@ -99,19 +99,18 @@ class EarlierVideos:
         """Give each video its stored prompt, or the parts of it that the command omits.
 
         A new model without prompts gets those of the other models' files with the same names, if each has only one.
+        The default folder collects unrelated experiments, so only the models that the command names count there.
 
         Raises:
             ConfigError: Only some videos of a model would have a prompt.
         """
-        by_name = group_by(self.records, lambda record: Path(record.source).name)
         updated = list(videos)
         for method, indices in group_by(range(len(videos)), self._names.methods.__getitem__).items():
             own = [videos[index] for index in indices]
             records = [self.find(video.path, method) for video in own]
             has_prompts = any(video.prompt or video.score_prompt for video in own)
             if not has_prompts and not any(records):
-                namesakes = [_find_namesake(by_name.get(Path(video.path).name, [])) for video in own]
-                records = namesakes if all(namesakes) else records
+                records = self._find_namesakes(own, options)
             for index, record in zip(indices, records, strict=True):
                 if record is not None and record.prompt.text:
                     updated[index] = _inherit_prompt(videos[index], record, options)
@@ -125,6 +124,15 @@ class EarlierVideos:
                     )
                 log_message(f"note: keeping the earlier prompts for {title}. Pass --prompts to change them")
         return updated
+
+    def _find_namesakes(self, videos: Sequence[VideoEntry], options: ScoreOptions) -> list[Record | None]:
+        """Return the record of another model's file with the name of each video, or only None if one has none."""
+        by_name = group_by(self.records, lambda record: Path(record.source).name)
+        candidates = [by_name.get(Path(video.path).name, []) for video in videos]
+        if any(candidates) and absolute_path(options.out) == absolute_path(scoring_folder(options.profile)):
+            candidates = [[record for record in own if record.method in self._names.titles] for own in candidates]
+        namesakes = list(map(_find_namesake, candidates))
+        return namesakes if all(namesakes) else [None] * len(videos)
 
     def continue_seeds(self, assignments: Sequence[Assignment]) -> list[Assignment]:
         """Count the seeds of a prompt's videos past those of its stored samples that the command leaves out."""

@@ -123,9 +123,19 @@ def test_a_command_with_fewer_options_videos_or_metrics_keeps_the_table(earlier,
 def test_new_and_regenerated_videos_inherit_the_format_and_the_prompts():
     score("wan --prompts p.txt --size 32x32 --frames 6")
     write_video(Path("wan/1.mkv"), picture_frames(seed=9), fps=24)
-    score("wan other")
+    score("wan")
+    score("other")
     found = [(record.prompt.text, record.width, record.num_frames) for record in Store("out").records()]
     assert found == [("a fox", 32, 6), ("an owl", 32, 6), ("a fox", 32, 6)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("arguments", "prompt"), [("other", ""), ("wan other", "a fox")])
+def test_the_default_folder_lends_prompts_only_from_the_named_models(arguments, prompt):
+    options = ["--metrics", "scuts", "--executor", "serial"]
+    bench("score", "wan", "--prompts", "p.txt", *options)
+    bench("score", *arguments.split(), *options)
+    assert [record.prompt.text for record in Store("results/scores").records()] == ["a fox", "an owl", prompt]
 
 
 @pytest.mark.slow
