@@ -74,11 +74,11 @@ def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
         ]
         with hold_lock(log.lock_path, wait=True):
             log.add(new_videos, request.seed, request.writer)
-            videos = log.videos()
+            videos = log.videos(latest_run=True)
     # Ranks score in parallel. The second pass reuses those scores and writes the final list of videos.
     _score(request, videos)
     with hold_lock(log.lock_path, wait=True):
-        means = _score(request, log.videos(), explain=True)
+        means = _score(request, log.videos(latest_run=True), explain=True)
         if imbalance := log.describe_imbalance():
             log_message(f"warning: step {request.step} returns no means, because {imbalance}")
             return {}

@@ -256,7 +256,9 @@ def test_a_step_has_no_means_while_it_has_videos_of_an_abandoned_run(tmp_path, m
     restart = time.time()
     assert log("resumed", restart, 0, ["rain"]) == {}
     assert "earlier run: 'snow'" in capsys.readouterr().err
+    assert load(tmp_path)["value"].tolist() == [0]
     assert log("resumed", restart, 0, ["snow"]) == {"exposure": 0}
+    assert load(tmp_path)["value"].tolist() == [0, 0]
 
 
 @pytest.mark.usefixtures("in_process")
