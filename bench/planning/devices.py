@@ -81,14 +81,20 @@ def list_network_devices(profile: Profile, catalog: Catalog) -> list[str]:
 
 
 def without_unusable_device(profile: Profile, catalog: Catalog) -> Profile:
-    """Replace the device of a `score` command with the CPU, if it does not work and no metric runs a network on it."""
+    """Replace the device of a `score` command with the CPU, if it does not work and no metric runs a network on it.
+
+    A metric that is skipped for lack of weights gets its own message.
+    """
     device = profile.run.device
     if device == "cpu" or profile.run.has_remote_workers or device in list_network_devices(profile, catalog):
         return profile
     problem = describe_device_problem(device) if is_device_name(device) else "PyTorch has no such device"
     if not problem:
         return profile
-    log_message(f"warning: scoring on the CPU, because these metrics run no network. {device} is unusable: {problem}")
+    metrics = metric_settings(catalog, profile)
+    if not any(lacks_network(name, settings, profile.run.weights_dir) for name, settings in metrics.items()):
+        reason = f"these metrics run no network. {device} is unusable: {problem}"
+        log_message(f"warning: scoring on the CPU, because {reason}")
     sections = {
         name: as_section(section) | {"device": "cpu"} if section.get("device") == device else section
         for name, section in profile.metrics.items()

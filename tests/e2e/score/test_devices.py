@@ -259,3 +259,14 @@ def test_monitor_needs_no_gpu_for_pixel_metrics(monkeypatch):
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "")
     monitor = Monitor("out", metrics="exposure", fps=8, device="cuda")
     assert monitor.log(1, [np.full((8, 16, 16, 3), 100, np.uint8)], ["a gray wall"])
+
+
+@pytest.mark.usefixtures("workdir")
+def test_a_network_without_weights_is_not_said_to_be_no_network(monkeypatch, capsys):
+    report_gpus(monkeypatch, [])
+    monkeypatch.setattr("bench.planning.readiness.find_weights", lambda *_: None)
+    stores.write_flat_video(Path("clip.mkv"), 100, count=4)
+    assert call("score", "clip.mkv", "--metrics", "clip,mawe", "--device", "cuda", "--dry-run") == 0
+    output = "".join(capsys.readouterr())
+    assert "weights are missing" in output
+    assert "no network" not in output
