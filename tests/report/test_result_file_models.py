@@ -330,3 +330,16 @@ def test_videos_without_a_record_count_once_under_two_spellings(run_command):
         Path(f"{name}.json").write_text(json.dumps({"imaging_quality": [value / 100, videos]}))
     run_command("report run --import ours=a.json --import ours=b.json --out tables")
     assert [*read_imaging().values()] == [pytest.approx(70)]
+
+
+@pytest.mark.parametrize(("names", "videos"), [(NAMES[:2], "ours"), (NAMES, "trial")])
+def test_a_trial_of_one_dimension_leads_to_a_ranked_full_evaluation(run_command, names, videos):
+    write_long_files("eval/base")
+    write_long_files("eval/ours", gain=0.02)
+    trial = write_long_files("trial", names, gain=0.01, videos=videos, without=set(LEVELS) - {"imaging_quality"})
+    (file,) = trial.glob("*eval_results.json")
+    file.rename("eval/ours/results_-1_eval_results.json")
+    output = run_command(f"{COMMAND} eval/base eval/ours")
+    assert "replaces an earlier evaluation" in " ".join((output.out + output.err).split())
+    assert "not ranked" not in output.out + output.err
+    assert read_imaging()["ours"] == IMAGING["ours"]

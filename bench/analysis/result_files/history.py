@@ -169,13 +169,31 @@ def _find_stale_scores(by_video: Sequence[Sequence[_Score]], changes: Sequence[t
     """Return the scores that count although a later evaluation has changed others from the same run."""
     replaced = {(old.position, old.dimension) for old, _ in changes}
     earlier_origins = {old.origin for old, _ in changes} - {new.origin for _, new in changes}
-    later_start = min((new.position for _, new in changes), default=0)
+    later_start = _find_later_start(by_video, changes)
     stale = []
     for *earlier, score in by_video:
         is_from_earlier_run = score.position < later_start or score.origin in earlier_origins
         if (score.position, score.dimension) in replaced or (is_from_earlier_run and not earlier):
             stale.append(score)
     return stale
+
+
+def _find_later_start(by_video: Sequence[Sequence[_Score]], changes: Sequence[tuple[_Score, _Score]]) -> int:
+    """Return the position of the later evaluation's first file.
+
+    After a trial of one dimension, the full evaluation may begin with other dimensions. Their files are known by its
+    folders, or by the videos that it has added to the trial's dimension.
+    """
+    changed = {(new.position, new.dimension) for _, new in changes}
+    new_origins = {new.origin for _, new in changes} - {old.origin for old, _ in changes}
+    added = {(own[0].folder, own[0].name) for own in by_video if (own[0].position, own[0].dimension) in changed}
+    earlier_end = max((old.position for old, _ in changes), default=0)
+    later = [
+        score.position
+        for score, *_ in by_video
+        if score.position > earlier_end and (score.origin in new_origins or (score.folder, score.name) in added)
+    ]
+    return min([*later, *(position for position, _ in changed)], default=0)
 
 
 def _collect_scores(files: Sequence[MatchedFile]) -> list[list[_Score]]:
