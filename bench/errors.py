@@ -85,8 +85,11 @@ class ConfigError(BenchError):
     exit_code = 2
 
 
-Remedies = dict[str, Mapping[str, str | bool] | str]
-"""By purpose: the options to change and their values, where "" removes an option, or else another whole command."""
+Remedy = Mapping[str, str | bool | Mapping[str, object]] | str
+"""A whole command, or the options to change and their values. "" removes an option, and `--set` adds settings."""
+
+Remedies = dict[str, Remedy]
+"""The remedies by purpose."""
 
 
 class ConflictError(ConfigError):
@@ -104,7 +107,7 @@ class ConflictError(ConfigError):
         super().__init__(". ".join([problem, *advice]))
 
 
-def _describe_remedy(remedy: Mapping[str, str | bool] | str) -> str:
+def _describe_remedy(remedy: Remedy) -> str:
     """Return a remedy for a Python program, whose arguments are named like the options."""
     if isinstance(remedy, str):
         return f"run `{remedy}`"

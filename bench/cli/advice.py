@@ -1,6 +1,6 @@
 """Format the running command with other options, as advice that the user can paste."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
 import click
@@ -37,9 +37,17 @@ def format_remedies(error: ConflictError) -> str:
     lines = [f"{error.problem}."]
     for purpose, remedy in error.remedies.items():
         if not isinstance(remedy, str):
-            remedy = format_command(**{names[option]: value for option, value in remedy.items()})
+            values = {option: _add_settings(new) if isinstance(new, Mapping) else new for option, new in remedy.items()}
+            remedy = format_command(**{names[option]: value for option, value in values.items()})
         lines.append(f"{purpose}: {remedy}")
     return "\n".join(lines)
+
+
+def _add_settings(settings: Mapping[str, object]) -> list[str]:
+    """Return the values of the current command's `--set`, with further or other settings."""
+    given = click.get_current_context().params["overrides"]
+    kept = [text for text in given if text.partition("=")[0].strip() not in settings]
+    return [*kept, *(f"{key}={value if isinstance(value, str) else repr(value)}" for key, value in settings.items())]
 
 
 def format_retry_command() -> str:

@@ -25,7 +25,7 @@ from bench.config.profile import Profile
 from bench.config.sections import Settings, as_section, inherit_section
 from bench.config.settings import construct, shared_settings
 from bench.config.typed_values import get_defaults, read_section
-from bench.errors import ConfigError
+from bench.errors import ConfigError, ConflictError
 from generators.api import list_parent_methods
 from generators.conditioning import ConditioningMixin
 from generators.supervision.redaction import redact_settings
@@ -39,7 +39,19 @@ def review_subclass(plugin: Plugin[Any], profile: Profile, settings: Settings) -
 def refuse_ignored_code(plugin: Plugin[Any], profile: Profile, settings: Settings) -> None:
     """Raise ConfigError if a method or metric would not use a value or an override that its class defines."""
     if problems := describe_ignored_code(plugin, profile, settings):
-        raise ConfigError("\n".join(problems))
+        values = {field.name: value for _, field, value in _find_ignored_values(plugin, profile, settings)}
+        is_plain = all(map(_is_plain, values.values())) and redact_settings(values) == values
+        if len(values) < len(problems) or not is_plain:
+            raise ConfigError("\n".join(problems))
+        overrides = {f"{plugin.kind}.{plugin.info.name}.{name}": value for name, value in values.items()}
+        raise ConflictError("\n".join(problems), {"To apply it without an edit": {"--set": overrides}})
+
+
+def _is_plain(value: object) -> bool:
+    """Return whether `--set` can state a value."""
+    if isinstance(value, list | tuple):
+        return all(map(_is_plain, value))
+    return value is None or type(value) in (str, int, float, bool)
 
 
 def describe_ignored_code(plugin: Plugin[Any], profile: Profile, settings: Settings) -> list[str]:
@@ -83,8 +95,10 @@ def _has_value(actual: Any, expected: Any) -> bool:
     return np.array_equal(actual, expected)
 
 
-def _describe_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
-    """Yield a message for each class attribute that the dataclass's constructor overwrites with another value."""
+def _find_ignored_values(
+    plugin: Plugin[Any], profile: Profile, settings: Settings
+) -> Iterator[tuple[type[Any], dataclasses.Field[Any], object]]:
+    """Yield the class, the field and the value of each attribute that the constructor overwrites with another value."""
     own_settings = as_section(getattr(profile, plugin.kind).get(plugin.info.name, {})).own
     where = f"{plugin.kind}.{plugin.info.name}"
     has_base = find_base_class(plugin.cls) is not plugin.cls
@@ -95,8 +109,15 @@ def _describe_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Se
         if not has_base and _has_value(get_defaults(plugin.cls)[name], value):  # An annotation would change nothing.
             continue
         instance = construct(plugin.cls, settings, where)  # Its constructor may apply the value after all.
-        if _has_value(getattr(instance, name, value), value):
-            continue
+        if not _has_value(getattr(instance, name, value), value):
+            yield owner, field, value
+
+
+def _describe_ignored_values(plugin: Plugin[Any], profile: Profile, settings: Settings) -> Iterator[str]:
+    where = f"{plugin.kind}.{plugin.info.name}"
+    has_base = find_base_class(plugin.cls) is not plugin.cls
+    for owner, field, value in _find_ignored_values(plugin, profile, settings):
+        name = field.name
         line = _format_declaration(field, value)
         if has_dataclass_decorator(owner):
             problem = f"has no type annotation. Write `{line}`"

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import Any
 
 from baselines.adapters.diffusers_pipeline.load_problems import check_local_loras, list_load_problems
+from baselines.adapters.diffusers_pipeline.lora.settings import ExpertError
 from bench._system.console import escape_text, join_words
 from bench._system.portability import quote_argument
 from bench.config.adapter_settings import is_pipeline
@@ -25,7 +26,7 @@ from bench.config.pretrained_weights import list_hub_models, list_named_weights,
 from bench.config.provenance import installed_version
 from bench.config.sections import Settings
 from bench.config.settings import list_weight_locations
-from bench.errors import ConfigError
+from bench.errors import ConfigError, ConflictError
 from bench.planning.estimates.pipeline_memory import name_section
 from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.hardware import Machine, describe_missing_hardware
@@ -86,6 +87,9 @@ def refuse_unusable_loras(grid: Grid, store: Store) -> None:
         try:
             with suppress(MissingWeightsError, ImportError):
                 check_local_loras(settings)
+        except ExpertError as error:
+            remedy = {"--set": {f"methods.{name}.lora_part": error.lora_part}}
+            raise ConflictError(escape_text(f"methods.{name}.{error}"), {error.purpose: remedy}) from error
         except ValueError as error:
             raise ConfigError(escape_text(f"methods.{name}.{error}")) from error
 

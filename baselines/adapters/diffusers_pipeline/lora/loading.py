@@ -18,7 +18,7 @@ from torch import Tensor, nn
 from baselines.adapters.diffusers_pipeline.lora.conversion import WRONG_MODEL_ADVICE, convert_lora
 from baselines.adapters.diffusers_pipeline.lora.file import LoraFile, copy_without, read_lora_file
 from baselines.adapters.diffusers_pipeline.lora.scales import Scales, read_config_scales, read_own_scales
-from baselines.adapters.diffusers_pipeline.lora.settings import EXPERTS, Lora, find_lora_file
+from baselines.adapters.diffusers_pipeline.lora.settings import EXPERTS, ExpertError, Lora, find_lora_file
 from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
 from generators.pipelines import build_empty_network, quiet_libraries
 
@@ -191,15 +191,19 @@ def _check_experts(loras: Sequence[Lora], paths: Sequence[Path]) -> None:
     placed = set(zip(paths, parts, strict=True))
     for path, name in zip(paths, named, strict=True):
         if name and (path, name) not in placed:  # A file that is listed for both experts is meant for both.
-            raise ValueError(
+            raise ExpertError(
                 f"lora: {path} is named after the expert {name}, but would act on the other one. Set lora_part = "
-                f"{json.dumps(advised)}, or rename the file if its name is misleading"
+                f"{json.dumps(advised)}, or rename the file if its name is misleading",
+                "To follow the file names",
+                advised,
             )
     if not any(lora.part for lora in loras):
-        raise ValueError(
+        raise ExpertError(
             "lora: these weights have two experts, but transformer_2, the low-noise one, would get no LoRA. List one "
             'file per expert in lora, and set lora_part = ["transformer", "transformer_2"]. To adapt only the '
-            'high-noise expert, set lora_part = "transformer"'
+            'high-noise expert, set lora_part = "transformer"',
+            "To adapt only the high-noise expert",
+            EXPERTS["high"],
         )
 
 

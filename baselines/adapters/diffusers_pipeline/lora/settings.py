@@ -76,6 +76,15 @@ def _repeat_per_lora(setting: str, value: object, count: int) -> Sequence[Any]:
     return value
 
 
+class ExpertError(ValueError):
+    """A LoRA would act on the wrong expert of a model. `lora_part` is the value that settles it for this `purpose`."""
+
+    def __init__(self, message: str, purpose: str, lora_part: object) -> None:
+        super().__init__(message)
+        self.purpose = purpose
+        self.lora_part = lora_part
+
+
 def find_lora_file(location: str, weights_dir: str = "") -> Path:
     """Return the safetensors file of a LoRA. Other formats are rejected, because pickles can run code.
 

@@ -205,3 +205,11 @@ class Child(Logs, Parent):
 """
     write_subclass("pan", more=classes)
     assert resolve("child") == ({"sizes": (1, (2, 3))}, [])
+
+
+def test_an_ignored_value_is_refused_with_a_command_that_applies_it(run_command):
+    write_subclass("streaming_t2v", "guidance_scale = 3.5")
+    output = run_command("run --plugin mine.py --methods mine --prompts 1 --dry-run", code=2)
+    command = output.err.rpartition("python -m bench ")[2]
+    assert "methods.mine.guidance_scale=3.5" in command
+    run_command(command)

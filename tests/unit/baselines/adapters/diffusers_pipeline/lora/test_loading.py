@@ -146,6 +146,17 @@ def test_run_refuses_an_unusable_lora_before_any_work(weights, tmp_path, run_com
     assert not (tmp_path / "out").exists()
 
 
+@pytest.mark.parametrize("name", ["tuned", "low_noise"])
+def test_a_lora_without_its_expert_is_refused_with_a_command_that_works(weights, tmp_path, run_command, name):
+    save_file(make_lora(LAYER), f"{name}.safetensors")
+    section = f'class = "diffusers_video"\npipeline = "{PIPELINE}"\nweights = "{weights}"\nlora = "{name}.safetensors"'
+    (tmp_path / "mine.toml").write_text(f'extends = "mini"\nname = "mine"\n[methods.mine]\n{section}')
+    output = run_command("run --profile mine.toml --methods mine --set run.threads=1 --dry-run", code=2)
+    command = output.err.rpartition("python -m bench ")[2]
+    assert "run.threads=1" in command
+    run_command(command)
+
+
 def test_lora_settings_enter_the_key_only_if_they_are_set():
     def list_keys(**section):
         settings = resolve_settings(DiffusersVideo, {"pipeline": PIPELINE, **section}, {}, "methods.mine")
