@@ -72,7 +72,8 @@ class Monitor:
         prompt count once, so a padded sampler does not shift the mean. A resumed training run replaces the videos that
         an earlier, ended process of the same rank logged for the same step and prompt. In a process group, or if the
         prompts are divided differently among the ranks, it also replaces the other ranks' videos of that prompt.
-        Their files move to `replaced/` beside `logged/`. Prompts that are not logged again keep their videos.
+        Their files move to `replaced/` beside `logged/`. Prompts that are not logged again keep their videos,
+        but a report leaves them out.
 
         The result covers the videos logged so far. For the mean of all ranks, call `log(step, [])` after a barrier.
         It is empty while the step still has videos of an earlier run, or if different videos of a padded prompt would

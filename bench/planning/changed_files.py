@@ -147,9 +147,8 @@ def refuse_changed_files(grid: Grid, catalog: Catalog, store: Store) -> None:
         return
     remedies: Remedies = {}
     if scores:
-        remedies[f"To score only {join_words(list(scores))} again"] = _format_score_command(
-            scores, grid, catalog, store
-        )
+        command = _format_score_command(scores, grid, catalog, store)
+        remedies[f"To score only {join_words(list(scores))} again"] = command
     if videos and not chunks:  # The new videos would continue the old first chunks.
         remedies |= _advise_generating(videos, grid, store, stored)
     remedies["If the change affects no result"] = {"--accept-changes": True}

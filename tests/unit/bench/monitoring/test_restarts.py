@@ -107,4 +107,5 @@ def test_random_restarts_replace_exactly_the_prompts_that_are_logged_again(seed,
             assert is_warned == (stored != own), "the warning is wrong"
         previous = launcher if is_complete and stored == own else ""
     training.monitor.log(1, [])
-    assert sorted(load(training.out).prompt) == sorted(training.prompts[level] for level in stored)
+    is_abandoned = any("remaining prompts" in warning for warning in training.warnings)
+    assert sorted(load(training.out).prompt) == sorted(training.prompts[i] for i in (own if is_abandoned else stored))
