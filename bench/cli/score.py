@@ -140,7 +140,6 @@ VIDEOS = "Videos"
     help="A table of when each chunk was generated, for latency and throughput. "
     "Columns: video, seconds, frames, hardware.",
 )
-# This option has no effect any more, because extra manifest columns are always kept.
 @grouped_option(
     PROMPTS,
     "--names",

@@ -42,7 +42,7 @@ MARK_PREFIX = ".started-"
 
 @dataclass(frozen=True)
 class Redo:
-    """One command's part in an unfinished `--redo all`. See `bench.execution.redo`. Up to 0.15.0, it had only `id`.
+    """One command's part in an unfinished `--redo all`. See `bench.execution.redo`.
 
     Attributes:
         id: The value of `Record.redo_id` in the videos that the command has replaced.

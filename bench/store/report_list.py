@@ -39,7 +39,7 @@ class FileList:
 
     Attributes:
         files: The relative POSIX paths of the report's files.
-        sha256: The hashes of the contents that reports gave each file, or None for releases up to 0.22.0.
+        sha256: The hashes of the contents that reports gave each file, or None if the list has none.
     """
 
     files: tuple[str, ...] = ()

@@ -144,8 +144,8 @@ class RunInfo:
         has_all_runs: Whether this describes a report or bundle that includes the videos of earlier commands.
         stated_rates: The SHA-256 and the frame rate of each external video whose rate the user has stated, by path.
         locations: The absolute paths that a folder of external videos has had, the latest last.
-        unused_sections: The profile's sections for the metrics that `settings` lacks. It is None up to 0.14.0.
-        unkeyed_names: The settings that each method marks as unable to change a frame. It is empty up to 0.19.0.
+        unused_sections: The profile's sections for the metrics that `settings` lacks, or None if unknown.
+        unkeyed_names: The settings that each method marks as unable to change a frame. It is empty if unknown.
         accepted_changes: The edits after which stored results were kept, oldest first.
         training_runs: The training step of each model, by run, if a report or bundle combines several runs.
     """

@@ -587,7 +587,7 @@ def name_log(owner: str, key: str) -> str:
 def open_store(location: str, records: bool = True) -> Store:
     """Open the run in a folder or at a URL such as s3://bucket/run.
 
-    If `records` is set, all records in object storage are downloaded now, and those of release 0.1.0 are converted.
+    If `records` is set, all records in object storage are downloaded now, and a folder without run.json is converted.
     Workers need only the records of their own cells. If they converted the folder too, they would overwrite run.json.
     """
     if "://" not in location and (url := find_url(location)):  # `pathlib` has merged its slashes.

@@ -1,7 +1,7 @@
 """Find the videos that did not continue the stored first chunk of their prompt.
 
-Up to 0.15.0, a shard could overwrite a first chunk that others had used. That can still happen on storage without
-exclusive creation, or if another kind of GPU regenerates a corrupt chunk.
+A shard can overwrite a first chunk that others have used if the storage lacks exclusive creation. Another kind of GPU
+can also regenerate a corrupt chunk differently.
 
 The chunk in `starts/` is the right one, even if most models continued another. Table 1 instead calls a model "not
 comparable" if it has another first chunk than most models.
