@@ -123,7 +123,7 @@ def _describe_unusable_weights(work: PreparedWork, pending: PendingWork) -> Iter
     grid = work.part
     cells = grid.cells if pending.skip_counts else [task.cell for task in pending.tasks if task.kind == "video"]
     models = {cell.method: grid.methods[cell.method] for cell in cells}
-    if any(cell.start_key and not work.store.has_start(cell.start_key) for cell in cells):
+    if any(cell.start_key and not work.store.first_chunks.exists(cell.start_key) for cell in cells):
         models[FIRST_CHUNK] = grid.first_chunk
     for name, settings in models.items():
         yield from describe_missing_paths(name, settings, grid.profile.run.weights_dir)

@@ -71,7 +71,7 @@ class PretrainedPlan:
         self._too_large = list(filter(self._is_too_large, pending_methods))
         unfinished = [cell for cell in unfinished if cell.method not in self._too_large]
         needs_start = {
-            cell.method for cell in unfinished if cell.start_key and not work.store.has_start(cell.start_key)
+            cell.method for cell in unfinished if cell.start_key and not work.store.first_chunks.exists(cell.start_key)
         }
         methods = dict.fromkeys(cell.method for cell in unfinished)
         self._downloads = find_downloads(self._grid, work.catalog, methods, needs_start)
@@ -200,7 +200,7 @@ class PretrainedPlan:
             return 0.0
         models = {cell.method for cell in cells} & self._assumed_hours.keys()
         starts = {cell.start_key for cell in cells if cell.start_key}
-        num_missing = sum(not self._store.has_start(key) for key in starts)
+        num_missing = sum(not self._store.first_chunks.exists(key) for key in starts)
         num_loaded = len(models) + bool(num_missing)
         return (num_loaded * LOADING_MINUTES + num_missing * FIRST_CHUNK_MINUTES) / 60
 

@@ -35,7 +35,7 @@ def discard_broken_first_chunks(grid: Grid, tasks: Sequence[Task], store: Store)
 
 def _is_first_chunk_broken(key: str, fps: float, store: Store) -> bool:
     try:
-        chunk, _ = store.load_start(key)
+        chunk, _ = store.first_chunks.load(key)
     except CorruptFileError:  # A missing or corrupt first chunk is generated again together with its videos.
         return False
     check = ContentCheck(fps)

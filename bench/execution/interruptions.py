@@ -119,7 +119,7 @@ def tidy_marks(grid: Grid, tasks: Sequence[Task], earlier_marks: Collection[str]
     needed = {task.cell.key for task in tasks}
     needed |= {task.cell.start_key for task in tasks if task.stage == "generating"}
     for key in keys.intersection(earlier_marks):
-        if key not in needed or store.has_start(key):
+        if key not in needed or store.first_chunks.exists(key):
             store.coordination.remove_mark(key)
     try:
         yield

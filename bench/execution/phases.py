@@ -66,7 +66,7 @@ class Phases:
         self._planner = planner
         self._progress = progress
         working_models = {record.method for record in finished}
-        if any(map(store.has_start, {cell.start_key for cell in grid.cells if cell.start_key})):
+        if any(map(store.first_chunks.exists, {cell.start_key for cell in grid.cells if cell.start_key})):
             working_models.add(FIRST_CHUNK)
         self._repeated = RepeatedFailures(working_models, has_large_models=has_large_models(grid), redo=grid.redo)
         self._running = RunningTasks(expect_seconds(grid, finished), progress.log) if has_large_models(grid) else None
@@ -114,7 +114,7 @@ class Phases:
         tasks = self._leave_out_set_aside(tasks)
         cells = [task.cell for task in tasks if task.kind == "video" and task.cell.start_key]
         untried = [cell for cell in cells if cell.start_key not in self._failed_starts]
-        missing = {cell.start_key: cell for cell in untried if not self._store.has_start(cell.start_key)}
+        missing = {cell.start_key: cell for cell in untried if not self._store.first_chunks.exists(cell.start_key)}
         self._run_phase("first chunks", self._leave_out_set_aside([Task("start", cell) for cell in missing.values()]))
         ready = []
         for task in tasks:

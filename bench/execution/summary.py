@@ -359,7 +359,7 @@ def list_failure_logs(
     for cell in grid.cells:
         if cell.key in failed_keys:
             names.append(name_log(cell.method, cell.key))
-            if cell.start_key and not store.has_start(cell.start_key):
+            if cell.start_key and not store.first_chunks.exists(cell.start_key):
                 names.append(name_log(FIRST_CHUNK, cell.start_key))
     names += [outcome.log_name for outcome in outcomes if outcome.log_name]
     return tuple(filter(None, map(store.coordination.find_log, dict.fromkeys(names))))

@@ -81,7 +81,7 @@ class Worker:
         with storage_errors(), self.store.lock(cell, start=is_first_chunk, wait=task.only_waits) as acquired:
             if task.only_waits or not acquired:
                 return Outcome(task, "locked")  # The pool queues the task again.
-            if is_first_chunk and self.store.has_start(cell.start_key):
+            if is_first_chunk and self.store.first_chunks.exists(cell.start_key):
                 return Outcome(task, "ok")
             stored = None if is_first_chunk else self.store.find_valid(cell)
             if stored is not None:
@@ -367,14 +367,8 @@ class Worker:
             generation = self._runners.run(FIRST_CHUNK, lambda model: model.generate(attempt, lambda frames: None))
         assert generation.first_chunk is not None
         memory = self._runners.get(FIRST_CHUNK).memory
-        self.store.save_start(
-            cell.start_key,
-            generation.first_chunk,
-            attempt.request.fps,
-            generation.cost,
-            memory,
-            generation.fingerprints,
-        )
+        details = {"cost": generation.cost, "memory": memory, "fingerprints": generation.fingerprints}
+        self.store.first_chunks.publish(cell.start_key, generation.first_chunk, attempt.request.fps, details)
 
     def _load_first_chunk(self, cell: Cell) -> tuple[InitialChunk, str]:
         """Return the first chunk and its hash, or an empty chunk if the method needs none. Regenerate it if corrupt."""
@@ -382,11 +376,11 @@ class Worker:
             empty = np.empty((0, self.grid.profile.video.height, self.grid.profile.video.width, 3), np.uint8)
             return InitialChunk(empty, empty), ""
         try:
-            return self.store.load_start(cell.start_key)
+            return self.store.first_chunks.load(cell.start_key)
         except CorruptFileError as error:
             self._corruption_notes.append(str(error))
         self._generate_first_chunk(cell)
-        return self.store.load_start(cell.start_key)
+        return self.store.first_chunks.load(cell.start_key)
 
     # -- loaded state --------------------------------------------------------------------------------------------------
 

@@ -142,7 +142,7 @@ def list_needed_devices(grid: Grid, catalog: Catalog, store: Store, tasks: Seque
         return []
     cells = [task.cell for task in tasks if task.kind == "video"]
     sections = [grid.methods[name] for name in {cell.method for cell in cells}]
-    if any(cell.start_key and not store.has_start(cell.start_key) for cell in cells):
+    if any(cell.start_key and not store.first_chunks.exists(cell.start_key) for cell in cells):
         sections.append(grid.first_chunk)
     for name, settings in grid.metrics.items():
         is_pending = bool(cells) or any(name in task.stale for task in tasks)

@@ -93,7 +93,7 @@ def describe_needed_download(grid: Grid, catalog: Catalog, store: Store, skipped
     if not skipped:
         return ""
     methods = dict.fromkeys(cell.method for cell in skipped)
-    needs_start = {cell.method for cell in skipped if cell.start_key and not store.has_start(cell.start_key)}
+    needs_start = {cell.method for cell in skipped if cell.start_key and not store.first_chunks.exists(cell.start_key)}
     downloads = find_downloads(grid, catalog, methods, needs_start)
     without_torch = methods_without_torch(grid, catalog)
     hopeless = {*downloads.unavailable, *without_torch, *(needs_start if FIRST_CHUNK in without_torch else ())}

@@ -408,7 +408,7 @@ def find_pending_work(grid: Grid, catalog: Catalog, store: Store) -> PendingWork
         record = stored or earlier.find(cell)
         task = planner.task(cell, record)
         if task is not None and task.kind == "video":
-            needs_start = cell.start_key and FIRST_CHUNK in reasons and not store.has_start(cell.start_key)
+            needs_start = cell.start_key and FIRST_CHUNK in reasons and not store.first_chunks.exists(cell.start_key)
             if reason := reasons.get(cell.method) or (reasons[FIRST_CHUNK] if needs_start else ""):
                 pending.skip_counts[reason] += 1
                 pending.blocked.append(cell)

@@ -246,7 +246,6 @@ def _remove_if_abandoned(path: Path) -> None:
 
     .tmp-HERE.4711.9f3a01bc~run.json.tmp       a temporary file of process 4711
     .tmp-HERE.4711.9f3a01bc~run.json.tmp.lock  its lock
-    .tmp-HERE-9f3a01bc~run.json                a temporary file of an earlier release, which is its own lock
     .lock-KEY                                  the lock of a video or of a shared file
     .tmp-OTHER.4711.9f3a01bc~run.json.tmp      a temporary file of another machine
     """
@@ -266,7 +265,7 @@ def _remove_if_abandoned(path: Path) -> None:
             return
         except OSError:
             _remove_if_old(path, temporary)
-    elif path.name.startswith((f".tmp-{_machine_id()}-", ".lock-")):  # Earlier releases lock the temporary file itself.
+    elif path.name.startswith(".lock-"):
         remove_unlocked(path)
     elif path.name.startswith(".tmp-"):
         _remove_if_old(path, temporary)

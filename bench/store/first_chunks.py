@@ -62,6 +62,10 @@ class FirstChunks:
         except CorruptFileError:  # The chunk is generated when it is needed.
             return {}
 
+    def read_fingerprints(self, key: str) -> dict[str, str]:
+        """Return the fingerprints of the local files that a first chunk was generated with, if they were stored."""
+        return dict(self.read_metadata(key).get("fingerprints", {}))
+
     def update_metadata(self, key: str, details: Mapping[str, Any]) -> None:
         """Replace some fields of a first chunk's JSON file."""
         name, _, _ = _name_files(key)

@@ -9,7 +9,7 @@ file under a final name. Several processes may write to the same run; see `bench
 from __future__ import annotations
 
 import stat
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Generator, Iterable, Iterator
 from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import cached_property
@@ -54,7 +54,7 @@ from bench.store.relocation import Relocation
 from bench.store.remote_report import RemoteReport
 from bench.store.run_info import RunInfo, external_methods, read_secrets, with_current_prompt_ids, write_info
 from bench.store.scored_files import ScoredFiles
-from generators.api import Frames, InitialChunk
+from generators.api import Frames
 from generators.paths import exists, is_dir, is_file
 from generators.supervision.redaction import find_secrets
 from metrics.decoding import ColorConversion, read_frames
@@ -317,28 +317,33 @@ class Store:
 
     def list_earlier_records(self, info: RunInfo) -> list[Record]:
         """Return the valid records of run.json's models that it no longer lists, oldest first and without series."""
-        listed = set(info.cells)
-        files = [
-            f"cells/{method}/{path.name}"
-            for method in info.methods
-            for path in list_visible(self.path / "cells" / method, "*.json")
-            if format_cell_name(method, path.stem) not in listed
-        ]
         records = []
-        for file in sorted(files, key=lambda file: (self._files.modification_time(file), file)):
+        for file in self._list_record_files(info.methods, without=set(info.cells)):
             with suppress(CorruptFileError):  # `verify` reports corrupt records.
                 records.append(self._read_without_series(file))
         return list(filter(None, records))
 
     def records_of_methods(self, names: Iterable[str]) -> list[Record]:
         """Return all valid records of the named models, including those of earlier commands, oldest first."""
-        paths = (path for name in names for path in list_visible(self.path / "cells" / name, "*.json"))
-        files = [path.relative_to(self.path).as_posix() for path in paths]
         records = []
-        for file in sorted(files, key=lambda file: (self._files.modification_time(file), file)):
+        for file in self._list_record_files(names):
             with suppress(CorruptFileError):  # `verify` reports corrupt records.
                 records.append(self.read_record(self.path / file).with_packed_series())
         return records
+
+    def _list_record_files(self, methods: Iterable[str], without: Container[str] = ()) -> list[str]:
+        """Return the record files of some models, oldest first, except those of the cells named in `without`."""
+        files = [
+            f"cells/{method}/{path.name}"
+            for method in methods
+            for path in list_visible(self.path / "cells" / method, "*.json")
+            if format_cell_name(method, path.stem) not in without
+        ]
+        return sorted(files, key=lambda file: (self._files.modification_time(file), file))
+
+    def lock(self, cell: Cell, *, start: bool = False, wait: bool = False) -> AbstractContextManager[bool]:
+        """See `Coordination.lock`."""
+        return self.coordination.lock(cell, start=start, wait=wait)
 
     def has_record(self, cell: Cell) -> bool:
         """Return whether a cell has a record file, valid or not."""
@@ -408,10 +413,10 @@ class Store:
         problem = "is missing" if video is None else f"has {video.size} bytes, not {record.video_bytes}"
         return f"{self._files.address(name)}: the video {problem}; `run` regenerates it"
 
-    def save(self, record: Record, *, keep_video: bool = False) -> Record:
+    def save(self, record: Record) -> Record:
         """Like `save_changes`, for a record that takes the place of the one that is stored now."""
         self._files.refresh(_file_name(record, ".json"))
-        return self.save_changes(record, self.find_valid(record), keep_video=keep_video)
+        return self.save_changes(record, self.find_valid(record))
 
     def save_changes(self, record: Record, base: Record | None, *, keep_video: bool = False) -> Record:
         """Store a record without secrets, after its video if it has one, and return the record that is now stored.
@@ -546,37 +551,6 @@ class Store:
             )
         except VideoError as error:
             raise StoreError(f"{escape_text(str(path))}: {error}") from error
-
-    # -- first chunks ----------------------------------------------------------------------------------------------
-
-    def has_start(self, key: str) -> bool:
-        """Return whether a first chunk is stored."""
-        return self.first_chunks.exists(key)
-
-    def save_start(
-        self,
-        key: str,
-        start: InitialChunk,
-        fps: float,
-        cost: Mapping[str, float | None] | None = None,
-        memory: str = "",
-        fingerprints: Mapping[str, str] | None = None,
-    ) -> None:
-        """Store a first chunk, unless another writer is first. `load_start` returns the one to continue."""
-        details = {"cost": cost or {}, "memory": memory, "fingerprints": fingerprints or {}}
-        self.first_chunks.publish(key, start, fps, details)
-
-    def load_start_fingerprints(self, key: str) -> dict[str, str]:
-        """Return the fingerprints of the local files that a first chunk was generated with, if they were stored."""
-        return dict(self.first_chunks.read_metadata(key).get("fingerprints", {}))
-
-    def load_start(self, key: str) -> tuple[InitialChunk, str]:
-        """Return a stored first chunk and the SHA-256 of its frames. Raise CorruptFileError on a hash mismatch."""
-        return self.first_chunks.load(key)
-
-    def lock(self, cell: Cell, *, start: bool = False, wait: bool = False) -> AbstractContextManager[bool]:
-        """See `Coordination.lock`."""
-        return self.coordination.lock(cell, start=start, wait=wait)
 
 
 def name_log(owner: str, key: str) -> str:

@@ -42,8 +42,8 @@ def write_together(url, write):
 def test_all_writers_continue_one_first_chunk(bucket, trial):
     def write(store, number):
         frames = np.full((2, 16, 16, 3), number, np.uint8)
-        store.save_start("key", InitialChunk(frames, frames[:, ::2, ::2]), 8.0)
-        chunk, _ = store.load_start("key")
+        store.first_chunks.publish("key", InitialChunk(frames, frames[:, ::2, ::2]), 8.0, {})
+        chunk, _ = store.first_chunks.load("key")
         return chunk.frames.max(), chunk.base.max()
 
     ((frames, base),) = set(write_together(f"{bucket}/chunks-{trial}", write))

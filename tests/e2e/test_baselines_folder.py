@@ -52,7 +52,7 @@ def store_first_chunks():
     work = prepare("still")
     frames = moving_texture(8, 32, 32)
     for cell in work.grid.cells:
-        work.store.save_start(cell.start_key, InitialChunk(frames, frames), 10.0)
+        work.store.first_chunks.publish(cell.start_key, InitialChunk(frames, frames), 10.0, {})
     return work.store
 
 

@@ -59,7 +59,7 @@ def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     (tmp_path / "out" / "starts").mkdir(parents=True)
     for cell in spec.cells:
         frames = np.full((8, 16, 24, 3), len(cell.prompt.text), np.uint8)
-        Store("out").save_start(cell.start_key, InitialChunk(frames, frames), 8.0)
+        Store("out").first_chunks.publish(cell.start_key, InitialChunk(frames, frames), 8.0, {})
     assert run("still") == 0
     for level in (10, 20, 30):
         with VideoWriter(Path(f"{level}.mkv"), 8.0) as video:

@@ -156,8 +156,8 @@ def write_first_chunks(out: str, *overrides: str, seeds: int) -> Grid:
     (Path(out) / "starts").mkdir(parents=True, exist_ok=True)
     for cell in spec.cells:
         frames = np.full((4, 16, 16, 3), len(cell.prompt.text), np.uint8)
-        if not Store(out).has_start(cell.start_key):
-            Store(out).save_start(cell.start_key, InitialChunk(frames, frames), 8.0)
+        if not Store(out).first_chunks.exists(cell.start_key):
+            Store(out).first_chunks.publish(cell.start_key, InitialChunk(frames, frames), 8.0, {})
     return spec
 
 

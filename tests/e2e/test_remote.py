@@ -79,7 +79,7 @@ def lay_start(location: str) -> None:
         frames = np.random.default_rng(0).integers(0, 256, (8, 32, 32, 3), np.uint8)
         if isinstance(store := open_store(location), Store) and "://" not in location:
             (store.path / "starts").mkdir(parents=True)
-        store.save_start(cell.start_key, InitialChunk(frames, frames), 10.0)
+        store.first_chunks.publish(cell.start_key, InitialChunk(frames, frames), 10.0, {})
 
 
 def objects(location: str, detail: str = "size") -> dict[str, Any]:
@@ -231,7 +231,7 @@ def test_reading_a_bucket_leaves_no_copies_of_its_videos(bucket: str) -> None:
     writer = open_store(bucket)
     writer.open(stores.info("run", ["still"]))
     frames = np.zeros((4, 16, 16, 3), np.uint8)
-    writer.save_start("first", InitialChunk(frames, frames), 8.0)
+    writer.first_chunks.publish("first", InitialChunk(frames, frames), 8.0, {})
     for prompt in stores.PROMPTS:
         record = stores.record("still", prompt, 1.0)
         video = stores.write_flat_video(writer.video_path(record), 9)

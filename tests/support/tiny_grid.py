@@ -106,7 +106,7 @@ def write_first_chunks(folder: Path, out: str = "out", overrides: Sequence[str] 
     for cell in spec.cells:
         rng = np.random.default_rng([cell.seed, *cell.prompt.text.encode()])
         frames = rng.integers(0, 256, (8, 16, 24, 3), dtype=np.uint8)
-        Store(folder / out).save_start(cell.start_key, InitialChunk(frames, frames[:, ::2, ::2]), 8.0)
+        Store(folder / out).first_chunks.publish(cell.start_key, InitialChunk(frames, frames[:, ::2, ::2]), 8.0, {})
 
 
 def arguments(*options: str, methods: str = "walk", out: str = "out") -> list[str]:

@@ -266,7 +266,7 @@ def collect_workload(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence
     metrics = {name for task in tasks for name in (task.stale if task.kind == "scores" else grid.metrics)}
     plugins = [(name, catalog.metrics[name].cls, grid.metrics[name]) for name in metrics]
     plugins += [(name, catalog.methods[name].cls, grid.methods[name]) for name in {cell.method for cell in cells}]
-    if not all(map(store.has_start, {cell.start_key for cell in cells if cell.start_key})):
+    if not all(map(store.first_chunks.exists, {cell.start_key for cell in cells if cell.start_key})):
         plugins.append((FIRST_CHUNK, first_chunk_class(catalog, grid.profile), grid.first_chunk))
 
     imported_files = {file: Path(file) for file in grid.plugins if file not in grid.placement.hidden_plugins}

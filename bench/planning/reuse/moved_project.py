@@ -90,10 +90,10 @@ def _adopt_video_set(grid: Grid, catalog: Catalog, store: Store, video_set: Vide
     identity = Identity(catalog.methods[method].cls, grid.methods[method])
     if not _has_same_files(grid, identity, paths, video_set, [record.fingerprints or {} for record in finished]):
         return None
-    start_keys = {cell.start_key for cell in cells if cell.start_key and store.has_start(cell.start_key)}
+    start_keys = {cell.start_key for cell in cells if cell.start_key and store.first_chunks.exists(cell.start_key)}
     if start_paths and start_keys:
         identity = Identity(first_chunk_class(catalog, grid.profile), grid.first_chunk)
-        start_fingerprints = [store.load_start_fingerprints(key) for key in start_keys]
+        start_fingerprints = [store.first_chunks.read_fingerprints(key) for key in start_keys]
         if not _has_same_files(grid, identity, start_paths, video_set, start_fingerprints):
             return None
     return moved

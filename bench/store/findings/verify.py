@@ -108,7 +108,7 @@ def verify(store: Store) -> Verification:
                 result.videos += 1
     for path in _list_entries(store.path / "starts", "*.json", result):
         with result.collect_errors():
-            store.load_start(path.stem)
+            store.first_chunks.load(path.stem)
             result.starts += 1
     if not result.unread:
         with result.collect_errors():

@@ -26,7 +26,7 @@ def first_chunks(workdir: Path) -> Path:
     Path("out/starts").mkdir(parents=True)
     for cell in grid().cells:
         frames = np.full((8, 32, 32, 3), len(cell.prompt.text), np.uint8)
-        Store("out").save_start(cell.start_key, InitialChunk(frames, frames), 10.0)
+        Store("out").first_chunks.publish(cell.start_key, InitialChunk(frames, frames), 10.0, {})
     return workdir
 
 

@@ -60,7 +60,7 @@ def inputs(here):
     grid = plan(find_plugins(), load_profile("tiny.toml", ["run.metrics=[]"]), methods="still", prompts="p.txt")
     gradient = np.broadcast_to(4 * np.arange(64, dtype=np.uint8)[:, None], (16, 64, 64, 3)).copy()
     for cell in grid.cells:
-        Store("out").save_start(cell.start_key, InitialChunk(gradient, gradient), 8.0)
+        Store("out").first_chunks.publish(cell.start_key, InitialChunk(gradient, gradient), 8.0, {})
 
 
 @pytest.mark.slow

@@ -85,7 +85,7 @@ def test_model_without_weights_is_skipped_with_the_fetch_command(method: str, tm
     (store.path / "starts").mkdir(parents=True)
     (store.path / "cells" / method).mkdir(parents=True)
     frames, base = np.zeros((16, 64, 64, 3), np.uint8), np.zeros((16, 256, 256, 3), np.uint8)
-    store.save_start(spec.cells[0].start_key, InitialChunk(frames, base), spec.profile.video.fps)
+    store.first_chunks.publish(spec.cells[0].start_key, InitialChunk(frames, base), spec.profile.video.fps, {})
     record = Worker(spec, store).run(Task("video", spec.cells[0])).record
     assert record is not None
     assert record.status == "skipped", record.reason

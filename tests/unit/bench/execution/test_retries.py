@@ -108,7 +108,7 @@ def worker(file: str, tmp_path: Path, method: str, *overrides: str) -> tuple[Wor
     (store.path / "cells" / method).mkdir(parents=True, exist_ok=True)
     frames = np.zeros((8, 16, 16, 3), np.uint8)
     for cell in spec.cells:
-        store.save_start(cell.start_key, InitialChunk(frames, frames), 10.0)
+        store.first_chunks.publish(cell.start_key, InitialChunk(frames, frames), 10.0, {})
     return Worker(spec, store), spec
 
 

@@ -26,8 +26,8 @@ EXTERNAL = stores.record("mine", stores.PROMPTS[0], 1.0, source="/videos/a.mp4")
 def publish(folder, level):
     """Offer a first chunk, and return the levels of the stored frames and base frames."""
     frames = np.full((2, 16, 16, 3), level, np.uint8)
-    Store(folder).save_start("key", InitialChunk(frames, frames[:, ::2, ::2]), 8.0)
-    chunk, _ = Store(folder).load_start("key")
+    Store(folder).first_chunks.publish("key", InitialChunk(frames, frames[:, ::2, ::2]), 8.0, {})
+    chunk, _ = Store(folder).first_chunks.load("key")
     return chunk.frames.max(), chunk.base.max()
 
 
@@ -44,7 +44,7 @@ def test_the_next_writer_finishes_for_a_killed_one(tmp_path, monkeypatch):
         patch.setattr(FirstChunks, "_unpack", lambda *_: sys.exit())
         with pytest.raises(SystemExit):
             publish(tmp_path, 1)
-    assert not Store(tmp_path).has_start("key")
+    assert not Store(tmp_path).first_chunks.exists("key")
     assert publish(tmp_path, 2) == (1, 1)
 
 

@@ -180,16 +180,6 @@ def test_earlier_releases_leave_our_temporary_files_alone(tmp_path):
     assert not any(name.startswith(removed_when_unlocked) for name in names)
 
 
-def test_the_temporary_file_of_an_earlier_release_stays_while_it_is_locked(tmp_path):
-    temporary = tmp_path / f".tmp-{files._machine_id()}-0a0b0c0d~a.mkv"
-    with temporary.open("w") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
-        remove_leftovers(tmp_path)
-        assert temporary.exists()
-    remove_leftovers(tmp_path)
-    assert not temporary.exists()
-
-
 @pytest.mark.parametrize("extension", [".json", ".mkv", ".log"])
 def test_a_pattern_for_results_matches_no_lock_or_temporary_file(tmp_path, extension):
     def rewrite():

@@ -291,14 +291,14 @@ def sound(store: Store) -> Store:
     """A store with an intact video and an intact first chunk."""
     store.save(dataclasses.replace(RECORD, video_sha256=file_digest(store.prepare_video_path(CELL))))
     frames = np.zeros((4, 16, 16, 3), np.uint8)
-    store.save_start("s1", InitialChunk(frames, frames[:, ::2, ::2]), 8.0)
+    store.first_chunks.publish("s1", InitialChunk(frames, frames[:, ::2, ::2]), 8.0, {})
     return store
 
 
 def test_first_chunk_refined_at_its_own_resolution_round_trips(store: Store) -> None:
     frames = np.zeros((4, 16, 16, 3), np.uint8)
-    store.save_start("s2", InitialChunk(frames, frames + 1), 8.0)
-    (loaded, _) = store.load_start("s2")
+    store.first_chunks.publish("s2", InitialChunk(frames, frames + 1), 8.0, {})
+    (loaded, _) = store.first_chunks.load("s2")
     assert (loaded.frames == 0).all()
     assert (loaded.base == 1).all()
 
@@ -308,9 +308,9 @@ READS: dict[str, tuple[Callable[[Store], object], str]] = {
     "survey": (lambda store: store.load_records(), "cells/still/k1.json"),
     "run": (lambda store: store.info_or_none(), "run.json"),
     "video": (lambda store: store.verified_video(RECORD), "cells/still/k1.mkv"),
-    "start": (lambda store: store.load_start("s1"), "starts/s1.json"),
-    "first chunk": (lambda store: store.load_start("s1"), "starts/s1.mkv"),
-    "base": (lambda store: store.load_start("s1"), "starts/s1.base.mkv"),
+    "start": (lambda store: store.first_chunks.load("s1"), "starts/s1.json"),
+    "first chunk": (lambda store: store.first_chunks.load("s1"), "starts/s1.mkv"),
+    "base": (lambda store: store.first_chunks.load("s1"), "starts/s1.base.mkv"),
     "failure": (lambda store: store.save(dataclasses.replace(RECORD, status="failed")), "cells/still/k1.json"),
 }
 
