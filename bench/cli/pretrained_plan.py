@@ -234,7 +234,7 @@ def _describe_downloads(downloads: Downloads, incomplete_programs: Collection[st
 
 def _list_unfinished_cells(work: PreparedWork) -> list[Cell]:
     """Return the cells whose videos have to be generated, whether or not their weights are present."""
-    planner = TaskPlanner.for_grid(work.part, work.catalog)
+    planner = TaskPlanner(work.part, work.catalog)
     tasks = [planner.task(cell, work.store.find_valid(cell)) for cell in work.part.cells]
     return [task.cell for task in tasks if task is not None and task.kind == "video"]
 

@@ -53,7 +53,7 @@ def compare_with_reference(
         return
     grid = replace(grid, metrics=needs_reference(catalog, grid.metrics))
     scorer = PairScorer(grid, catalog, store)
-    planner = TaskPlanner.for_grid(grid, catalog)
+    planner = TaskPlanner(grid, catalog)
     tasks = _plan_tasks(grid, pairs, planner, scorer, store)
     if tasks:
         note(f"comparing with the videos of {pairs.row}: {len(tasks)} to do")

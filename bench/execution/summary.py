@@ -328,7 +328,7 @@ def add_shard_progress(summary: RunSummary, work: PreparedWork, grid: Grid) -> R
     """Add the progress of all shards. `grid` has the metrics that every video needs."""
     redo_ids = list_redo_ids(work) if grid.redo == "all" else frozenset()
     whole = replace(grid, redo="all" if redo_ids else "", resumed_ids=redo_ids)
-    planner = TaskPlanner.for_grid(whole, work.catalog)
+    planner = TaskPlanner(whole, work.catalog)
     records = {record.key: record for record in work.store.records_without_series()}
     num_ok = num_pending = num_broken = 0
     for cell in work.grid.cells:

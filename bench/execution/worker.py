@@ -386,7 +386,7 @@ class Worker:
 
     @cached_property
     def _planner(self) -> TaskPlanner:
-        return TaskPlanner.for_grid(self.grid, self._catalog)
+        return TaskPlanner(self.grid, self._catalog)
 
     @cached_property
     def _machine(self) -> dict[str, str]:

@@ -6,7 +6,7 @@ A cell is one combination of model, prompt and seed, and therefore one video. Se
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
@@ -17,7 +17,6 @@ from bench._system.containers import group_by
 from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import FIRST_CHUNK, Catalog, strip_file_hash
 from bench.config.prompt import serialize_prompt, serialize_switches
-from bench.config.sections import Settings
 from bench.config.settings import get_color_conversion, matches_settings, reads_frame_rate, score_settings
 from bench.errors import CorruptFileError
 from bench.failures.policy import decide, is_loss, is_retried, merge_failures, needs_new_process
@@ -178,30 +177,15 @@ class TaskPlanner:
 
     It is used at planning time, and again by the worker once it holds the cell's lock.
 
-    `bench.failures.policy` says which failures are retried. A finished video is regenerated only if `redo` is "all",
-    unless it has one of the `redone_ids`, or if it continues its entry in `wrong_starts`. With "failed", a
+    `bench.failures.policy` says which failures are retried. A finished video is regenerated only if the grid's `redo`
+    is "all", unless it has one of the `redone_ids`, or if it continues its entry in `wrong_starts`. With "failed", a
     broken video is regenerated too. A score that lacks an optional part is recomputed once its weights are there.
     """
 
-    def __init__(
-        self,
-        catalog: Catalog,
-        metrics: Mapping[str, Settings],
-        redo: str = "",
-        weights_dir: str = "",
-        color_conversion: str = "exact",
-        redone_ids: Collection[str] = (),
-        *,
-        wrong_starts: Mapping[str, str] | None = None,
-        only_adds_scores: bool = False,
-        accepts_changes: bool = False,
-    ) -> None:
-        self._accepts_changes = accepts_changes
-        self._only_adds_scores = only_adds_scores
-        self._redo = redo
-        self._redone_ids = redone_ids
-        self._wrong_starts = wrong_starts or {}
-        self._color_conversion = color_conversion
+    def __init__(self, grid: Grid, catalog: Catalog) -> None:
+        metrics, weights_dir = grid.metrics, grid.profile.run.weights_dir
+        self._grid = grid
+        self._color_conversion = grid.profile.run.color_conversion
         self._infos = {name: catalog.metrics[name].info for name in metrics}
         self.settings = {name: score_settings(catalog.metrics[name], settings) for name, settings in metrics.items()}
         self._identities = {
@@ -219,41 +203,25 @@ class TaskPlanner:
             if can_compute_optional_part(catalog.metrics[name], settings, weights_dir)
         }
 
-    @classmethod
-    def for_grid(cls, grid: Grid, catalog: Catalog) -> TaskPlanner:
-        """Return the planner for the metrics and settings of a grid."""
-        run = grid.profile.run
-        return cls(
-            catalog,
-            grid.metrics,
-            grid.redo,
-            run.weights_dir,
-            run.color_conversion,
-            grid.redone_ids,
-            wrong_starts=grid.wrong_starts,
-            only_adds_scores=grid.is_stored,
-            accepts_changes=grid.accepts_changes,
-        )
-
     def task(self, cell: Cell, record: Record | None, *, retries_losses: bool = False) -> Task | None:
         """Return the task that a cell needs given its stored record, or None if it is complete.
 
         `retries_losses` marks a further attempt of the same command. A score whose process was lost is then computed
         again, whoever is to blame, and a video that is still broken is kept.
         """
-        if self._only_adds_scores:
+        if self._grid.is_stored:
             return None if record is None else self._plan_scores(cell, record, retries_losses=retries_losses)
-        if record is None or record.start == self._wrong_starts.get(cell.key):
+        if record is None or record.start == self._grid.wrong_starts.get(cell.key):
             return Task("video", cell)
         failure = record.find_failure()
-        if failure is not None and is_retried(failure, self._redo):
+        if failure is not None and is_retried(failure, self._grid.redo):
             scoring_losses = record.lost if failure.stage == "scoring" else ()
             return Task("video", cell, has_failed=_has_failed(record), earlier_losses=scoring_losses)
         if record.status != "ok":
             return None
-        if self._redo == "all" and record.redo_id not in self._redone_ids:
+        if self._grid.redo == "all" and record.redo_id not in self._grid.redone_ids:
             return Task("video", cell)
-        if is_regenerated_as_broken(record, self._redo) and not retries_losses:
+        if is_regenerated_as_broken(record, self._grid.redo) and not retries_losses:
             return Task("video", cell)
         if cell.external is not None and (reason := outdated_reason(record, Path(cell.external.path))):
             return Task("video", cell, reread=reason)
@@ -292,7 +260,7 @@ class TaskPlanner:
             if score is None:
                 reasons[name] = f"{name} has no score yet"
             elif failure := score.find_failure():
-                is_due = is_retried(failure, self._redo) or (retries_losses and is_loss(failure))
+                is_due = is_retried(failure, self._grid.redo) or (retries_losses and is_loss(failure))
                 if is_due or not self.is_current(name, score):
                     reasons[name] = f"{name} {score.status} before"
             elif not self._has_version(name, score):
@@ -329,12 +297,12 @@ class TaskPlanner:
 
     def _has_version(self, metric: str, score: StoredScore) -> bool:
         version = self._infos[metric].version
-        if self._accepts_changes and score.status == "ok":
+        if self._grid.accepts_changes and score.status == "ok":
             return strip_file_hash(score.version) == strip_file_hash(version)
         return score.version == version
 
     def _list_changed_files(self, metric: str, score: StoredScore) -> list[str]:
-        if not score.fingerprints or (self._accepts_changes and score.status == "ok"):
+        if not score.fingerprints or (self._grid.accepts_changes and score.status == "ok"):
             return []
         return self._identities[metric].list_changes(score.fingerprints)
 
@@ -395,7 +363,7 @@ class PendingWork:
 @gc_disabled()
 def find_pending_work(grid: Grid, catalog: Catalog, store: Store) -> PendingWork:
     """Return the work that is left in a grid. Nothing is written."""
-    planner = TaskPlanner.for_grid(grid, catalog)
+    planner = TaskPlanner(grid, catalog)
     reasons = program_skip_reasons(grid, catalog) | skip_reasons(grid, catalog)
     pending = PendingWork()
     earlier = _EarlierRecords(store, grid)
@@ -502,7 +470,7 @@ def update_records(grid: Grid, catalog: Catalog, cells: Iterable[Cell], store: S
 
     Each record is read again under its lock, because another command may have written it in the meantime.
     """
-    planner = TaskPlanner.for_grid(grid, catalog)
+    planner = TaskPlanner(grid, catalog)
     earlier = _EarlierRecords(store, grid)
     for cell in cells:
         with store.lock(cell) as acquired:

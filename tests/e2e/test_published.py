@@ -57,7 +57,7 @@ def test_the_bundle_comes_from_the_bundled_weights(sources, grid):
 
 
 def test_the_bundle_has_the_current_version_of_every_default_metric(sources, grid):
-    planner = TaskPlanner.for_grid(grid, find_plugins())
+    planner = TaskPlanner(grid, find_plugins())
     cells = {(cell.method, cell.prompt.id): cell for cell in grid.cells}
     outdated = [planner.stale(cells[record.method, record.prompt.id], record) for record in sources.records]
     assert {reason for reasons in outdated for reason in reasons.values()} == set()

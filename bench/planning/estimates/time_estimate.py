@@ -133,7 +133,7 @@ class _TaskGroup(NamedTuple):
 
 def estimate_time(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> TimeEstimate:
     """Predict the time of these tasks. Metrics that will be skipped for missing weights do not count."""
-    planner = TaskPlanner.for_grid(grid, catalog)
+    planner = TaskPlanner(grid, catalog)
     weights_dir = grid.profile.run.weights_dir
     skipped = {name for name, settings in grid.metrics.items() if lacks_network(name, settings, weights_dir)}
     predictable = _construct_predictable_metrics(grid, catalog, skipped)

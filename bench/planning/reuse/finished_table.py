@@ -106,7 +106,7 @@ def check_metric_settings(grid: Grid, kept: Sequence[Record], catalog: Catalog, 
     own = [record for record in kept if record.method in grid.methods]
     if not own:
         return
-    planner = TaskPlanner.for_grid(grid, catalog)
+    planner = TaskPlanner(grid, catalog)
     for name, settings in planner.settings.items():
         different = [
             record

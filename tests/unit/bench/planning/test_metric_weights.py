@@ -15,7 +15,6 @@ from bench.config.resolved_settings import metric_settings
 from bench.execution.scorer import Scorer
 from bench.planning.metric_weights import explain_missing_models
 from bench.planning.readiness import describe_skipped_metrics
-from bench.planning.task import TaskPlanner
 from bench.store.cell import Cell
 from bench.store.records import Record
 from generators.weights.locations import torch_checkpoints
@@ -26,6 +25,7 @@ from metrics.features.flow_statistics import DisStatisticsPass, FlowStatisticsPa
 from metrics.flow.estimators import load_estimator
 from metrics.motion.stillness import Stillness
 from metrics.runtime import availability
+from tests.support.planners import build_planner
 
 TEXTURE = np.random.default_rng(0).integers(0, 256, (12, 16, 3), np.uint8).repeat(4, axis=0).repeat(4, axis=1)
 FRAMES = np.stack([np.roll(TEXTURE, shift, axis=1) for shift in (0, 1, 2, 2, 9, 10, 11, 13, 14)])
@@ -95,7 +95,7 @@ def test_an_incomplete_score_is_recomputed_only_once_the_weights_are_there(tmp_p
     cell = Cell(key="a", method="ours", prompt=prompt, seed=0, start_key="")
 
     def find_stale():
-        return TaskPlanner(find_plugins(), metrics, weights_dir=str(tmp_path / "weights")).stale(cell, record)
+        return build_planner(metrics, weights_dir=str(tmp_path / "weights")).stale(cell, record)
 
     assert find_stale() == {}
     add_file(tmp_path / file)

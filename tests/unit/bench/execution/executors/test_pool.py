@@ -237,7 +237,7 @@ def test_finished_video_survives_the_loss_of_its_worker(tmp_path: Path, scheme: 
     (cell,) = spec.cells
     store = open_store(f"{scheme}{tmp_path}")
     store.open(run_info(spec, find_plugins(), "run"))
-    planner = TaskPlanner.for_grid(spec, find_plugins())
+    planner = TaskPlanner(spec, find_plugins())
     lost = Task("video", cell)
     failure = Failure("generating", "killed", "its worker was lost")
     assert store_failure(lost, failure, spec, planner, store).record.reason == store.find(cell).reason == failure.reason
