@@ -13,7 +13,7 @@ from bench.config.protocol import get_requirements
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts
 from bench.planning.options import RunOptions
-from bench.store.store import Store
+from bench.store.store import open_store
 
 
 def choose_prompts(
@@ -38,7 +38,7 @@ def choose_prompts(
     )
     if not isinstance(selection, str):
         return load(selection)
-    if Path(selection).name == "run.json" and (run := Store(Path(selection).parent).info_or_none()):
+    if Path(selection).name == "run.json" and (run := open_store(selection.removesuffix("run.json")).info_or_none()):
         return PromptSet(run.prompt_set, run.prompts)
     is_number = re.fullmatch(r"-?\d+", selection, re.ASCII) is not None
     if selection not in ("", "all") and not is_number:

@@ -4,16 +4,16 @@ The advice never changes the run or its folder.
 """
 
 from collections import Counter
-from itertools import product
+from collections.abc import Mapping
+from itertools import chain, product
 
 from bench._system.console import count_noun, escape_text, join_words, pluralize
-from bench._system.portability import quote_argument
+from bench._system.portability import join_arguments, quote_argument
 from bench.config.catalog import Catalog
 from bench.errors import StoreError
 from bench.planning.grid import Grid, resolve_start_settings, video_keys
-from bench.planning.reuse.workloads import Workload, advise_options
 from bench.store.cell_names import format_cell_name
-from bench.store.run_info import generated_methods
+from bench.store.run_info import RunInfo, generated_methods
 from bench.store.store import Store
 
 
@@ -43,7 +43,6 @@ def advise_joining_table(grid: Grid, catalog: Catalog, store: Store) -> str:
     files = store.path.parent.glob("*/starts/*.json")
     folders = {file.parents[1] for file in files if file.stem in start_keys} - {store.path}
 
-    own = Workload.from_grid(grid)
     tables = {}
     for folder in sorted(folders):
         try:
@@ -53,16 +52,15 @@ def advise_joining_table(grid: Grid, catalog: Catalog, store: Store) -> str:
         num_others = len(set(info.methods) - grid.methods.keys())
         if not num_others:
             continue
-        workload = Workload.from_run_info(info)
-        has_same_length = workload.num_frames in (None, own.num_frames)
-        has_same_samples = (workload.prompts, workload.seeds) == (own.prompts, own.seeds)
-        tables[has_same_length, has_same_samples, num_others] = folder, workload, num_others
+        options = _find_matching_options(grid, info, str(folder))
+        has_same_samples = options.keys().isdisjoint({"--prompts", "--seeds"})
+        tables["--frames" not in options, has_same_samples, num_others] = folder, options, num_others
     if not tables:
         return ""
-    folder, workload, num_others = tables[max(tables)]
+    folder, options, num_others = tables[max(tables)]
     return escape_text(
         f"{folder} shares this run's first chunks, and has {count_noun(num_others, 'other model')}. "
-        f"To join that table, {advise_options(workload, grid, ['--out', str(folder)])}"
+        f"To join that table, pass {_format_options({'--out': str(folder), **options})}"
     )
 
 
@@ -72,11 +70,27 @@ def advise_matching_folder(grid: Grid, store: Store) -> str:
     others = finished.intersection(generated_methods(store.info())) - grid.methods.keys() if finished else ()
     if not others or grid.methods.keys() <= finished:
         return ""
-    own, workload = Workload.from_grid(grid), Workload.from_run_info(store.info())
-    differences = {"other prompts": workload.prompts != own.prompts, "other seeds": workload.seeds != own.seeds}
-    if not (reasons := [reason for reason, differs in differences.items() if differs]):
+    options = _find_matching_options(grid, store.info(), str(store))
+    if not (reasons := [f"other {name}" for name in ("prompts", "seeds") if f"--{name}" in options]):
         return ""
     return escape_text(
         f"{store} has {count_noun(len(others), 'other model')} with {join_words(reasons)}. "
-        f"To match {pluralize(len(others), 'it', 'them')}, {advise_options(workload, grid)}"
+        f"To match {pluralize(len(others), 'it', 'them')}, pass {_format_options(options)}"
     )
+
+
+def _find_matching_options(grid: Grid, info: RunInfo, folder: str) -> dict[str, str]:
+    """Return the options that give a run the length, seeds and prompts of the models in a results folder."""
+    options = {}
+    num_frames = info.settings.get("video", {}).get("num_frames")
+    if num_frames not in (None, grid.profile.video.num_frames):
+        options["--frames"] = str(num_frames)
+    if set(info.seeds) != set(grid.seeds):
+        options["--seeds"] = ",".join(map(str, sorted(info.seeds)))
+    if {prompt.text_hash for prompt in info.prompts} != {prompt.text_hash for prompt in grid.prompts}:
+        options["--prompts"] = f"{folder}/run.json"
+    return options
+
+
+def _format_options(options: Mapping[str, str]) -> str:
+    return join_arguments(list(chain(*options.items())))

@@ -122,7 +122,7 @@ def test_a_lone_method_is_told_of_the_folder_with_its_first_chunks(capsys):
         return work.table_advice.partition("that table, ")[2]
 
     assert advise() == advise(methods="truth") == "pass --out results/table"
-    assert advise(prompts="2") == "pass --out results/table --prompts 1"
+    assert advise(prompts="2") == "pass --out results/table --prompts results/table/run.json"
     assert advise(frames=20) == "pass --out results/table --frames 240"
     assert advise(seeds=(1,)) == advise(out="other") == advise(methods="svd,seine", frames=20) == ""
 
@@ -176,7 +176,7 @@ def test_a_run_that_joins_a_folder_is_told_the_options_that_match_it(capsys):
     store_videos(methods="still", **matching)
     assert advise_matching(**matching) == advise_matching(methods="still", frames=24) == ""
     assert "To match" not in capsys.readouterr().err
-    assert advise_matching(prompts="3", frames=24) == "--seeds 0,3 --prompts 2"
+    assert advise_matching(prompts="3", frames=24) == "--seeds 0,3 --prompts out/run.json"
     assert "To match it, pass --seeds 0,3" in capsys.readouterr().err
 
 
@@ -184,21 +184,15 @@ def test_a_run_that_joins_a_folder_is_told_the_options_that_match_it(capsys):
 def test_an_unfinished_model_is_matched_by_its_plan():
     store_videos(methods="still", prompts="3", most=1)
     assert advise_matching(prompts="3") == ""
-    assert advise_matching(prompts="1") == "--prompts 3"
+    assert advise_matching(prompts="1") == "--prompts out/run.json"
 
 
-@pytest.mark.parametrize(
-    ("options", "advice"),
-    [
-        ({"prompts": "2", "overrides": ["run.prompts=long50"]}, "--set run.prompts=long50 --prompts 2"),
-        ({"prompts": "p.txt"}, "--prompts with the list of its 2 prompts (p.txt)"),
-    ],
-)
 @pytest.mark.usefixtures("workdir")
-def test_the_advice_names_another_list_of_prompts(options, advice):
+def test_the_advice_selects_another_list_of_prompts():
     Path("p.txt").write_text("a red circle\na blue square\n")
-    store_videos(methods="still", **options)
-    assert advise_matching(prompts="2") == advice
+    store_videos(methods="still", prompts="p.txt")
+    assert advise_matching(prompts="2") == "--prompts out/run.json"
+    assert advise_matching(prompts="out/run.json") == ""
 
 
 @pytest.mark.usefixtures("workdir")
