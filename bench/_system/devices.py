@@ -82,7 +82,9 @@ def check_device_name(device: str) -> None:
 
 
 def describe_device_problem(device: str) -> str:
-    """Return why this machine cannot compute on a device with a valid name, and the remedy. Return "" if it can."""
+    """Return why this machine cannot compute on a device, and the remedy. Return "" if it can."""
+    if not is_device_name(device):
+        return "PyTorch has no such device"
     if get_device_type(device) == "cpu":
         return ""
     if not is_torch_installed():

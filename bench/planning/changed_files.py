@@ -98,9 +98,7 @@ class StoredResults:
         digests = {record.start for method in grid.methods for record in self.list_row(method)}
         keys |= {key for key in chunks.list_keys() if chunks.read_metadata(key).get("sha256") in digests}
         paths = grid.earlier_paths.get(FIRST_CHUNK, {})
-        stored = [
-            (key, relocate_fingerprints(self._store.first_chunks.read_fingerprints(key), paths)) for key in sorted(keys)
-        ]
+        stored = [(key, relocate_fingerprints(chunks.read_fingerprints(key), paths)) for key in sorted(keys)]
         return list(_compare(identity, stored))
 
     def find_changed_scores(self, metric: str) -> list[Change]:

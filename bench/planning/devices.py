@@ -88,7 +88,7 @@ def without_unusable_device(profile: Profile, catalog: Catalog) -> Profile:
     device = profile.run.device
     if device == "cpu" or profile.run.has_remote_workers or device in list_network_devices(profile, catalog):
         return profile
-    problem = describe_device_problem(device) if is_device_name(device) else "PyTorch has no such device"
+    problem = describe_device_problem(device)
     if not problem:
         return profile
     metrics = metric_settings(catalog, profile)
@@ -121,9 +121,7 @@ def check_device_names(grid: Grid, catalog: Catalog) -> None:
     for device in list_configured_devices(grid, catalog):
         if is_device_name(device):
             continue
-        models = list(grid.methods.values())
-        if any(cell.start_key for cell in grid.cells):
-            models.append(grid.first_chunk)
+        models = grid.select_with_first_chunk(grid.methods).values()
         if device in (*(model.get("device") for model in models), *list_network_devices(grid.profile, catalog)):
             check_device_name(device)
         log_message(f"warning: the unknown device {device!r} has no effect, because no network runs on it")

@@ -38,7 +38,8 @@ def choose_prompts(
     )
     if not isinstance(selection, str):
         return load(selection)
-    if Path(selection).name == "run.json" and (run := open_store(selection.removesuffix("run.json")).info_or_none()):
+    folder = selection.removesuffix("run.json")
+    if Path(selection).name == "run.json" and (run := open_store(folder, records=False).info_or_none()):
         return PromptSet(run.prompt_set, run.prompts)
     is_number = re.fullmatch(r"-?\d+", selection, re.ASCII) is not None
     if selection not in ("", "all") and not is_number:

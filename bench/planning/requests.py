@@ -49,9 +49,7 @@ def describe_unsupported_sizes(grid: Grid) -> list[str]:
 def describe_unknown_words(grid: Grid, catalog: Catalog) -> list[str]:
     """Return one warning if toy networks will read prompts with words that their training captions lack."""
     grid = without_skipped_toys(grid, catalog)
-    sections = [grid.methods[name] for name in {cell.method for cell in grid.cells}]
-    if any(cell.start_key for cell in grid.cells):
-        sections.append(grid.first_chunk)
+    sections = grid.select_with_first_chunk({cell.method for cell in grid.cells}).values()
     readers = ["the toy models"] if any(map(has_toy_weights, sections)) else []
     for name, settings in grid.metrics.items():
         if "prompt" in catalog.metrics[name].info.inputs and has_toy_weights(settings):

@@ -13,7 +13,7 @@ from dataclasses import fields, is_dataclass
 import msgspec
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
-from bench._system.devices import describe_device_problem, is_available_gpu, is_device_name
+from bench._system.devices import describe_device_problem, is_available_gpu
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import (
     DEFAULT_PROFILE,
@@ -94,8 +94,7 @@ def _replace_unusable_device(run: RunInfo, sections: Settings, overrides: Mappin
     stored = [run_settings.get("device", "cpu")]
     stored += [section.get("device", "cpu") for name, section in sections.items() if name in BUILT_IN]
     for device in dict.fromkeys(map(str, stored)):
-        problem = describe_device_problem(device) if is_device_name(device) else "PyTorch has no such device"
-        if problem:
+        if problem := describe_device_problem(device):
             log_message(f"note: using the CPU instead of this results folder's device {escape_text(device)}: {problem}")
             return "cpu"
     return None

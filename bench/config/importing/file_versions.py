@@ -8,6 +8,7 @@ checkpoint is read only once. A stored fingerprint may also be "SAMPLES/TIME".
 from __future__ import annotations
 
 import hashlib
+import operator
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property
@@ -26,8 +27,6 @@ HASH_DIGITS = 16
 ANNOUNCED_BYTES = 2**32
 """The size from which hashing a file takes long enough to deserve a note."""
 
-TIME_RESOLUTIONS_NS = (1, 100, 10**3, 10**6, 10**9, 2 * 10**9)
-"""The steps to which file systems, archives and copying tools round a modification time."""
 
 UNKNOWN = "unknown"
 """The fingerprint of content that was used, but was overwritten before it could be hashed."""
@@ -61,7 +60,8 @@ class FileVersion:
         if self._is_settled and read_state(self.path) == self._state:
             return True
         now = FileVersion(self.path, samples_only=self._samples_only)
-        if not is_unchanged(self.fingerprint, now.fingerprint):
+        is_same = operator.eq if self._samples_only else has_same_content  # With samples, the time counts too.
+        if not is_same(self.fingerprint, now.fingerprint):
             return False
         self._state, self._is_settled = now._state, now._is_settled
         return True
@@ -163,17 +163,3 @@ def has_same_content(first: str, second: str) -> bool:
     if own.whole_hash and other.whole_hash and own.whole_hash != other.whole_hash:
         return False
     return own.quick_hash == other.quick_hash
-
-
-def is_unchanged(first: str, second: str) -> bool:
-    """Return whether two fingerprints of one file agree. If one has only samples, the modification time counts too."""
-    if not has_same_content(first, second):
-        return False
-    own, other = Fingerprint.parse(first), Fingerprint.parse(second)
-    if own.modified_ns is None or other.modified_ns is None or (own.whole_hash and other.whole_hash):
-        return True
-    return _may_round_to(own.modified_ns, other.modified_ns) or _may_round_to(other.modified_ns, own.modified_ns)
-
-
-def _may_round_to(exact_ns: int, rounded_ns: int) -> bool:
-    return any(rounded_ns % step == 0 and abs(exact_ns - rounded_ns) < step for step in TIME_RESOLUTIONS_NS)

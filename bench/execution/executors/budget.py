@@ -6,7 +6,6 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from bench.config.catalog import FIRST_CHUNK
 from bench.planning.grid import Grid
 from bench.planning.hardware import GIGABYTE, estimate_gpu_gb, estimate_ram_gb
 
@@ -129,9 +128,7 @@ def count_fitting_workers(memory: int, worker_bytes: int) -> int:
 
 def estimate_generation_gpu_bytes(grid: Grid) -> float:
     """Return the GPU memory with which every method of a grid can run, as far as it is known."""
-    sections = dict(grid.methods)
-    if any(cell.start_key for cell in grid.cells):
-        sections[FIRST_CHUNK] = grid.first_chunk
+    sections = grid.select_with_first_chunk(grid.methods)
     video = grid.profile.video
     return GIGABYTE * max(
         estimate_gpu_gb(grid.get_base_name(name), settings, video, offload=True) for name, settings in sections.items()
@@ -143,9 +140,7 @@ def estimate_worker_bytes(grid: Grid, methods: Collection[str] | None = None) ->
 
     A user's method and an external program run in a second process, which counts toward their worker.
     """
-    sections = {name: settings for name, settings in grid.methods.items() if methods is None or name in methods}
-    if any(cell.start_key for cell in grid.cells if cell.method in sections):
-        sections[FIRST_CHUNK] = grid.first_chunk
+    sections = grid.select_with_first_chunk(grid.methods if methods is None else methods)
     process_bytes = GENERATING_WORKER_BYTES if grid.profile.run.device == "cpu" else GENERATING_GPU_WORKER_BYTES
     resident_bytes = 0.0
     largest_bytes = 0.0  # The methods that do not stay loaded take turns.

@@ -22,6 +22,7 @@ from bench._system.resources import (
     find_thread_limit,
     reserve_open_files,
 )
+from bench.config.settings import reencodes_clips
 from bench.errors import FEWER_WORKERS_HINT, THREAD_LIMIT, TransientStorageError, is_refused_thread
 from bench.execution.thread_pools import POOLS, read_user_size
 from bench.planning.grid import Grid
@@ -88,7 +89,7 @@ def _estimate_threads(grid: Grid, pool_size: int) -> int:
     threads = THREADS_PER_WORKER + pool_threads
     if grid.placement.own_process:
         threads += THREADS_PER_METHOD_PROCESS + pool_threads
-    if any(settings.get("reencode") or settings.get("clip_seconds") for settings in grid.metrics.values()):
+    if any(map(reencodes_clips, grid.metrics.values())):
         threads += REENCODING_THREADS
     return threads
 

@@ -7,8 +7,8 @@ says nothing about long videos, and an earlier command's video counts even if ru
 from bench._system.containers import group_by
 from bench.config.settings import OFFLOAD
 from bench.planning.grid import Grid
+from bench.planning.reuse.finished_table import list_same_version_keys
 from bench.store.records import Record
-from bench.store.run_info import RunInfo, list_video_sets
 from bench.store.store import Store
 
 
@@ -22,7 +22,7 @@ def find_comparable_videos(grid: Grid, store: Store) -> dict[str, list[Record]]:
         return {}
     records = list(store.records_without_series())
     if grid.generates_videos:
-        keys = _list_comparable_keys(grid, info)
+        keys = list_same_version_keys(grid, store)
         records = [
             record
             for record in (*records, *store.list_earlier_records(info))
@@ -30,15 +30,6 @@ def find_comparable_videos(grid: Grid, store: Store) -> dict[str, list[Record]]:
         ]
     finished = [record for record in records if record.status == "ok"]
     return group_by(finished, lambda record: record.method)
-
-
-def _list_comparable_keys(grid: Grid, info: RunInfo) -> set[str]:
-    """Return the keys of the planned videos, and of all others with the same code, settings and format."""
-    keys = {cell.key for cell in grid.cells}.union(*grid.related_keys.values())
-    for video_set in list_video_sets(info):
-        if video_set.version == grid.versions.get(video_set.method) or not keys.isdisjoint(video_set.keys):
-            keys.update(video_set.keys)
-    return keys
 
 
 def _has_same_offloading(record: Record, grid: Grid) -> bool:

@@ -23,7 +23,7 @@ def list_kept_records(grid: Grid, store: Store) -> list[Record]:
     """Return the shown records that stay in the table beside a command's own videos."""
     shown = list_shown_records(store)
     started = {record.method for record in shown if record.status == "ok"}
-    kept_keys = grid.kept_keys | _list_same_version_keys(grid, store)
+    kept_keys = grid.kept_keys | list_same_version_keys(grid, store)
     return [
         record
         for record in _omit_named(shown, grid)
@@ -42,11 +42,11 @@ def _omit_named(records: Iterable[Record], grid: Grid) -> list[Record]:
     ]
 
 
-def _list_same_version_keys(grid: Grid, store: Store) -> set[str]:
-    """Return the keys of the stored videos that differ from the command's only in their prompts and seeds."""
+def list_same_version_keys(grid: Grid, store: Store) -> set[str]:
+    """Return the keys of the command's videos, and of those that differ from them only in prompts and seeds."""
     info = store.info_or_none()
     own_keys = {cell.key for cell in grid.cells}.union(*grid.related_keys.values())
-    keys: set[str] = set()
+    keys = set(own_keys)
     for video_set in list_video_sets(info) if info else ():
         if video_set.version == grid.versions.get(video_set.method) or not own_keys.isdisjoint(video_set.keys):
             keys.update(video_set.keys)
