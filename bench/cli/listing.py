@@ -10,7 +10,8 @@ from bench._system.console import join_words
 from bench._system.portability import quote_argument
 from bench.cli.card_text import format_card
 from bench.cli.docstrings import read_introduction, read_public_functions, read_setting_descriptions
-from bench.config.catalog import Catalog, Plugin, find_section, strip_description
+from bench.config.catalog import Catalog
+from bench.config.plugin import Plugin, find_section, strip_description
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Profile, RunSettings, load_profile, packaged_profiles
 from bench.config.protocol import VideoRequirements, get_protocol

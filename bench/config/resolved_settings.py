@@ -3,7 +3,8 @@
 from typing import Any
 
 from bench._system.time_limits import TimeLimitExceeded, format_longer_limit, time_limit
-from bench.config.catalog import Catalog, find_section, strip_description
+from bench.config.catalog import Catalog
+from bench.config.plugin import find_section, strip_description
 from bench.config.profile import Profile, RunSettings
 from bench.config.sections import Settings
 from bench.config.settings import (

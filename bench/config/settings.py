@@ -30,8 +30,8 @@ from typing import Any
 import msgspec
 
 from bench._system.file_state import FileState, is_settled, read_state
-from bench.config.catalog import DESCRIPTION_KEYS, Plugin, strip_description
 from bench.config.importing.scopes import use_modules_of
+from bench.config.plugin import DESCRIPTION_KEYS, Plugin, strip_description
 from bench.config.pretrained_weights import find_weight_files, resolve_weights_path
 from bench.config.profile import RunSettings, convert_setting
 from bench.config.provenance import installed_version

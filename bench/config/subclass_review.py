@@ -13,7 +13,6 @@ import numpy as np
 from bench._system.console import escape_text, join_words
 from bench._system.portability import quote_argument
 from bench.config.adapter_settings import is_pipeline
-from bench.config.catalog import Plugin, find_section
 from bench.config.inheritance import (
     find_base_class,
     find_shadowed_attributes,
@@ -21,6 +20,7 @@ from bench.config.inheritance import (
     is_built_in_class,
     select_inherited_section,
 )
+from bench.config.plugin import Plugin, find_section
 from bench.config.profile import Profile
 from bench.config.sections import Settings, as_section, inherit_section
 from bench.config.settings import construct, shared_settings

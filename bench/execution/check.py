@@ -12,10 +12,11 @@ import numpy as np
 
 from bench._system.console import abbreviate, escape_text, log_message
 from bench._system.global_settings import plugin_step
-from bench.config.catalog import Plugin, apply_start_setting, find_plugins, find_section, strip_description
+from bench.config.catalog import find_plugins
 from bench.config.discovery import find_origin
 from bench.config.importing.scopes import list_plugin_folders, use_modules_of
 from bench.config.method_source import locate_method
+from bench.config.plugin import Plugin, apply_start_setting, find_section, strip_description
 from bench.config.presets import list_defined_methods
 from bench.config.profile import Profile, VideoSettings, is_profile_file
 from bench.config.sections import Settings

@@ -11,7 +11,8 @@ from typing import NamedTuple
 from bench._system.console import abbreviate, count_noun, escape_text, join_words
 from bench._system.containers import group_by
 from bench._system.portability import join_arguments
-from bench.config.catalog import FIRST_CHUNK, Catalog, is_from_plugin_file, strip_file_hash
+from bench.config.catalog import FIRST_CHUNK, Catalog
+from bench.config.plugin import is_from_plugin_file, strip_file_hash
 from bench.config.settings import matches_settings, score_settings
 from bench.errors import Remedies
 from bench.identity.comparison import Fingerprints

@@ -20,8 +20,9 @@ import msgspec
 
 from baselines.adapters.program.command import KEY_VALUES, Command
 from bench._system.console import escape_text
-from bench.config.catalog import FIRST_CHUNK, Catalog, Plugin, find_section
+from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.method_source import MethodSource, locate_class, locate_method
+from bench.config.plugin import Plugin, find_section
 from bench.config.profile import Profile
 from bench.config.prompt import Prompt, PromptSet
 from bench.config.provenance import collect_provenance, current_release

@@ -18,15 +18,8 @@ from typing import Any
 from bench._system.console import log_message, muted_messages, split_commas
 from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import quote_argument
-from bench.config.catalog import (
-    ABLATED_MODEL,
-    ABLATIONS_GROUP,
-    FIRST_CHUNK,
-    Catalog,
-    Plugin,
-    find_plugins,
-    find_section,
-)
+from bench.config.catalog import ABLATED_MODEL, ABLATIONS_GROUP, FIRST_CHUNK, Catalog, find_plugins
+from bench.config.plugin import Plugin, find_section
 from bench.config.profile import Overrides, Profile, is_set_by_user, load_profile, merge_overrides
 from bench.config.resolved_settings import metric_settings
 from bench.config.sections import Settings

@@ -15,7 +15,8 @@ from typing import Any, Literal
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.containers import group_by
 from bench._system.garbage_collection import gc_disabled
-from bench.config.catalog import FIRST_CHUNK, Catalog, strip_file_hash
+from bench.config.catalog import FIRST_CHUNK, Catalog
+from bench.config.plugin import strip_file_hash
 from bench.config.prompt import serialize_prompt, serialize_switches
 from bench.config.settings import get_color_conversion, matches_settings, reads_frame_rate, score_settings
 from bench.errors import CorruptFileError

@@ -10,8 +10,9 @@ from pathlib import Path
 from types import MappingProxyType
 
 from bench._system.portability import quote_argument
-from bench.config.catalog import Catalog, Plugin
+from bench.config.catalog import Catalog
 from bench.config.importing.scopes import use_modules_of
+from bench.config.plugin import Plugin
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import DEFAULT_PROFILE, load_profile
 from bench.config.provenance import installed_version

@@ -6,7 +6,8 @@ from typing import NamedTuple
 
 import pytest
 
-from bench.config.catalog import Plugin, find_plugins
+from bench.config.catalog import find_plugins
+from bench.config.plugin import Plugin
 from bench.config.profile import Profile
 from bench.config.settings import construct
 from bench.execution.check import check_method

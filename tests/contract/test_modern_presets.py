@@ -17,7 +17,8 @@ from baselines.adapters.diffusers_pipeline.checks import check_arguments
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from baselines.adapters.program.command import Command
 from baselines.adapters.program.placeholders import fill_placeholders
-from bench.config.catalog import find_plugins, strip_description
+from bench.config.catalog import find_plugins
+from bench.config.plugin import strip_description
 from bench.config.profile import VideoSettings
 from bench.config.sections import CLASS_KEY
 from bench.config.settings import construct, list_weight_locations, resolve_settings

@@ -11,7 +11,8 @@ import pytest
 
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.cli import machine_report, main
-from bench.config.catalog import PAPER_MODELS, find_plugins, find_section, strip_description
+from bench.config.catalog import PAPER_MODELS, find_plugins
+from bench.config.plugin import find_section, strip_description
 from bench.config.presets import load_presets
 from bench.config.profile import load_profile
 from bench.config.settings import resolve_settings, shared_settings

@@ -10,7 +10,7 @@ import pytest
 
 from baselines.adapters.program.command import Command
 from bench.cli import main
-from bench.config.catalog import strip_description
+from bench.config.plugin import strip_description
 from bench.config.profile import load_profile
 from tests.support import tiny_modern
 

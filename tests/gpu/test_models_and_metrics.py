@@ -14,7 +14,8 @@ import torch
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from baselines.adapters.diffusers_pipeline.modular import list_supported_offloads
-from bench.config.catalog import find_plugins, strip_description
+from bench.config.catalog import find_plugins
+from bench.config.plugin import strip_description
 from bench.config.profile import VideoSettings, load_profile
 from bench.config.settings import construct, resolve_settings
 from bench.execution.check import sample_first_chunk

@@ -10,7 +10,8 @@ from functools import cache
 from pkgutil import resolve_name
 
 from bench.cli import cli
-from bench.config.catalog import DESCRIPTION_KEYS, find_plugins
+from bench.config.catalog import find_plugins
+from bench.config.plugin import DESCRIPTION_KEYS
 from bench.config.presets import load_presets
 from bench.config.profile import RunSettings, VideoSettings, _resolve_aliases
 from bench.config.sections import CLASS_KEY

@@ -7,7 +7,8 @@ from bench._system.console import escape_text, join_words
 from bench._system.portability import chain_commands, join_arguments
 from bench.analysis.records.sources import Sources
 from bench.analysis.titles import display_title
-from bench.config.catalog import Catalog, add_plugin_file, find_plugins, is_from_plugin_file
+from bench.config.catalog import Catalog, add_plugin_file, find_plugins
+from bench.config.plugin import is_from_plugin_file
 from bench.config.plugin_trust import is_trusted_plugin
 from bench.errors import PluginError
 from bench.store.bundles import LISTING_FILE

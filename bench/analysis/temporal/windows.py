@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bench.analysis.stats.intervals import Array
-from bench.config.catalog import strip_file_hash
+from bench.config.plugin import strip_file_hash
 from bench.config.settings import drop_hidden_defaults, instantiate
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore

@@ -9,9 +9,10 @@ from functools import partial
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text
-from bench.config.catalog import Catalog, Plugin
+from bench.config.catalog import Catalog
 from bench.config.discovery import UserModule, list_python_files
 from bench.config.method_source import locate_method
+from bench.config.plugin import Plugin
 from bench.config.prompt import Prompt
 from bench.config.settings import cache_key_settings, list_unkeyed_names
 from bench.identity.keys import content_key

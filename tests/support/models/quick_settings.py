@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from bench.config.catalog import Plugin
+from bench.config.plugin import Plugin
 from bench.config.profile import Profile, load_profile
 from bench.config.settings import resolve_settings, shared_settings
 from bench.execution.check import sample_first_chunk

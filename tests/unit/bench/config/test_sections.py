@@ -13,7 +13,8 @@ import pytest
 
 from baselines.autoregressive import continue_video
 from bench.analysis.ranking.flags import collect_flags
-from bench.config.catalog import find_plugins, strip_description
+from bench.config.catalog import find_plugins
+from bench.config.plugin import strip_description
 from bench.config.profile import Profile, load_profile
 from bench.config.prompt import Prompt
 from bench.config.settings import cache_key_settings, list_weight_locations

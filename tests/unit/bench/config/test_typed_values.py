@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.config.catalog import find_plugins, find_section, strip_description
+from bench.config.catalog import find_plugins
+from bench.config.plugin import find_section, strip_description
 from bench.config.profile import load_profile, packaged_profiles
 from bench.config.settings import construct, resolve_settings
 from bench.config.typed_values import read_section

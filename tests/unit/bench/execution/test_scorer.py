@@ -12,7 +12,8 @@ import numpy as np
 import pytest
 
 from bench.analysis.ranking.mismatches import find_other_settings
-from bench.config.catalog import Catalog, Plugin, find_plugins
+from bench.config.catalog import Catalog, find_plugins
+from bench.config.plugin import Plugin
 from bench.config.prompt import Prompt
 from bench.execution.scorer import Scorer
 from bench.store.cell import Cell

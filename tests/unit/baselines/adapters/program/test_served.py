@@ -18,7 +18,8 @@ import torch
 
 from baselines.adapters.program.command import Command
 from baselines.adapters.program.served import parse_message
-from bench.config.catalog import find_plugins, strip_description
+from bench.config.catalog import find_plugins
+from bench.config.plugin import strip_description
 from bench.config.profile import load_profile
 from bench.config.settings import drop_added_defaults, resolve_settings
 from bench.execution.cost import CostMeter

@@ -10,7 +10,7 @@ import pytest
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from baselines.adapters.diffusers_pipeline.modular import is_modular, list_supported_offloads
 from baselines.adapters.diffusers_pipeline.signature import find_pipeline_class
-from bench.config.catalog import strip_description
+from bench.config.plugin import strip_description
 from bench.config.profile import load_profile
 from bench.config.settings import resolve_settings
 from bench.execution.methods import AttemptFailed
