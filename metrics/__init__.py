@@ -29,7 +29,7 @@ from __future__ import annotations
 
 import os
 import warnings
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import nullcontext
 from fractions import Fraction
 from pathlib import Path
@@ -95,7 +95,6 @@ def score(
         raise SettingError(f"num_frames must be 2 or more, not {num_frames!r}: a video has at least two frames")
     metrics_by_name = resolve_metrics(metrics, profile)
     prompt = "" if prompt is None else prompt
-    _warn_of_unreadable_prompt(prompt, metrics_by_name)
     feature_cache = FeatureCache(default_folder()) if cache else None
     conversion = color_conversion or find_profile_color_conversion(profile)
     result = score_file(video, metrics_by_name, prompt, seams, num_frames, feature_cache, color_conversion=conversion)
@@ -151,7 +150,6 @@ def score_frames(
         raise SettingError(f"fps must be a number from {min_fps:g} to {max_fps:g}, not {fps!r}")
     metrics_by_name = resolve_metrics(metrics, profile)
     prompt = "" if prompt is None else prompt
-    _warn_of_unreadable_prompt(prompt, metrics_by_name)
     rate = fps if isinstance(fps, AssumedFps) else float(fps)
     scorer = VideoScorer({}, prompt, rate, may_have_seams=len(seams) > 0)
     with withhold_stdin():
@@ -178,15 +176,6 @@ def score_frames(
     )
     _add_time_to_failure(scores, num_frames, rate)
     return _apply_content_check("the video", scores)
-
-
-def _warn_of_unreadable_prompt(prompt: str, metrics: Mapping[str, object]) -> None:
-    from metrics.alignment.languages import describe_unreliable_metric, is_mostly_non_latin, reads_only_english
-
-    for name, instance in metrics.items():
-        if reads_only_english(name, getattr(instance, "__dict__", {})) and is_mostly_non_latin(prompt):
-            problem = describe_unreliable_metric(name, "a prompt")
-            warnings.warn(f"{problem}: pass a translation", stacklevel=3)
 
 
 def _add_time_to_failure(scores: VideoScores, num_frames: int, fps: float) -> None:

@@ -15,6 +15,7 @@ from typing import Any, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+from metrics.alignment.languages import UNREADABLE_REASON, is_unreadable
 from metrics.api import Part, PromptSchedule, Score, mean_or_none, metric
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, VideoInputs, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
@@ -80,11 +81,14 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
         return 100 * mean
 
     def lacks_input(self, inputs: VideoInputs) -> bool:
-        return not inputs.prompt.strip()
+        return not inputs.prompt.strip() or is_unreadable(inputs.prompt, "clip", vars(self))
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         if self.lacks_input(video.inputs):
-            return Score(None, {}, {"cosine": []}, "the CLIP score needs a prompt, but the video has none")
+            reason = (
+                UNREADABLE_REASON if video.prompt.strip() else "the CLIP score needs a prompt, but the video has none"
+            )
+            return Score(None, {}, {"cosine": []}, reason)
         features = tables[self._feature()]
         parts = self._describe_model(features)
         cosine, switch_parts = _compute_cosines(features, video.prompt)

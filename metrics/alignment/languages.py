@@ -18,10 +18,13 @@ from metrics.features.hub_models import HUB_PREFIX
 WIDE_LETTER_WEIGHT = 2
 """A Chinese, Japanese or Korean character is a syllable or a word, so it counts as this many letters."""
 
+UNREADABLE_REASON = "the text encoder was trained on English, and the prompt is in a non-Latin script"
+"""The reason of a score that is undefined because `is_unreadable` holds."""
+
 _SHORT_QUOTATION = re.compile(r"""["'“‘«「『][^"'“”‘’«»「」『』a-zA-Z]{1,24}["'”’»」』]""")
 
 _ENGLISH_MODEL = re.compile(
-    r"^(?:RN\d|ViT|EVA|PE-|coca|convnext|roberta|mini:)"
+    r"^(?:RN\d|ViT|EVA|PE-|coca|convnext|roberta|mini:)|mini.weights"
     r"|openai|laion|datacomp|dfn\d|metaclip|mobileclip|siglip|clip-vit",
     re.IGNORECASE,
 )
@@ -31,6 +34,11 @@ _MULTILINGUAL_MODEL = re.compile(
     r"multiling|i18n|worldwide|siglip2|xlm|nllb|mt5|chinese|japanese|korean", re.IGNORECASE
 )
 """The variants of these models that read other languages."""
+
+
+def is_unreadable(prompt: object, metric: str, settings: Mapping[str, object]) -> bool:
+    """Return whether a metric with these settings cannot read a prompt, so that its score would be meaningless."""
+    return reads_only_english(metric, settings) and is_mostly_non_latin(prompt)
 
 
 def reads_only_english(metric: str, settings: Mapping[str, object]) -> bool:
@@ -50,11 +58,6 @@ def is_mostly_non_latin(prompt: object) -> bool:
     changes = prompt.changes if isinstance(prompt, PromptSchedule) else ()
     texts = [prompt, *(text for _, text in changes)]
     return any(isinstance(text, str) and not text.isascii() and _has_non_latin_majority(text) for text in texts)
-
-
-def describe_unreliable_metric(metric: str, prompts: str) -> str:
-    """Return the warning for a metric and a phrase such as "2 prompts", without advice and without a period."""
-    return f"{metric} is unreliable for {prompts} in a non-Latin script, because its model was trained on English"
 
 
 def _has_non_latin_majority(text: str) -> bool:

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
+from metrics.alignment.languages import UNREADABLE_REASON, is_mostly_non_latin
 from metrics.api import Part, PromptSchedule, Score, Series, StyledPrompt, metric
 from metrics.features.base import Arrays, Feature, VideoFacts, VideoInputs, to_json_list
 from metrics.features.clip import ClipSettings
@@ -55,7 +56,8 @@ class OverallConsistency(ResizingReader):
         return series["cosine"][0] if covers_video else None
 
     def lacks_input(self, inputs: VideoInputs) -> bool:
-        return not inputs.prompt.strip() or isinstance(inputs.prompt, PromptSchedule)
+        prompt = inputs.prompt
+        return not prompt.strip() or isinstance(prompt, PromptSchedule) or is_mostly_non_latin(prompt)
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         if not self.lacks_input(video.inputs):
@@ -63,6 +65,8 @@ class OverallConsistency(ResizingReader):
         empty: Series = {"cosine": [], "frames": []}
         if isinstance(video.prompt, PromptSchedule):
             return Score(None, {}, empty, "the prompt changes during the video, and ViCLIP needs a single prompt")
+        if video.prompt.strip():
+            return Score(None, {}, empty, UNREADABLE_REASON)
         return Score(None, {}, empty, "ViCLIP needs a prompt, and the video has none")
 
     def _read_video(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:

@@ -19,9 +19,7 @@ from bench._system.console import escape_surrogates
 from bench._system.containers import group_by
 from bench.analysis.broken import ENDS_EARLY
 from bench.analysis.metric_names import DURATION_METRICS, STABILITY_METRICS
-from bench.analysis.ranking.coverage import MAX_MISSING_FRACTION
 from bench.analysis.records.clip_counts import get_num_clips, have_similar_lengths
-from bench.analysis.result_files.imports import is_measured
 from bench.analysis.result_files.suites import OTHER_SUITES, VBENCH, get_suite
 from bench.analysis.temporal.onset_breaks import describe_detector_notes
 from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
@@ -32,7 +30,6 @@ from bench.formats.common_format import nearly_equal
 from bench.identity.comparison import list_mixed_files
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
-from metrics.alignment.languages import is_mostly_non_latin, reads_only_english
 from metrics.cards import metrics_with_trait
 from metrics.decoding.sources import IRREGULAR_STEPS
 from metrics.stability.notes import NOTES
@@ -252,12 +249,6 @@ def _find_other_labels(labels_by_method: Mapping[str, Set[str]]) -> frozenset[st
     return _find_minority([single_labels], eq) | mixed
 
 
-def list_english_readings(records: Sequence[Record], metric: str) -> list[Record]:
-    """Return the videos whose prompt a metric has read with a model that knows only English."""
-    scored = [(record, score) for record in records if (score := record.scores.get(metric)) and is_measured(score)]
-    return [record for record, score in scored if reads_only_english(metric, score.settings)]
-
-
 def find_incomparable_metrics(records: Sequence[Record], metrics: Sequence[str]) -> dict[str, set[str]]:
     """Return, for each model, the metrics on which it cannot be compared with the other models."""
     incomparable: dict[str, set[str]] = {record.method: set() for record in records}
@@ -270,9 +261,6 @@ def find_incomparable_metrics(records: Sequence[Record], metrics: Sequence[str])
             excluded |= other_format
         if depends_on_rate(metric, settings):
             excluded |= other_rate
-        read = list_english_readings(records, metric)
-        if sum(is_mostly_non_latin(record.prompt.scored_text) for record in read) > MAX_MISSING_FRACTION * len(read):
-            excluded |= {record.method for record in read}
         for method in excluded:
             incomparable[method].add(metric)
     return incomparable

@@ -21,7 +21,6 @@ from bench.analysis.ranking.mismatches import (
     depends_on_rate,
     find_mismatched_models,
     find_other_settings,
-    list_english_readings,
     uses_optical_flow,
 )
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow, has_any_mean
@@ -36,7 +35,6 @@ from bench.config.sections import Settings
 from bench.formats.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.formats.conversions import describe_converted_videos, describe_stretched_videos
 from bench.identity.mixtures import describe_mixed_videos
-from bench.inputs.prompt_languages import describe_unreadable_prompts
 from bench.inputs.toy_vocabulary import find_unknown_words
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
@@ -100,7 +98,6 @@ def warn_about_scores(
 ) -> Iterator[Note]:
     """Yield the warnings on converted, broken or incomparable videos, skipped checks, and unsuitable networks."""
     yield from write_warnings(rows, columns, records, _read_scoring(rows, columns, records))
-    yield from _warn_of_unreadable_prompts(columns, records)
     yield from warn_of_unknown_words(rows, columns, records)
 
 
@@ -125,16 +122,6 @@ def warn_of_unknown_words(
         end = "which know only drawn shapes."
         text = f"{start} ({without_backticks(unknown.examples)}), {end}"
         yield Note(text, is_warning=True, caption=f"{start}, {end}")  # pdfLaTeX rejects many scripts.
-
-
-def _warn_of_unreadable_prompts(columns: Sequence[MetricInfo], records: Sequence[Record]) -> Iterator[Note]:
-    """Yield a warning for each column in which an English model has scored prompts in another script."""
-    for column in columns:
-        prompts = [record.prompt for record in list_english_readings(records, column_metric(column.name))]
-        title = without_backticks(column.title)
-        yield from pair_warnings(
-            describe_unreadable_prompts(title, prompts), describe_unreadable_prompts(title, prompts, advise=False)
-        )
 
 
 def list_skipped_checks(

@@ -10,7 +10,7 @@ import pytest
 
 from metrics import score_frames
 from metrics.alignment.clip import ZERO_NORM_REASON, ClipScore
-from metrics.alignment.languages import is_mostly_non_latin, reads_only_english
+from metrics.alignment.languages import UNREADABLE_REASON, is_mostly_non_latin, reads_only_english
 from metrics.api import PromptSchedule
 from metrics.errors import WeightsError
 from metrics.features.base import VideoFacts
@@ -167,13 +167,13 @@ def test_only_known_models_count_as_english(settings, expected):
     assert reads_only_english("clip", settings) == expected
 
 
+@pytest.mark.parametrize("prompt", ["一条鲨鱼在海里游", PromptSchedule("rain", ((1, "晴れ"),))])
+def test_an_english_model_gives_no_score_for_another_script(prompt):
+    score = score_frames(np.zeros((2, 8, 8, 3), np.uint8), 8, prompt, [ClipScore(weights=CLIP)])["clip"]
+    assert (score.value, score.reason) == (None, UNREADABLE_REASON)
+
+
 def test_none_counts_as_no_prompt():
     scores = score_frames(np.zeros((2, 8, 8, 3), np.uint8), 8, None, ["scuts", ClipScore(weights=CLIP)])
     assert scores["scuts"].value == 0
     assert "needs a prompt" in scores["clip"].reason
-
-
-@pytest.mark.filterwarnings("error:clip is unreliable")
-def test_score_frames_warns_before_it_loads_an_english_model():
-    with pytest.raises(UserWarning, match="trained on English"):
-        score_frames(np.zeros((2, 8, 8, 3), np.uint8), 8, "一条鲨鱼", "clip")

@@ -72,9 +72,13 @@ def test_buffered_frames_are_spooled_to_disk(checkpoint, monkeypatch):
 
 @pytest.mark.parametrize(
     ("prompt", "words"),
-    [(" ", "needs a prompt"), (PromptSchedule("rain", ((4, "sunshine"),)), "changes during the video")],
+    [
+        (" ", "needs a prompt"),
+        ("一条鲨鱼", "trained on English"),
+        (PromptSchedule("rain", ((4, "sunshine"),)), "changes during the video"),
+    ],
 )
-def test_overall_consistency_needs_exactly_one_prompt(checkpoint, prompt, words):
+def test_overall_consistency_needs_exactly_one_english_prompt(checkpoint, prompt, words):
     metric = OverallConsistency(checkpoint)
     score = compute_scores({"it": metric}, prompt, make_moving_frames(9))[0]["it"]
     assert score.value is None

@@ -12,7 +12,9 @@ from bench.config.prompt import Prompt
 from bench.reporting.tables.table_1 import build_table_1
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import Record, StoredScore
-from tests.support.sample_run import PROMPTS, record
+from metrics.alignment.languages import UNREADABLE_REASON
+from tests.support.reports import make_sources
+from tests.support.sample_run import PROMPTS, record, row
 from tests.support.table_1 import build_from_videos, make_scored_videos
 
 
@@ -71,11 +73,10 @@ def test_a_model_that_alone_has_bars_in_most_videos_is_not_compared_on_adjacent_
 
 
 @pytest.mark.parametrize(
-    ("num_chinese", "scored_as", "is_compared"), [(1, "", True), (2, "", False), (20, "A cat runs on grass", True)]
+    ("num_chinese", "scored_as", "expected"),
+    [(2, "", (30, "best", 18)), (20, "", (None, "", 0)), (20, "A cat runs on grass", (30, "best", 20))],
 )
-def test_english_clip_is_not_compared_if_over_a_twentieth_of_its_prompts_are_not_latin(
-    num_chinese, scored_as, is_compared
-) -> None:
+def test_stored_scores_of_an_english_clip_do_not_count_for_other_scripts(num_chinese, scored_as, expected) -> None:
     videos = [
         replace(video, prompt=Prompt(f"p{number}", f"一只猫在草地上奔跑 {number}", score_prompt=scored_as))
         if number < num_chinese
@@ -83,7 +84,10 @@ def test_english_clip_is_not_compared_if_over_a_twentieth_of_its_prompts_are_not
         for model, values in {"a": (20, 20, 1, 20), "b": (10, 10, 1, 30)}.items()
         for number, video in enumerate(make_videos(model, values, 20))
     ]
-    table = build_table_1(build_from_videos(videos))
+    sources = make_sources(build_from_videos(videos).info, videos).with_derived_scores()
+    report = build_from_videos(sources.records)
+    table = build_table_1(report)
     clip = table.get_cell("b", "CLIP")
-    assert (clip.value, clip.mark, clip.signs) == ((30, "best", "") if is_compared else (30, "", NOT_COMPARED))
+    assert (clip.value, clip.mark, row(report, "b").scores["clip"].n) == expected
+    assert any(UNREADABLE_REASON in warning for warning in table.warnings) == (clip.value is None)
     assert table.get_cell("b", "MAWE").mark == "best"

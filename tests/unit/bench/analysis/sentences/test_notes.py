@@ -21,7 +21,6 @@ from tests.support.rankings import FAR, GROUPS, find_row
 from tests.support.reports import CLIP, make_report, report_from_scores
 from tests.support.table_1 import build_from_videos, make_scored_video, make_scored_videos, write_formats
 from tests.support.tables import (
-    format_paper_table,
     format_scores_latex,
     format_scores_markdown,
     read_caption,
@@ -234,15 +233,3 @@ def test_only_a_metric_from_a_plugin_file_justifies_the_advice_to_load_it(name, 
     metric = replace(info.metrics[0], name=name, version=version)
     _, notes = load_report_catalog(replace(info, metrics=(metric,), plugins=("mine.py",), release=release), ())
     assert len(notes) == num_notes
-
-
-@pytest.mark.parametrize("score_prompt", ["", "a shark"])
-def test_every_table_says_that_clip_cannot_read_a_prompt(score_prompt: str) -> None:
-    data = report_from_scores({"a": [1.0]})
-    prompt = Prompt("p0", "一条鲨鱼", score_prompt=score_prompt)
-    record = replace(
-        data.results.records[0], prompt=prompt, scores={"clip": StoredScore(23.0, settings={"model": "ViT-B-32"})}
-    )
-    data = make_report(replace(data.info, metrics=(CLIP,), prompts=(prompt,)), [record])
-    for write in (format_summary, format_scores_markdown, format_scores_latex, format_paper_table):
-        assert ("trained on English" in write(data)) == (not score_prompt)
