@@ -104,7 +104,7 @@ def _estimate_tensors_gb(record: Record, settings: Settings) -> float | None:
 
 
 def _list_errors(record: Record) -> Iterator[str]:
-    """Yield why a model has no video, or else what went wrong while its video was generated and scored."""
+    """Yield the reason why a model has no video, or else the problems of its generation and its scoring."""
     if record.status != "ok":
         yield record.reason.removeprefix(f"{record.method} ")
         return

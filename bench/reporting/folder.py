@@ -1,6 +1,6 @@
 """The output folder of a report.
 
-A report replaces or deletes only what a report wrote, and nobody has changed since. Anything else that is in the way is
+A report replaces or deletes only the unchanged files of an earlier report. Any other file that is in the way is
 renamed (`bench.store.own_files`). Every file is written atomically, and no link inside the folder is followed.
 """
 
@@ -182,7 +182,7 @@ class ReportFolder:
         return any((_fold_case(name), digest) in self._known[report] for digest in digests)
 
     def _announce(self, name: str, digests: set[str]) -> None:
-        """Store what is about to be written, in a new file: a long list is slow to rewrite, and appending can fail."""
+        """List the upcoming files in a new file: a long list is slow to rewrite, and appending can fail."""
         self._make_subfolder(PENDING_FOLDER)
         pending = self.path / PENDING_FOLDER / f"{make_writer_tag()}~.json"
         pending.write_bytes(encode_json(encode_digests({name: digests})))

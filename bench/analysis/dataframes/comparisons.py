@@ -124,6 +124,8 @@ def compare_with_baseline(
 ) -> pd.DataFrame:
     """Test models against a baseline, with one Westfall-Young correction over all models and metrics.
 
+    The further column `is_range` is true where `low` and `high` are the uncorrected range of `bound_interval`.
+
     Args:
         family: A method and its scores for each test. The old scores are the baseline's.
         baseline: The method of the baseline, which is `second` in every row.
@@ -131,12 +133,12 @@ def compare_with_baseline(
     """
     tested = [(method, paired) for method, paired in family if paired.num_pairs]
     rows = _test_jointly(tested, baseline, prompts) if tested else []
-    return _tabulate(
-        [
-            row._replace(test=bound_interval(row.test, paired, prompts))
-            for row, (_, paired) in zip(rows, tested, strict=True)
-        ]
-    )
+    bounded = [
+        row._replace(test=bound_interval(row.test, paired, prompts))
+        for row, (_, paired) in zip(rows, tested, strict=True)
+    ]
+    table = _tabulate(bounded)
+    return table.assign(is_range=table["low"].notna() & _tabulate(rows)["low"].isna())
 
 
 def _tabulate(rows: Sequence[_Row]) -> pd.DataFrame:

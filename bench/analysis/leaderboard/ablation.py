@@ -61,7 +61,10 @@ def build_ablation(report: Report, options: ReportOptions) -> Ablation | None:
         for column in columns
         if column.is_total
     }
-    tests = [compare_with_baseline(family, baseline.method, prompts), compare_values(totals, prompts)]
+    tests = [
+        compare_with_baseline(family, baseline.method, prompts),
+        compare_values(totals, prompts).assign(is_range=False),
+    ]
     return Ablation(baseline, tuple(variants), tuple(columns), pd.concat(tests, ignore_index=True))
 
 

@@ -27,10 +27,10 @@ from bench.analysis.titles import display_title
 from metrics.stability import STAGNATION
 
 FAR_LESS_MOTION = 0.5
-"""The sentence warns of a leader that has at most this fraction of the motion of the other competing models."""
+"""The answer warns of a leader that has at most this fraction of the motion of the other competing models."""
 
 MIN_SURPLUS_FRACTION, MIN_SURPLUS_VIDEOS = 0.25, 2
-"""It warns of a leader whose stagnant videos exceed the others' median by this fraction, and by this many videos."""
+"""The answer warns if a leader's stagnant videos exceed the others' median by this fraction and this number."""
 
 STAGNANT = "stagnant"
 

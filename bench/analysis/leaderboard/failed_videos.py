@@ -73,7 +73,7 @@ def list_failed_videos(report: Report) -> list[FailedVideo]:
 
 
 def limit_evidence(videos: Sequence[FailedVideo]) -> list[FailedVideo]:
-    """Return those of `list_failed_videos` that fit into the limits. Whatever the limits, every model keeps one."""
+    """Return the failed videos whose evidence fits into the limits. Every model keeps at least one."""
     ranks = _rank_within_models(videos)
 
     def priority(video: FailedVideo) -> tuple[bool, bool, bool, int]:

@@ -17,12 +17,12 @@ from metrics.api import MetricInfo
 
 @dataclass(frozen=True)
 class Table1Analysis:
-    """What follows from the models' MAWE, SCuts and CLIP.
+    """The answer, the warnings and the curves for the models' MAWE, SCuts and CLIP.
 
     Attributes:
-        columns: These three metrics.
+        columns: The three metrics.
         answer: The sentence on the best mean rank, with its caveats.
-        notes: The warnings on trivial baselines that beat every model, and on what the leader of a column lacks.
+        notes: The warnings on trivial baselines that beat every competitor, and on the weaknesses of a column's leader.
         curves: The means over time.
     """
 

@@ -51,7 +51,7 @@ def find_shortfalls(prompts: Mapping[str, Set[str]]) -> dict[str, Shortfall]:
 
 
 def measure_coverage(records: Sequence[Record]) -> Coverage:
-    """Return what is unfinished, given the records of the models without the trivial baselines.
+    """Return the unfinished rows and metrics, given the records of the models without the trivial baselines.
 
     Result files may have other prompts for each dimension, so their row is unfinished only if all of its metrics are.
     """

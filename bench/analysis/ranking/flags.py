@@ -84,7 +84,7 @@ class Flag:
         sentence: The explanation, without the model's name.
         unranked: A clause that explains why the model is excluded from rankings and tests. Empty if it is not.
         compared: False if the model's scores cannot be compared with the others at all. Such a model is not ranked.
-        kind: What the flag is about.
+        kind: The subject of the flag.
         precise_word: A label for people that replaces `word`, or empty.
     """
 

@@ -115,8 +115,10 @@ def rank_columns(
     }
 
 
-def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame | None) -> Ranking:
-    """Rank the models in one column. Without `comparisons`, the means alone decide. A diagnostic has no order."""
+def rank_models(
+    rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame, *, by_means: bool = False
+) -> Ranking:
+    """Rank the models in one column. With `by_means`, the best mean needs no test. A diagnostic has no order."""
     if column.better == "neither":
         return Ranking(column)
 
@@ -127,18 +129,18 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
             order.append((row.method, mean))
     order.sort(key=lambda pair: pair[1], reverse=column.better == "higher")
 
-    tests = None if comparisons is None else select_tests(comparisons[comparisons["metric"] == column.name], rows)
-    if tests is not None and len(conclusive := tests[tests["prompts"] >= count_fewest_prompts(tests)]):
+    tests = select_tests(comparisons[comparisons["metric"] == column.name], rows)
+    if not by_means and len(conclusive := tests[tests["prompts"] >= count_fewest_prompts(tests)]):
         tests = conclusive  # A model must not lead because it has too few videos to lose.
         tested = {*tests["first"], *tests["second"]}
         order = [(method, mean) for method, mean in order if method in tested]
 
     best = [method for method, mean in order if is_same_mean(mean, order[0][1])]
     others = [method for method, _ in order[len(best) :]]
-    if len(order) < 2 or (tests is not None and not _leads_on_shared_prompts(best, others, column, tests)):
+    if len(order) < 2 or not (by_means or _leads_on_shared_prompts(best, others, column, tests)):
         best = []
     left_out = [row.method for row in rows if row.is_model and row.ok and row.method not in dict(order)]
-    return Ranking(column, order, best, {} if tests is None else _list_wins(column, tests), left_out)
+    return Ranking(column, order, best, _list_wins(column, tests), left_out)
 
 
 def round_as_printed(row: TableRow, columns: Collection[MetricInfo]) -> TableRow:

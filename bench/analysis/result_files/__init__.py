@@ -17,7 +17,7 @@ saved_imports     keeps a copy of the file in the results folder
 Both routes then meet:
 
 history           decides whether several files of a model are shards, reruns or competing folders of videos
-imports           merges the scores into the records; `import_warnings` describes what the tables do not show
+imports           merges the scores into the records; `import_warnings` names the results that the tables omit
 
 In `bench.analysis.records`, `result_file_runs` drives the first route, and `imported_scores` the second.
 `bench.analysis.leaderboard.protocol` turns the merged scores into the rows of a protocol's table.

@@ -87,7 +87,7 @@ class History(NamedTuple):
     """The verdict on one model's files.
 
     Attributes:
-        warnings: What was replaced or mixed.
+        warnings: The sentences on replaced or mixed evaluations.
         is_mixed: Whether the scores that count come from several evaluations.
         superseded: The positions and dimensions to ignore, because VBench omitted other videos in a later evaluation.
     """

@@ -42,7 +42,7 @@ def normalize_dimension(name: str) -> str:
 
 
 def identify_suite(name: str, *, is_long: bool, is_image_to_video: bool) -> str:
-    """Return the suite of a key in a result file, given what the whole file proves."""
+    """Return the suite of a key in a result file, given the format of the whole file."""
     if name in VBENCH_2_DIMENSIONS:
         return VBENCH_2
     dimension = normalize_dimension(name)

@@ -27,7 +27,7 @@ class ScorecardRow:
         model: Its row in the results table, with its title and its scores.
         stability: How long its videos last, or None if that was not scored.
         motion: Its motion as a multiple of the average model's on the same prompts, or None if that is unknown.
-        findings: What speaks against it, the most important finding first.
+        findings: Its faults in a few words, the most important first.
         table_1_findings: The findings that Table 1 shows. See `select_for_table_1`.
         other_events: Its recurring events that are not among `findings`, which name only the most frequent one.
     """

@@ -1,4 +1,4 @@
-"""Say in a few words what goes wrong with a model. A new kind of finding belongs here, and not in a sentence."""
+"""Name the faults of a model in a few words. A new kind of finding belongs here, and not in a sentence."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -37,22 +37,30 @@ CAUSE_MEANINGS = {
 }
 """The words that complete "videos that first fail by", for each kind of failure."""
 
+STATIC_MEANINGS = {
+    "frozen": "videos that mostly show one image",
+    "nearly static": "videos whose frames mostly change too little to measure",
+    "moving still": "videos that mostly pan or zoom one image",
+    "long loop": "videos that replay earlier frames for most of their length",
+}
+"""The videos that a label of `find_static_flag` counts, unless it covers several kinds."""
+
 NOT_RANKED = "not ranked"
 
 OMISSION_SIGN = " …"
 """Follows a finding if its cell has no room for the others, or for their number."""
 
 VERY_LITTLE_MOTION = 0.2
-"""It is a finding if a model has at most this fraction of the other models' motion."""
+"""A model with at most this fraction of the other models' motion gets the finding "very little motion"."""
 
 
 class Finding(NamedTuple):
-    """Something that speaks against a model, with the number of videos that it concerns.
+    """A fault of a model, with the number of videos that it concerns.
 
     Attributes:
         text: The finding, such as "resets at 50.1 s (12/13)".
         brief: The finding without its size, time or reason, such as "reset 12/13".
-        meaning: A sentence for the legend that says which videos `brief` counts. Empty if it counts no fault.
+        meaning: A sentence that says which videos `brief` counts. Empty if it counts no fault.
         is_widespread: True if most of the model's videos have the fault.
         is_lack: True if it counts videos that are missing or broken.
     """
@@ -65,7 +73,7 @@ class Finding(NamedTuple):
 
 
 def _count_fault(text: str, word: str, count: int, total: int, videos: str) -> Finding:
-    """Return the finding on a fault of `count` videos. `videos` describes these videos for the legend."""
+    """Return the finding on a fault of `count` videos. `videos` describes these videos."""
     meaning = f"{word.capitalize()}: {videos}."
     return Finding(text, f"{word} {count}/{total}", meaning, is_widespread=2 * count > total)
 
@@ -77,7 +85,7 @@ def _count_lack(text: str) -> Finding:
 def list_findings(
     row: TableRow, model: ModelStability | None, events: Sequence[ModelEvent], motion: float | None = None
 ) -> list[Finding]:
-    """Return everything that speaks against a model, the most important finding first.
+    """Return all findings on a model, the most important first.
 
     Args:
         row: The model's row in the results table.
@@ -203,7 +211,7 @@ def _find_exclusions(row: TableRow, model: ModelStability | None) -> Iterator[Fi
         # If the videos were checked for failures, a few static ones are among the failed videos.
         if flag.kind is FlagKind.STATIC and (flag.unranked or model is None):
             word, _, _ = flag.label.rpartition(" ")
-            meaning = f"{word.capitalize()}: videos that are mostly static or repeat."
+            meaning = f"{word.capitalize()}: {STATIC_MEANINGS.get(word, 'videos that are mostly static or repeat')}."
             yield Finding(flag.label, flag.label, meaning, is_widespread=bool(flag.unranked))
     if row.is_incomparable or (model is not None and model.has_other_detector):
         yield Finding("not comparable", "not comparable")

@@ -1,15 +1,15 @@
-"""The notes that qualify the verdict of a scorecard: how certain it is, and what would make it more certain."""
+"""The notes that qualify the verdict of a scorecard: the winner's weaknesses, ties, and the prompts needed."""
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import combinations
 
 import pandas as pd
 
 from bench._system.console import count_noun, join_words, pluralize
+from bench._system.containers import group_by
 from bench.analysis.dataframes.breaks import merge_cuts
 from bench.analysis.dataframes.comparisons import count_fewest_prompts, has_too_few_prompts
 from bench.analysis.metric_names import GUARD_METRICS
-from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.marks import Ranking, is_better_mean, select_tests
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.time_to_failure import to_scored_video
@@ -19,7 +19,6 @@ from bench.analysis.sentences.names import format_metric_list, format_model_list
 from bench.analysis.stats.sample_size import describe_prompts_needed
 from bench.analysis.temporal.paired_qualities import describe_losses
 from bench.store.records import Record
-from metrics.api import MetricInfo
 from metrics.failures.rules import jumps_at_switches
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 
@@ -34,7 +33,7 @@ def qualify_failures(
     results: Results,
     failed_in_review: Collection[str],
 ) -> Iterator[str]:
-    """Yield what the winner lacks and which other models tie or, without a winner, what would decide it."""
+    """Yield the winner's weaknesses and the ties behind it or, without a winner, advice on how to find one."""
     by_method = {row.model.method: row for row in rows}
     top = [by_method[method] for method in ranking.top]
     flawless = [row.model.title for row in top if row.stability and not row.stability.onsets]
@@ -62,15 +61,15 @@ def qualify_failures(
 
 
 def qualify_winners(rows: Sequence[ScorecardRow], rankings: Sequence[Ranking], results: Results) -> list[str]:
-    """Return the sentences on the trivial baselines that beat every model, and on what the columns' leaders lack."""
-    baseline_wins = _find_baseline_wins([row.model for row in rows], rankings)
-    return [_describe_baseline_wins(baseline_wins), *_describe_losses_of_winners(rows, rankings, results)]
+    """Return the sentences on the trivial baselines that beat every model, and on the leaders' weaknesses."""
+    baseline_wins = _describe_baseline_wins([row.model for row in rows], rankings)
+    return [baseline_wins, *_describe_losses_of_winners(rows, rankings, results)]
 
 
 def _describe_losses_of_winners(
     rows: Sequence[ScorecardRow], rankings: Sequence[Ranking], results: Results
 ) -> Iterator[str]:
-    """Yield what the sole leader of a column lacks. Slow, pale and blurry videos score well on many metrics."""
+    """Yield the weaknesses of each column's sole leader. Slow, pale and blurry videos score well on many metrics."""
     by_method = {row.model.method: row for row in rows}
     for ranking in rankings:
         if ranking.best and len(ranking.top) == 1:
@@ -116,42 +115,29 @@ def _advise_on_prompts(first: ScorecardRow, second: ScorecardRow, tests: pd.Data
     return ""
 
 
-def _find_baseline_wins(table: Sequence[TableRow], rankings: Sequence[Ranking]) -> dict[str, list[MetricInfo]]:
-    """Return the columns in which a trivial baseline beats every model, by its title. These metrics can be gamed."""
-    won_columns: dict[str, list[MetricInfo]] = {}
-    for column in (ranking.column for ranking in rankings if ranking.order):
-        if column.name in GUARD_METRICS:
-            continue
-        means = [row.scores[column.name].mean for row in table if row.is_model]
-        model_means = [mean for mean in means if mean is not None]
-        for row in table:
-            mean = row.scores[column.name].mean
-            is_baseline = row.block == "floors" and row.is_compared_on(column.name)
-            if is_baseline and mean is not None and all(is_better_mean(column, mean, other) for other in model_means):
-                won_columns.setdefault(row.title, []).append(column)
-    static = {row.title for row in table if row.has_flag(FlagKind.STATIC)}
-    wins = {}
-    for title, won in won_columns.items():
-        is_outdone = any({*won} < {*other} for other in won_columns.values())
-        if title in static or not is_outdone:  # A win by standing still is always worth naming.
-            wins[title] = won
-    return wins
+def _describe_baseline_wins(rows: Sequence[TableRow], rankings: Sequence[Ranking]) -> str:
+    """Name the columns in which a trivial baseline beats every competing model, because these metrics can be gamed."""
+    contests = [ranking for ranking in rankings if ranking.order and ranking.column.name not in GUARD_METRICS]
+    baselines = [row for row in rows if row.block == "floors"]
+    wins = {row.title: [own.column for own in contests if _beats_all(row, own)] for row in baselines}
+    winners = sorted((title for title in wins if wins[title]), key=lambda title: (-len(wins[title]), title))
+    if not winners:
+        return ""
+    (metrics, titles), *others = group_by(winners, lambda title: format_metric_list(wins[title])).items()
+    noun = pluralize(len(titles), "The trivial baseline")  # "Still" alone reads as "yet".
+    has_better_outsider = any(_beats_all(row, own) for row in rows if row.is_model for own in contests)
+    rival = "competing model" if has_better_outsider else "model"
+    clauses = [f"{noun} {join_words(titles)} {pluralize(len(titles), 'beats', 'beat')} every {rival} on {metrics}"]
+    clauses += [f"{join_words(titles)} on {metrics}" for metrics, titles in others]
+    return "; ".join(clauses) + "."
 
 
-def _describe_baseline_wins(wins: Mapping[str, Sequence[MetricInfo]]) -> str:
-    """Return a sentence on the result of `_find_baseline_wins`, starting with the most wins. Empty without any."""
-    titles_by_metrics: dict[str, list[str]] = {}
-    for title in sorted(wins, key=lambda title: (-len(wins[title]), title)):
-        titles_by_metrics.setdefault(format_metric_list(wins[title]), []).append(title)
-    clauses: list[str] = []
-    for metrics, titles in titles_by_metrics.items():
-        names = join_words(titles)
-        if clauses:
-            clauses.append(f"{names} on {metrics}")
-            continue
-        noun = pluralize(len(titles), "The trivial baseline")  # "Still" alone reads as "yet".
-        clauses.append(f"{noun} {names} {pluralize(len(titles), 'beats', 'beat')} every model on {metrics}")
-    return "; ".join(clauses) + "." if clauses else ""
+def _beats_all(row: TableRow, ranking: Ranking) -> bool:
+    """Return whether a row that does not compete has a better mean than all that do."""
+    mean, (_, best_mean) = row.scores[ranking.column.name].mean, ranking.order[0]
+    return (
+        mean is not None and row.is_compared_on(ranking.column.name) and is_better_mean(ranking.column, mean, best_mean)
+    )
 
 
 def describe_jumps_at_switches(records: Sequence[Record]) -> str:

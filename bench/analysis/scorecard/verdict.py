@@ -56,7 +56,7 @@ def write_verdict(
 
 
 def describe_scope(results: Results) -> str:
-    """Return what the verdict rests on, such as "13 prompts, 59.8 s"."""
+    """Return the number of prompts and the duration of the videos, such as "13 prompts, 59.8 s"."""
     prompts = describe_prompt_count(results)
     duration = describe_duration(results)
     return f"{prompts}, {duration}" if duration else prompts

@@ -87,7 +87,7 @@ class Scoring(NamedTuple):
 
 
 class _Obstacle(NamedTuple):
-    """Why some models cannot be compared, and what the user can do about it. Both are clauses without a period."""
+    """The reason why some models cannot be compared, and its remedies. All are clauses without a period."""
 
     finding: str
     advice: list[str]

@@ -1,4 +1,4 @@
-"""Describe the checks for failures: which of them count, how accurate they are, and what they left out."""
+"""Describe the checks for failures: their coverage, their accuracy, and their remarks on single videos."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -48,7 +48,7 @@ def describe_checks(records: Sequence[Record]) -> str:
 
 
 def describe_detector(records: Sequence[Record]) -> str:
-    """Name the variant of the degradation metric, and what it left out of which videos. "" if it was not scored."""
+    """Name the variant of the degradation metric, with its remarks on single videos. "" if it was not scored."""
     labels = sorted({LABELS.get(variant, variant) for variant, _ in _list_detectors(records)})
     if not labels:
         return ""

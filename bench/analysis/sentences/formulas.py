@@ -1,4 +1,4 @@
-"""Say what a column measures, if papers use its name for several formulas: MAWE, and the dynamic degree."""
+"""Name the formula of a column whose name has several meanings in papers: MAWE, and the dynamic degree."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

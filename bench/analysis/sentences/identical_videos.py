@@ -69,7 +69,7 @@ def _has_own_frames(record: Record) -> bool:
 
 
 def _identify_frames(record: Record) -> tuple[object, ...]:
-    """Return what determines a video's frames. One external file may have been read in several formats."""
+    """Return a video's hash and format. One external file may have been read in several formats."""
     content = record.video_sha256 or record.content or object()  # A video without a hash equals no other.
     return content, record.num_frames, record.height, record.width, record.fps
 

@@ -1,4 +1,4 @@
-"""Name the inherited settings in which a variant differs from its parent, from what their results folders store."""
+"""Name the inherited settings in which a variant differs from its parent, using their stored settings."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,4 +1,4 @@
-"""Say what the scores of a run rest on: how many prompts and frames, and whether its models and metrics are toys."""
+"""Describe the scope of a run: its numbers of prompts and frames, and its toy models and metrics."""
 
 from collections.abc import Mapping, Sequence
 

@@ -51,7 +51,7 @@ class Filmstrip:
         preview: The files that show it.
         frames: The moments at which its frames were taken.
         jumps: Its cuts, visible seams, loops and flashes.
-        faint_jumps: Those of `jumps` that are too faint to count towards a failure.
+        faint_jumps: The jumps that are too faint to count towards a failure.
         drifts: Its other breaks, for a video without a degradation score.
         stability: How long it lasts, or None if that was not scored.
         model: How long its model lasts, or None if the report gives no verdict on that.

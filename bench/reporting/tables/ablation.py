@@ -45,7 +45,7 @@ def build_ablation_table(report: Report) -> Table:
                 cells[method].append(cell)
 
     metrics = [column.info for column in ablation.columns if not column.is_from_protocol]
-    meaning = f"Δ: the paired difference from {baseline.title}, with its 95% confidence interval."
+    meaning = _explain_differences(ablation.comparisons, baseline.title)
     return Table(
         name="ablation",
         title=f"Ablation against {baseline.title}",
@@ -94,6 +94,7 @@ def _format_differences(tests: pd.DataFrame, scale: float, decimals: int) -> dic
     numbers = tests[["difference", "low", "high"]] * scale
     significant = significant_pairs(tests).index
     decimals = widen_decimals(decimals, [(value, 0.0) for value in numbers.loc[significant].stack().dropna()])
+    labels = {method: "range " if is_range else "" for method, is_range in tests["is_range"].items()}
 
     def format_number(value: float) -> str:
         return f"{value:+.{decimals}f}" if round(value, decimals) else f"{0:.{decimals}f}"
@@ -102,11 +103,20 @@ def _format_differences(tests: pd.DataFrame, scale: float, decimals: int) -> dic
         method: Cell(
             format_number(difference),
             signs=SIGNIFICANT if method in significant else "",
-            interval="" if pd.isna(low) else f"[{format_number(low)}, {format_number(high)}]",
+            interval="" if pd.isna(low) else f"{labels[method]}[{format_number(low)}, {format_number(high)}]",
             value=difference,
         )
         for method, difference, low, high in numbers.itertuples()
     }
+
+
+def _explain_differences(tests: pd.DataFrame, baseline: str) -> str:
+    """Return the sentences that define the differences and their brackets."""
+    has_interval = (tests["low"].notna() & ~tests["is_range"]).any()
+    text = f"Δ: the paired difference from {baseline}{', with its 95% confidence interval' if has_interval else ''}."
+    if tests["is_range"].any():
+        text += " Range: the extremes of the prompts' differences, where too few prompts leave the interval unbounded."
+    return text
 
 
 def _select_tests(ablation: Ablation, column: AblationColumn) -> pd.DataFrame:

@@ -170,7 +170,7 @@ def _explain_imports(block: ProtocolTable) -> Iterator[str]:
 
 
 def _explain_rows(block: ProtocolTable, longest: ProtocolTable) -> Iterator[Note]:
-    """Yield the warnings on missing videos, values and totals, on mixed suites, and on what the ranking leaves out."""
+    """Yield the warnings on missing videos, values and totals, on mixed suites, and on untested totals."""
     missing_videos = describe_missing_videos([(row.title, row.count, row.columns) for row in block.rows], block.columns)
     yield from make_warnings(*missing_videos, *_describe_mixed_suites(block), in_caption=True)
     yield from make_warnings(*_describe_missing_values(block, longest))

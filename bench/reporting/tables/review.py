@@ -45,7 +45,7 @@ def build_review_tables(report: Report, name: str = "review") -> list[Table]:
 
 
 def describe_review(review: ReviewSummary) -> str:
-    """Return the sentences of a caption that say what the reviewed values rest on."""
+    """Return the sentences of a caption on the size and the rule of a blind review."""
     sentence = f"The reviewed values come from a blind review ({review.scope})."
     has_shared_videos = any(len(video.answers) > 1 for video in review.reviews.videos)
     return f"{sentence} {COMBINATION_RULE}" if has_shared_videos else sentence

@@ -102,8 +102,8 @@ class Table:
         title: Its heading, without a period.
         columns: The columns, starting with the names.
         groups: The rows by the heading above them, which may be empty.
-        caption: The sentences on what the table shows. In LaTeX, they replace the title.
-        answer: The sentences on what follows from the table.
+        caption: The sentences that describe its content. In LaTeX, they replace the title.
+        answer: The sentences that state its conclusion.
         notes: The warnings and remarks on its rows and columns.
         marked: The words that follow "Best" in the legend. They are not escaped.
         signs: More specific explanations of some signs than those of `LEGEND`.

@@ -6,9 +6,11 @@ from dataclasses import replace
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds
 from bench.analysis.leaderboard.table_1 import Table1Analysis
+from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.scorecard.verdict import describe_scope
 from bench.analysis.sentences.names import format_range
-from bench.analysis.sentences.notes import order_notes
+from bench.analysis.sentences.notes import make_remarks, order_notes
+from bench.analysis.sentences.signs import LEGEND, UNRANKED_SIGN
 from bench.reporting.tables.display import label_toy_models
 from bench.reporting.tables.drift import format_drift, scale_curves
 from bench.reporting.tables.scorecard import FINDING_COLUMN
@@ -51,7 +53,7 @@ def _add_drifts(table: Table, report: Report) -> Table:
     analysis = _get_analysis(report)
     drifts = analysis.curves.drifts
     heights = scale_curves(drifts)
-    start = ", after the shared first chunk" if find_shared_seconds(report.results) else ""
+    start = " generated one" if find_shared_seconds(report.results) else ""
     legend = f"CLIP drift: the last of a video's {analysis.drift_windows} minus the first{start}."
     cells = {
         method: Cell(format_drift(curve), value=curve[-1] - curve[0], curve=tuple(heights[method]))
@@ -62,13 +64,16 @@ def _add_drifts(table: Table, report: Report) -> Table:
 
 def _add_findings(table: Table, report: Report, linked: Collection[str]) -> Table:
     rows = [row for row in report.scorecard.rows if row.table_1_findings]
-    meanings = [*dict.fromkeys(finding.meaning for row in rows for finding in row.table_1_findings if finding.meaning)]
-    if meanings:
-        caveat = "; the checks are untested on toys" if any(row.is_toy for row in report.rows) else ""
-        meanings.append(f"Only faults of most videos are listed{caveat}.")
+    meanings = make_remarks(*(finding.meaning for row in rows for finding in row.table_1_findings))
+    caveat = " (untested on toys)" if any(row.is_toy for row in report.rows) else ""
+    legend = f"Findings: faults of most videos{caveat}." if meanings else ""
 
     cells = {}
     for row in rows:
         method = row.model.method
         cells[method] = Cell(row.table_1_finding_text, link=f"#failures-{method}" if method in linked else "")
-    return table.add_column(replace(FINDING_COLUMN, legend=" ".join(meanings)), cells)
+    table = table.add_column(replace(FINDING_COLUMN, legend=legend), cells)
+    reasons = {flag.kind for row in report.rows if row.unranked for flag in row.flags if flag.unranked}
+    if rows and reasons == {FlagKind.STATIC}:  # The findings already give these reasons.
+        table = replace(table, signs={**table.signs, UNRANKED_SIGN: LEGEND[UNRANKED_SIGN]})
+    return replace(table, notes=order_notes([*table.notes, *meanings]))

@@ -49,7 +49,7 @@ def test_each_model_is_tested_only_against_the_baseline_in_one_family():
     assert [row.key for row in table.rows] == ["base", "fewer", "more"]
     assert [table.get_cell(model, "SCuts").text for model in ("base", "fewer")] == ["8.50", "6.50"]
     difference = table.get_cell("fewer", "Δ SCuts")
-    assert (difference.text, difference.interval, difference.signs) == ("-2.00", "[-2.00, -2.00]", SIGNIFICANT)
+    assert (difference.text, difference.interval, difference.signs) == ("-2.00", "range [-2.00, -2.00]", SIGNIFICANT)
     assert table.get_cell("fewer", "Δ CLIP").signs == ""
     assert table.answer == "Fewer is significantly better in SCuts. More is significantly worse in SCuts."
     assert any("Westfall-Young correction for 2 models and 3 metrics" in note.caption for note in table.notes)
@@ -74,6 +74,14 @@ def test_a_frozen_model_is_not_called_better_and_other_settings_are_not_tested()
     assert table.answer == "Frozen differs significantly, but is not ranked."
     assert table.get_cell("frozen", "Model").signs == UNRANKED_SIGN
     assert (table.get_cell("other", "SCuts").signs, table.get_cell("other", "Δ SCuts").text) == (NOT_COMPARED, "–")
+
+
+@pytest.mark.parametrize(("num_prompts", "is_range"), [(6, True), (12, False)])
+def test_the_range_that_replaces_an_unbounded_interval_is_not_called_an_interval(num_prompts, is_range):
+    videos = [video for model in ("base", "a", "b") for video in draw_videos(model, 0, num_prompts)]
+    table = build_ablation_table(add_ablation(build_from_videos(videos)))
+    assert table.get_cell("a", "Δ CLIP").interval.startswith("range [" if is_range else "[")
+    assert any("95%" in note.caption for note in table.notes) != is_range
 
 
 def test_five_prompts_give_a_difference_but_no_interval_and_no_star():

@@ -248,7 +248,7 @@ def test_a_significant_test_without_a_winner_says_why(tmp_path):
     scores = {"base": {"look": base, "move": base}, "ours": {"look": easy, "move": easy}}
     answer = build_protocol_table(build_report(write_protocol_run(tmp_path / "a", scores))).answer
     assert answer.startswith("No clear winner in Total: Ours has -1.00")
-    assert "Ours has the best mean, but Base is significantly better on shared videos." in answer
+    assert answer.endswith("It is not significantly better than Base.")
 
 
 def test_three_models_have_a_second_best_and_sort_by_their_total(tmp_path):

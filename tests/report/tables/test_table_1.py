@@ -16,7 +16,7 @@ from metrics.api import MetricInfo
 from tests.support.reports import make_report
 from tests.support.sample_run import record, run_info
 from tests.support.stable_runs import stability_scores
-from tests.support.table_1 import build_checked_report
+from tests.support.table_1 import build_checked_report, build_from_videos, make_scored_videos
 from tests.support.tables import read_caption, read_texts
 
 COLUMNS = (
@@ -103,7 +103,26 @@ def test_a_finding_needs_most_videos_and_its_word_is_explained(kinds, finding, m
     videos = [stability_scores(2.0, kind) for kind in kinds] + [stability_scores()] * (4 - len(kinds))
     table = build_table_1(build_checked_report({"weak": videos, "sound": [stability_scores()] * 4}))
     assert "".join(read_texts(table)["Weak"][3:]) == finding
-    assert " ".join(table.legend).partition(" Only faults")[0] == meaning
+    assert table.legend == (["Findings: faults of most videos."] if finding else [])
+    assert (meaning in table.remarks) == bool(finding)
+
+
+def test_each_kind_of_static_video_has_its_own_definition():
+    still = {"stillness": StoredScore(0.0, {"moving_still_share": 1.0}, version="1")}
+    videos = [video.with_scores(still) for video in make_scored_videos("slide", (1, 1, 1, 30))]
+    for model, flag in {"loop": "loop", "frozen": "frozen", "sound": ""}.items():
+        videos += make_scored_videos(model, (9, 9, 1, 30), flag=flag)
+    table = build_table_1(build_from_videos(videos))
+    assert table.legend == ["‡ Not ranked.", "Findings: faults of most videos."]
+    remarks = dict(remark.partition(": ")[::2] for remark in table.remarks)
+    assert len({remarks[word] for word in ("Moving still", "Long loop")}) == 2
+
+
+def test_an_unranked_model_does_not_hide_the_win_of_a_trivial_baseline():
+    videos = [*make_scored_videos("a", (9, 9, 1, 30)), *make_scored_videos("pan", (5, 5, 1, 20))]
+    videos += make_scored_videos("slide", (1, 1, 1, 20), flag="frozen")
+    warnings = build_table_1(build_from_videos(videos)).warnings
+    assert "The trivial baseline Pan beats every competing model on MAWE." in warnings
 
 
 def test_errors_stay_beside_a_finding():

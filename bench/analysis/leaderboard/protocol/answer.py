@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 import pandas as pd
 
-from bench._system.console import count_noun, join_words, pluralize
+from bench._system.console import count_noun, join_words
 from bench.analysis.dataframes.comparisons import has_too_few_prompts
 from bench.analysis.leaderboard.answer import qualify_leaders
 from bench.analysis.leaderboard.content import Report
@@ -16,12 +16,11 @@ from bench.analysis.leaderboard.protocol.ranking import ProtocolRanking
 from bench.analysis.leaderboard.protocol.suites import correct_title
 from bench.analysis.leaderboard.protocol.values import expand_column
 from bench.analysis.ranking.flags import FlagKind
-from bench.analysis.ranking.marks import Ranking, rank_models
+from bench.analysis.ranking.marks import Ranking
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.names import describe_p_value, format_model_list
 from bench.analysis.sentences.scope import describe_duration, describe_prompt_count
 from bench.analysis.sentences.unfinished import qualify_if_unfinished
-from metrics.api import MetricInfo
 
 MIN_DECIMALS = 2
 """The fewest decimals of a difference. With a table's one decimal, the end of an interval often rounds to 0."""
@@ -118,11 +117,11 @@ def _describe_outcome(report: Report) -> str:
         tests = ranking.comparisons[ranking.comparisons["metric"] == total.name]
         if not len(tests):
             continue
-        order = rank_models(list(ranking.tested_rows.values()), total, tests)
+        order = ranking.columns[total.name]
         tests = tests[tests["first"].isin(order.methods) & tests["second"].isin(order.methods)]
         if not len(tests):
             return f"No overall winner: the models cannot be compared in {total.title}."
-        answer = _describe_test(ranking, total, order, tests)
+        answer = _describe_test(ranking, order, tests)
         leaders = [ranking.rows[method] for method in order.best or order.methods[:1]]
         break
     if not report.results.sources.has_videos:
@@ -141,43 +140,34 @@ def _find_marked_leaders(ranking: ProtocolRanking) -> list[TableRow]:
     return []
 
 
-def _describe_test(ranking: ProtocolRanking, total: MetricInfo, order: Ranking, tests: pd.DataFrame) -> str:
+def _describe_test(ranking: ProtocolRanking, order: Ranking, tests: pd.DataFrame) -> str:
     """Return the sentence on the two best models that share prompts. The best must beat all others to be the winner."""
-    oriented = _orient_tests(tests, order.methods)
-    test = oriented.iloc[0]
-    best, second = ranking.tested_rows[test["first"]], ranking.tested_rows[test["second"]]
+    total = order.column
+    test = _orient_tests(tests, order.methods).iloc[0]
+    best, second = ranking.rows[test["first"]], ranking.rows[test["second"]]
     decimals = max(MIN_DECIMALS, best.decimals[total.name])
     difference = f"{test['difference']:+z.{decimals}f}"
     if not pd.isna(test["low"]):
         difference += f" [{test['low']:+.{decimals}f}, {test['high']:+.{decimals}f}]"
     prompts = count_noun(int(test["prompts"]), "prompt")
-    has_same_videos = best.scores[total.name].n == second.scores[total.name].n
-    gap = (best.scores[total.name].mean or 0.0) - (second.scores[total.name].mean or 0.0)
-    if not has_same_videos or abs(gap - test["difference"]) > 10**-decimals:
+    own, other = (ranking.tested_rows[row.method].scores[total.name] for row in (best, second))
+    if own.n != other.n or abs((own.mean or 0.0) - (other.mean or 0.0) - test["difference"]) > 10**-decimals:
         prompts = f"the shared videos of {prompts}"
     outcome = "too few for a test" if has_too_few_prompts(tests) else describe_p_value(test["p_adjusted"])
 
+    rivals = [
+        method for method in order.methods if method != best.method and method in {*tests["first"], *tests["second"]}
+    ]
+    left_out = [row.title for row in ranking.rows.values() if row.is_model and row.method not in (best.method, *rivals)]
     comparison = f"{difference} against {second.title} ({prompts}, {outcome})"
-    left_out = [ranking.rows[method].title for method in order.left_out]
-    exception = f", not counting {format_model_list(left_out)}" if left_out else ""
-    if order.leaders == [best.method]:
-        return f"{best.title} leads in {total.title}, with {comparison}{exception}."
-    sentence = f"No clear winner in {total.title}: {best.title} has {comparison}{exception}."
+    comparison += f", not counting {format_model_list(left_out)}." if left_out else "."
+    unbeaten = [ranking.rows[method].title for method in rivals if method not in order.beats.get(best.method, ())]
+    if not unbeaten:
+        return f"{best.title} leads in {total.title}, with {comparison}"
+    sentence = f"No clear winner in {total.title}: {best.title} has {comparison}"
     if order.differ(best.method, second.method):
-        sentence += f" {_explain_no_winner(ranking, order, best)}"
+        sentence += f" It is not significantly better than {join_words(unbeaten, 'or')}."
     return sentence
-
-
-def _explain_no_winner(ranking: ProtocolRanking, order: Ranking, best: TableRow) -> str:
-    """Return why the model with the best mean is not the winner, although it differs significantly from the second."""
-    rivals = [ranking.rows[method] for method in order.methods if method != best.method]
-    if ahead := [row.title for row in rivals if best.method in order.beats.get(row.method, ())]:
-        verb = pluralize(len(ahead), "is", "are")
-        return f"{best.title} has the best mean, but {join_words(ahead)} {verb} significantly better on shared videos."
-    if undecided := [row.title for row in rivals if not order.differ(best.method, row.method)]:
-        verb = pluralize(len(undecided), "is", "are")
-        return f"{join_words(undecided)} {verb} not significantly worse than {best.title}."
-    return "The models' means cover different videos."
 
 
 def _orient_tests(tests: pd.DataFrame, methods: Sequence[str]) -> pd.DataFrame:

@@ -22,7 +22,7 @@ from bench.analysis.leaderboard.protocol.values import (
     expand_column,
     explain_untestable,
 )
-from bench.analysis.ranking.marks import Ranking, rank_models
+from bench.analysis.ranking.marks import Ranking, rank_models, sort_rows
 from bench.analysis.ranking.mismatches import find_incomparable_metrics
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
@@ -221,14 +221,14 @@ def _split_pairs(
 def _rank_column(
     rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame, obstacles: Mapping[str, str]
 ) -> Ranking:
-    """Rank the printed values of a column. If a competitor has only a mean, the means alone decide."""
+    """Rank the printed values of a column. If a competitor has only a mean, the means alone decide the marks."""
     printed = []
-    for row in rows:
+    for row in sort_rows(rows, column):  # Values that print alike keep the order of their means.
         summary = row.scores[column.name]
         if summary.mean is not None and _competes(row, column.name):
             mean = round(summary.mean, row.decimals[column.name])
             printed.append(replace(row, scores={column.name: replace(summary, mean=mean)}))
-    return rank_models(printed, column, None if any(obstacles[row.method] for row in printed) else comparisons)
+    return rank_models(printed, column, comparisons, by_means=any(obstacles[row.method] for row in printed))
 
 
 def _explain_untested(

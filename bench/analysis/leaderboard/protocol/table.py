@@ -203,7 +203,7 @@ def _without_flag(row: TableRow, kind: FlagKind) -> TableRow:
 
 
 def _keep_counts(protocol: Protocol, records: Sequence[Record]) -> Protocol:
-    """Return a protocol that asks only for what a model's file names show: the numbers of prompts and samples."""
+    """Return a protocol that requires only the numbers of prompts and samples, which the file names show."""
     counts = VideoRequirements()
     if any(record.prompt.text for record in records):
         lists = [known for known in load_known_lists() if known.sha256 in protocol.asked.prompts]

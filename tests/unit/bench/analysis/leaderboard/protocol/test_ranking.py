@@ -124,11 +124,18 @@ def test_the_answer_names_a_winner_only_if_the_test_does(tmp_path, scores, start
     assert write_protocol_answer(build_report(write_protocol_run(tmp_path / "a", scores))).startswith(start)
 
 
+def test_the_answer_reads_the_ranking_of_the_table(tmp_path):
+    report = build_report(write_protocol_run(tmp_path / "a", PAIR))
+    columns = report.protocol.ranking.columns
+    columns["total"] = replace(columns["total"], beats={})
+    assert write_protocol_answer(report).startswith("No clear winner in Total: Ours has +2.")
+
+
 def test_a_winner_must_also_beat_the_third_model(tmp_path):
     erratic = {name: values + np.resize([0.2, -0.21], 12) for name, values in draw_scores(2).items()}
     answer = write_protocol_answer(build_report(write_protocol_run(tmp_path / "a", {**PAIR, "third": erratic})))
     assert answer.startswith("No clear winner in Total: Ours has +2.")
-    assert answer.endswith("Third is not significantly worse than Ours.")
+    assert answer.endswith("It is not significantly better than Third.")
 
 
 @pytest.mark.parametrize(
