@@ -46,14 +46,16 @@ def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -
 
 def with_other_settings(**changes: object) -> Report:
     """Three models and a trivial baseline. SEINE and the baseline differ as given by `changes`, and score best."""
-    data = report_from_scores({"svd": [5.0] * 8, "opensora": [6.0] * 8, "seine": [0.5] * 8, "pan": [0.1] * 8}, GROUPS)
+    data = report_from_scores(
+        {"svd": [5.0] * 8, "opensora": [6.0] * 8, "seine": [0.5] * 8, "pan": [0.1] * 8}, GROUPS, checked=True
+    )
     info, records = data.info, list(data.results.records)
     settings: dict[str, object] = {"flow": "mini", "size": 128}
     score = {r.key: replace(r.scores["mawe"], settings=settings) for r in records}
-    records = [replace(r, height=64, width=64, scores={"mawe": score[r.key]}) for r in records]
+    records = [replace(r, height=64, width=64, scores={**r.scores, "mawe": score[r.key]}) for r in records]
     for number, r in enumerate(records):
         if r.method in ("seine", "pan"):
             other = replace(score[r.key], settings={**settings, **{k: v for k, v in changes.items() if k == "size"}})
             frames = {name: value for name, value in changes.items() if name != "size"}
-            records[number] = replace(r, scores={"mawe": other}, **frames)  # type: ignore[arg-type]
+            records[number] = replace(r, scores={**r.scores, "mawe": other}, **frames)  # type: ignore[arg-type]
     return make_report(info, records, sort="mawe")

@@ -37,17 +37,19 @@ def report_from_scores(
     column: MetricInfo = MAWE,
     sort: str = "",
     without: tuple[str, Sequence[int]] = ("", ()),
+    checked: bool = False,
 ) -> Report:
     """Build a report from each model's score per prompt.
 
     `groups` gives the group of each method that is not a ranked model. `without` gives a method and the prompts for
-    which it has no video.
+    which it has no video. With `checked`, the videos have passed the check for moving stills.
     """
     prompts = tuple(Prompt(f"p{i}", f"prompt {i}") for i in range(len(next(iter(scores.values())))))
     method_infos = {
         name: MethodInfo(name, name.title(), "", "", name != "freenoise", (groups or {}).get(name, "table"))
         for name in scores
     }
+    stillness = {"stillness": StoredScore(0.0, version="1")} if checked else {}
     records = [
         Record(
             f"{name}-{prompt.id}",
@@ -57,10 +59,10 @@ def report_from_scores(
             0,
             "ok",
             start="s",
-            num_frames=40,
+            num_frames=80 if checked else 40,
             fps=10.0,
             seams=(16, 32),
-            scores={column.name: StoredScore(value, version="1")},
+            scores={column.name: StoredScore(value, version="1"), **stillness},
         )
         for name, values in scores.items()
         for number, (prompt, value) in enumerate(zip(prompts, values, strict=True))

@@ -58,6 +58,7 @@ def build_from_values(mawe, *, planned=None):
     for model, values in mawe.items():
         for prompt, value in zip(PROMPTS, values, strict=False):
             scores = {column.name: StoredScore(1.0, version="1") for column in COLUMNS}
+            scores["stillness"] = StoredScore(0.0, version="1")
             video = record(model, prompt, 0.0, scores=scores | {"mawe": StoredScore(value, version="1")})
             records.append(video if value else replace(video, status="failed", reason="out of memory", scores={}))
         cells += [f"{model}/{index}" for index in range(planned or len(values))]
@@ -100,8 +101,9 @@ def build_checked_report(videos, mawe=None):
     scores = {}
     for model, own in videos.items():
         table_1 = {column.name: StoredScore(2.0, version="1") for column in COLUMNS[:3]}
+        table_1["stillness"] = StoredScore(0.0, version="1")
         table_1["mawe"] = StoredScore((mawe or {}).get(model, 2.0), version="1")
-        scores[model] = [video | table_1 for video in own]
+        scores[model] = [table_1 | video for video in own]
     info, records = stability_run(scores)
     return make_report(replace(info, metrics=(*COLUMNS[:3], *info.metrics)), records)
 

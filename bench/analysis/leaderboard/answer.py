@@ -41,6 +41,8 @@ ANSWERS = {
 }
 """The answer for a single leader, by the result of `survives_resampling`."""
 
+UNCHECKED_ANSWER = "No clear winner. {leader} has the best mean rank {places}, but was not checked for moving stills."
+
 
 def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Ranking], results: Results) -> str:
     """Say which model has the best mean rank in these columns and how far to trust that, or why none can be named.
@@ -76,6 +78,8 @@ def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Ranking], resul
         (leader,) = leaders
         own_places = ", ".join(_format_place(ranking, leader.method) for ranking in counted)
         template = ANSWERS[_test_lead(leader, competitors, counted, results)]
+        if template == ANSWERS[True] and any(leader.method in own.unchecked for own in counted):
+            template = UNCHECKED_ANSWER
         answer = template.format(leader=leader.title, places=f"({own_places}){exceptions}")
     else:
         answer = f"No clear winner. {_describe_tie(leaders, counted, best_rank)}{exceptions}."

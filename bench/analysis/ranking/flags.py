@@ -335,6 +335,12 @@ def is_too_short_to_check(record: Record) -> bool:
     return bool(record.fps) and record.num_frames < count_required_frames(record.fps)
 
 
+def is_checked_for_stills(record: Record) -> bool:
+    """Return whether `stillness` would have found that a video is a moving still."""
+    score = record.scores.get(STILLNESS)
+    return score is not None and score.status == "ok" and not is_too_short_to_check(record)
+
+
 def _is_free_of_freezes(record: Record) -> bool:
     """Return whether the time to failure has checked a video with mostly frozen frame pairs, and found no freeze."""
     failure = record.scores.get(TIME_TO_FAILURE.name)

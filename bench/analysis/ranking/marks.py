@@ -29,6 +29,7 @@ class Ranking:
         beats: For each method, the methods that it beats significantly on their shared prompts.
         left_out: The models that have videos, but are not in `order`. No sentence may claim a win over them.
         barred: The methods that cannot win. If one of them has the best mean, no model is marked or leads.
+        unchecked: The methods whose score a moving still could explain. They keep their marks, but cannot lead.
     """
 
     column: MetricInfo
@@ -37,6 +38,7 @@ class Ranking:
     beats: Mapping[str, Sequence[str]] = field(default_factory=dict)
     left_out: Sequence[str] = ()
     barred: frozenset[str] = frozenset()
+    unchecked: frozenset[str] = frozenset()
 
     @property
     def methods(self) -> list[str]:
@@ -68,9 +70,10 @@ class Ranking:
     @property
     def leaders(self) -> list[str]:
         """The methods that share the lead. Empty unless the best method is significantly better than another one."""
-        if not self.best or len(self.top) == len(self.order) or not self.barred.isdisjoint(self.best):
+        excluded = self.barred | self.unchecked
+        if not self.best or len(self.top) == len(self.order) or not excluded.isdisjoint(self.best):
             return []
-        return [method for method in self.top if method not in self.barred]
+        return [method for method in self.top if method not in excluded]
 
     def shares_lead(self, method: str) -> bool:
         """Return whether a model is among the leaders without having the best mean."""
@@ -109,8 +112,13 @@ def rank_columns(
     # A moving still wins MAWE, because it has motion but almost no warp error.
     barred |= dict.fromkeys((MAWE, MAWE_SCRIPT), frozenset(row.method for row in rows if row.has_short_files))
     barred |= dict.fromkeys(GUARD_METRICS, frozenset(row.method for row in rows))
+    unchecked = dict.fromkeys((MAWE, MAWE_SCRIPT), frozenset(row.method for row in rows if row.may_be_moving_still))
     return {
-        column.name: replace(rank_models(competitors, column, comparisons), barred=barred.get(column.name, frozenset()))
+        column.name: replace(
+            rank_models(competitors, column, comparisons),
+            barred=barred.get(column.name, frozenset()),
+            unchecked=unchecked.get(column.name, frozenset()),
+        )
         for column in columns
     }
 

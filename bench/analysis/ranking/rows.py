@@ -12,7 +12,14 @@ from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_mawe
 from bench.analysis.protocols.table_1 import find_published_row
 from bench.analysis.ranking.coverage import measure_coverage
-from bench.analysis.ranking.flags import Flag, FlagKind, collect_flags, flag_frozen_results, is_too_short_to_check
+from bench.analysis.ranking.flags import (
+    Flag,
+    FlagKind,
+    collect_flags,
+    flag_frozen_results,
+    is_checked_for_stills,
+    is_too_short_to_check,
+)
 from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
 from bench.analysis.ranking.precision import choose_decimals, get_usual_decimals
 from bench.analysis.results import Results
@@ -71,6 +78,7 @@ class TableRow:
         has_toy_videos: True for a toy model, and for any other method that was run in the toy benchmark.
         unfinished_metrics: Metrics on which it is not compared, because too many of its videos have no score yet.
         has_short_files: True if most of its videos are external, and too short to rule out moving stills.
+        may_be_moving_still: True if at least half of its videos lack `stillness`, or are too short for its check.
     """
 
     method: str
@@ -103,6 +111,7 @@ class TableRow:
     has_toy_videos: bool = False
     unfinished_metrics: frozenset[str] = frozenset()
     has_short_files: bool = False
+    may_be_moving_still: bool = False
 
     @property
     def is_model(self) -> bool:
@@ -217,6 +226,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
         method_title = method.title if method else name
         hardware, cost = summarize_costs(finished, finished_records)
         is_generated = any(not record.source for record in finished_records)
+        num_short_files = sum(bool(video.source) and is_too_short_to_check(video) for video in finished_records)
         rows.append(
             TableRow(
                 method=name,
@@ -239,9 +249,8 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
                 is_toy=block == "systems" and _uses_toy_weights(info, name),
                 broken=tuple(record.broken for record in finished_records if record.broken),
                 unfinished_metrics=coverage.metrics.get(name, frozenset()),
-                has_short_files=2
-                * sum(bool(video.source) and is_too_short_to_check(video) for video in finished_records)
-                > len(finished),
+                has_short_files=2 * num_short_files > len(finished),
+                may_be_moving_still=2 * sum(map(is_checked_for_stills, finished_records)) <= len(finished),
                 has_other_duration=name in other_duration,
                 has_encoding_cuts=are_most_cuts_from_encoding(finished_records),
                 has_heavy_tailed_mawe=name in heavy_tailed,

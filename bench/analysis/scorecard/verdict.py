@@ -215,7 +215,9 @@ def _judge_metrics(models: Sequence[TableRow], rankings: Sequence[Ranking], comp
     if not won_columns:
         claim = f"No clear winner on {format_metric_list(contests, 'or')}"
         best = [row for row in models if all(own.get_mark(row.method) == "best" for own in rankings)]
-        return f"{claim}: {best[0].title} looks best, but not significantly" if len(best) == 1 else claim
+        is_significant = all(len(own.top) == 1 for own in rankings)
+        doubt = "was not checked for moving stills" if is_significant else "not significantly"
+        return f"{claim}: {best[0].title} looks best, but {doubt}" if len(best) == 1 else claim
     if len(won_columns) > MAX_NAMED_WINNERS:
         return "No model wins on every metric"
     (winner, won), *others = won_columns.items()

@@ -158,13 +158,26 @@ def test_a_model_with_mixed_settings_is_not_compared() -> None:
     assert mixed.comparisons.empty
 
 
-@pytest.mark.parametrize(("num_frames", "leaders"), [(40, []), (80, ["b"])])
-def test_files_that_are_too_short_to_rule_out_a_moving_still_do_not_win_mawe(num_frames, leaders) -> None:
+@pytest.mark.parametrize(
+    ("source", "num_frames", "has_stillness", "mark", "leaders"),
+    [
+        ("/a.mp4", 80, True, "best", ["b"]),
+        ("/a.mp4", 40, True, "", []),
+        ("", 40, True, "best", []),
+        ("/a.mp4", 80, False, "best", []),
+    ],
+    ids=["checked", "short files", "short generated videos", "no stillness"],
+)
+def test_a_model_that_may_be_a_moving_still_does_not_win_mawe(source, num_frames, has_stillness, mark, leaders) -> None:
     data = report_from_scores({"a": [2.0] * 8, "b": [1.0] * 8})
-    report = make_report(
-        data.info, [replace(own, source="/a.mp4", num_frames=num_frames) for own in data.results.records]
-    )
-    assert report.rankings["mawe"].leaders == leaders
+    stillness = {"stillness": StoredScore(0.0)} if has_stillness else {}
+    records = [
+        replace(own, source=source, num_frames=num_frames, scores={"mawe": own.scores["mawe"], **stillness})
+        for own in data.results.records
+    ]
+    report = make_report(data.info, records)
+    assert (report.rankings["mawe"].get_mark("b"), report.rankings["mawe"].leaders) == (mark, leaders)
+    assert ("significantly" in report.scorecard.verdict) == bool(leaders)
     answer = write_answer(report.scorecard.rows, [report.rankings["mawe"]], report.results)
     assert answer.startswith("B leads") == bool(leaders)
 

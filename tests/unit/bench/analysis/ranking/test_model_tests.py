@@ -24,7 +24,7 @@ from tests.support.tables import read_notes
 
 
 def test_statistical_ties_with_the_best_model_are_marked() -> None:
-    data = report_from_scores(FAR, GROUPS)
+    data = report_from_scores(FAR, GROUPS, checked=True)
     assert data.rankings["mawe"].best == ["seine"]
     assert [r.method for r in data.rows if data.rankings["mawe"].shares_lead(r.method)] == ["opensora"]
 

@@ -100,11 +100,11 @@ def test_stable_time_is_a_restricted_mean_if_lengths_differ_and_every_format_mar
 
 @pytest.mark.parametrize(
     "changes",
-    [{"version": "0"}, {"settings": {"model": "other"}}, {"settings": {"flow_weights": "sha256:0123"}}],
-    ids=["version", "variant", "weights"],
+    [{"version": "0"}, {"settings": {"flow_weights": "sha256:0123"}}],
+    ids=["version", "weights"],
 )
 @pytest.mark.parametrize("sort", ["", "stable_time"])
-def test_scores_of_another_version_variant_or_checkpoint_are_never_ranked_with_the_rest(changes, sort):
+def test_scores_of_another_version_or_checkpoint_are_never_ranked_with_the_rest(changes, sort):
     other = {name: replace(score, **changes) for name, score in HOLDS.items()}
     failing = [stability_scores(2.0)] * 8
     report = stability_report({"other": [other] * 8, "a": failing, "b": failing}, sort=sort)

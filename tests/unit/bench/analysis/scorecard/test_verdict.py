@@ -235,7 +235,7 @@ def test_the_scorecard_names_only_a_sole_winner_and_the_baseline_that_beats_it()
     scorecard = report_from_scores(FAR, GROUPS).scorecard
     assert scorecard.verdict.startswith("No clear winner on MAWE")
     assert [note.text for note in scorecard.notes] == ["The trivial baseline Pan beats every model on MAWE."]
-    alone = report_from_scores({"svd": FAR["svd"], "seine": FAR["seine"]})
+    alone = report_from_scores({"svd": FAR["svd"], "seine": FAR["seine"]}, checked=True)
     assert alone.scorecard.verdict.startswith("Seine is significantly best on MAWE")
 
 
@@ -249,7 +249,9 @@ def test_the_verdict_names_significant_differences_instead_of_best_means() -> No
 
 @pytest.mark.slow
 def test_metrics_with_the_same_result_share_a_sentence() -> None:
-    data = report_from_scores({"a": [1.0 + i % 2 for i in range(12)], "b": [3.0 + i % 3 for i in range(12)]})
+    data = report_from_scores(
+        {"a": [1.0 + i % 2 for i in range(12)], "b": [3.0 + i % 3 for i in range(12)]}, checked=True
+    )
     far = {"a": [1.0 + 0.1 * (i % 2) for i in range(12)], "b": [90.0 + i % 3 for i in range(12)]}
     report = with_metrics(data, {"flicker": far, "wobble": {"a": far["b"], "b": far["a"]}})
     assert report.scorecard.verdict.startswith("A is significantly best on MAWE and Flicker; B on Wobble (")
@@ -300,7 +302,7 @@ def test_only_baselines_that_beat_every_model_are_named() -> None:
 
 
 def test_the_only_model_with_a_score_is_not_a_winner() -> None:
-    data = report_from_scores({"svd": [1.0] * 8, "seine": [2.0] * 8})
+    data = report_from_scores({"svd": [1.0] * 8, "seine": [2.0] * 8}, checked=True)
     scored = [
         replace(r, scores={**r.scores, "clip": StoredScore(90.0, version="1")}) if r.method == "svd" else r
         for r in data.results.records
