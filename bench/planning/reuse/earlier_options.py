@@ -129,8 +129,11 @@ class EarlierVideos:
         """Return the record of another model's file with the name of each video, or only None if one has none."""
         by_name = group_by(self.records, lambda record: Path(record.source).name)
         candidates = [by_name.get(Path(video.path).name, []) for video in videos]
-        if any(candidates) and absolute_path(options.out) == absolute_path(scoring_folder(options.profile)):
+        has_prompts = all(any(record.prompt.text for record in own) for own in candidates)
+        if has_prompts and absolute_path(options.out) == absolute_path(scoring_folder(options.profile)):
             candidates = [[record for record in own if record.method in self._names.titles] for own in candidates]
+            if not all(candidates):
+                log_message(f"note: a new model in {options.out} gets no prompts from other commands. Pass --prompts")
         namesakes = list(map(_find_namesake, candidates))
         return namesakes if all(namesakes) else [None] * len(videos)
 

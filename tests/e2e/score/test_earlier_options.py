@@ -134,7 +134,7 @@ def test_new_and_regenerated_videos_inherit_the_format_and_the_prompts():
 def test_the_default_folder_lends_prompts_only_from_the_named_models(arguments, prompt):
     options = ["--metrics", "scuts", "--executor", "serial"]
     bench("score", "wan", "--prompts", "p.txt", *options)
-    bench("score", *arguments.split(), *options)
+    assert ("gets no prompts" in bench("score", *arguments.split(), *options).output) == (not prompt)
     assert [record.prompt.text for record in Store("results/scores").records()] == ["a fox", "an owl", prompt]
 
 
