@@ -56,6 +56,8 @@ def list_named_weights(metric: str, settings: Settings) -> list[tuple[str, Weigh
         names["flow_weights"] = str(settings.get("flow"))
     if settings.get("head") == "":
         names["head"] = "aesthetic head"
+    if settings.get("weights") == "":
+        names["weights"] = "alexnet"
     entries = required_weights(metric)
     if settings.get("between") == DREAMSIM:
         entries += required_weights(DREAMSIM)

@@ -26,7 +26,6 @@ from generators.weights import (
     download_instructions,
     find_entry,
     find_weights,
-    required_weights,
 )
 from generators.weights.integrity import describe_damage
 from generators.weights.locations import describe_checksum_mismatch
@@ -110,10 +109,6 @@ def _find_file_problems(info: MetricInfo, settings: Settings, weights_dir: str) 
     entries = [entry for entry in map(find_entry, locations) if entry is not None]
     entries += [entry for _, entry in list_named_weights(info.name, settings)]
     for entry in entries:
-        yield from _find_damaged_files(entry, weights_dir)
-    for entry in required_weights(info.name) if info.package else ():  # No setting names these weights.
-        if find_weights(entry, weights_dir) is None:
-            yield f"{entry.repository} is not on this machine: {download_instructions(entry, weights_dir)}"
         yield from _find_damaged_files(entry, weights_dir)
 
 

@@ -12,6 +12,7 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.config.resolved_settings import metric_settings
+from bench.config.settings import with_local_weights
 from bench.execution.scorer import Scorer
 from bench.planning.metric_weights import explain_missing_models
 from bench.planning.readiness import describe_skipped_metrics
@@ -24,6 +25,7 @@ from metrics.errors import WeightsError
 from metrics.features.flow_statistics import DisStatisticsPass, FlowStatisticsPass
 from metrics.flow.estimators import load_estimator
 from metrics.motion.stillness import Stillness
+from metrics.reference.fidelity import ALEXNET_FILE
 from metrics.runtime import availability
 from tests.support.planners import build_planner
 
@@ -164,3 +166,10 @@ def test_every_returned_name_has_a_curve_even_if_it_was_skipped_or_not_requested
     for name in ("time_to_failure", "stable_time"):
         assert len(curves[name]) == len(frames)
         assert curves[name]["value"].iloc[-1] == scores[name].value
+
+
+def test_lpips_finds_its_network_in_weights_dir(tmp_path):
+    file = tmp_path / "torchvision" / ALEXNET_FILE
+    file.parent.mkdir()
+    file.write_text("weights")
+    assert with_local_weights("lpips", {"weights": ""}, str(tmp_path)) == {"weights": str(file)}
