@@ -5,7 +5,6 @@ The hash of that code is part of each key, so any other edit generates the video
 
 from collections.abc import Iterator
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text
@@ -13,11 +12,10 @@ from bench.config.catalog import Catalog
 from bench.config.discovery import UserModule, list_python_files
 from bench.config.method_source import locate_method
 from bench.config.plugin import Plugin
-from bench.config.prompt import Prompt
 from bench.config.settings import cache_key_settings, list_unkeyed_names
 from bench.identity.keys import content_key
 from bench.identity.plugin import Identity
-from bench.planning.grid import Grid, identify_generator, resolve_start_settings, video_keys
+from bench.planning.grid import Grid, identify_generator, resolve_start_settings, video_keys, with_keys
 from bench.store.records import Record
 from bench.store.run_info import VideoSet, list_video_sets, select_video_settings
 from bench.store.store import Store
@@ -120,18 +118,11 @@ def ignore_new_folders(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid
     for name in (name for name in grid.methods if catalog.methods[name].is_discovered):
         for earlier, record in _list_earlier_packages(grid, catalog.methods[name], store):
             _, start = resolve_start_settings(catalog, grid.profile)
-            compute_keys = partial(
-                video_keys, grid.profile, start, name, identify_generator(earlier, grid.methods[name])
-            )
-            if compute_keys(record.prompt, record.seed)[0] != record.key:
+            made_by = identify_generator(earlier, grid.methods[name])
+            if video_keys(grid.profile, start, name, made_by, record.prompt, record.seed)[0] != record.key:
                 continue
-            cells = [
-                replace(cell, key=compute_keys(cell.prompt, cell.seed)[0]) if cell.method == name else cell
-                for cell in grid.cells
-            ]
-            version, _ = compute_keys(Prompt("", ""), 0)
             sources = {**grid.sources, name: locate_method(earlier)}
-            grid = replace(grid, cells=tuple(cells), versions={**grid.versions, name: version}, sources=sources)
+            grid = replace(with_keys(grid, name, start, made_by), sources=sources)
             catalog = replace(catalog, methods={**catalog.methods, name: earlier})
             break
     return grid, catalog
