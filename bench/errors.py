@@ -70,7 +70,7 @@ TRANSIENT_ERRNOS = frozenset(_DISK_ERRNOS + _RESOURCE_ERRNOS + _NETWORK_ERRNOS)
 """Operating system errors that may go away by themselves, so that a retry can succeed."""
 
 INCONCLUSIVE_EXIT_CODE = 5
-"""The exit code of a regression gate that has measured a large loss, but has too few prompts to confirm it."""
+"""The exit code of a regression gate that needs more prompts to pass or to fail."""
 
 
 class BenchError(Exception):

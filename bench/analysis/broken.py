@@ -135,14 +135,13 @@ def read_table_stability(
     return models
 
 
-def _is_undefined(record: Record, metric: str) -> bool:
-    score = record.scores.get(metric)
+def is_undefined(record: Record, metric: str) -> bool:
+    """Return whether a metric has found no value for a video, which can make the video lost."""
+    score = None if metric in GUARD_METRICS else record.scores.get(metric)
     return score is not None and score.status == "ok" and score.value is None and "imported" not in score.settings
 
 
-def penalize_lost(
-    scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo], *, only_broken: bool = False
-) -> pd.DataFrame:
+def penalize_lost(scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> pd.DataFrame:
     """Return the `scores` DataFrame in which no lost video is better than the worst intact video.
 
     An undefined score is replaced too, so that a lost video cannot drop out of its model's mean. The column
@@ -151,14 +150,13 @@ def penalize_lost(
     scores = scores.assign(measured=scores["value"])
     videos = scores["video"].to_numpy()
     is_lost_video = np.array([bool(record.broken) for record in records], dtype=bool)
-    is_undefined = np.zeros(len(scores), dtype=bool)
-    if not only_broken:
-        is_lost_video[find_lost_videos(records)] = True
-        for metric in (metric for metric in metrics if metric.name not in GUARD_METRICS):
-            if undefined := [index for index, record in enumerate(records) if _is_undefined(record, metric.name)]:
-                is_undefined |= (scores["metric"] == metric.name).to_numpy() & np.isin(videos, undefined)
+    lacks_value = np.zeros(len(scores), dtype=bool)
+    is_lost_video[find_lost_videos(records)] = True
+    for metric in metrics:
+        if undefined := [index for index, record in enumerate(records) if is_undefined(record, metric.name)]:
+            lacks_value |= (scores["metric"] == metric.name).to_numpy() & np.isin(videos, undefined)
     is_lost = is_lost_video[videos]
-    if not is_lost.any() and not is_undefined.any():
+    if not is_lost.any() and not lacks_value.any():
         return scores
     signs = _loss_signs(scores, metrics)
     losses = scores["value"] * signs
@@ -169,7 +167,7 @@ def penalize_lost(
 
     worst = losses.mask(is_lost).groupby(window, observed=True).transform("max")
     has_rival = count_values("prompt") > count_values("prompt", "method")
-    is_penalized = (is_lost | (is_undefined & losses.isna() & has_rival)) & (count_values("method") > 0) & (signs != 0)
+    is_penalized = (is_lost | (lacks_value & losses.isna() & has_rival)) & (count_values("method") > 0) & (signs != 0)
     return scores.assign(value=scores["value"].mask(is_penalized, np.fmax(losses, worst) * signs))
 
 

@@ -34,7 +34,6 @@ class Results:
         sources: The videos, from one of the steps of `bench.analysis.loader`.
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         method_infos: The installed methods. They supply the descriptions and notes that run.json lacks.
-        only_broken: Whether other lost videos go unpenalized, because the caller reports them as missing.
 
     Attributes:
         records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with
@@ -46,19 +45,16 @@ class Results:
         sources: Sources,
         classes: Mapping[str, type[Any]] = MappingProxyType({}),
         method_infos: Mapping[str, MethodInfo] = MappingProxyType({}),
-        *,
-        only_broken: bool = False,
     ) -> None:
         self.sources = sources
         self.info = sources.info
         self.classes = dict(classes)
         self.method_infos = _complete_method_infos(self.info.method_infos, method_infos)
-        self.only_broken = only_broken
         records = [fail_if_broken(record) for record in sources.records]
         # With a reference model, videos that have no prompt are paired by name.
         if self.info.reference:
             records = [use_name_as_prompt(record) for record in records]
-        self.records, self._seed_notes = with_paired_seeds(records if only_broken else flag_truncated(records))
+        self.records, self._seed_notes = with_paired_seeds(flag_truncated(records))
         self._scores_and_notes: dict[frozenset[str], tuple[pd.DataFrame, tuple[str, ...]]] = {}
         self._summaries: dict[frozenset[str], pd.DataFrame] = {}
 
@@ -94,12 +90,7 @@ class Results:
     def _build_scores(self, readings: frozenset[str]) -> tuple[pd.DataFrame, tuple[str, ...]]:
         if readings not in self._scores_and_notes:
             self._scores_and_notes[readings] = build_scores_table(
-                self.records,
-                self.info.metrics,
-                self.classes,
-                self.shared_frames,
-                readings,
-                only_broken=self.only_broken,
+                self.records, self.info.metrics, self.classes, self.shared_frames, readings
             )
         return self._scores_and_notes[readings]
 

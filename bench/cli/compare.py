@@ -38,14 +38,14 @@ STANDARD_OUTPUT = "-"
     "--fail-if-worse",
     is_flag=True,
     help="Exit with 1 if NEW is significantly worse, has newly broken videos, or if only one version has a metric. "
-    "Exit with 5 if the result is inconclusive: a loss is large, but not significant.",
+    "Exit with 5 if the result is inconclusive: only more prompts can decide.",
 )
 @click.option(
     "--margin",
     default="",
     metavar="METRIC=LOSS,...",
     help="The largest acceptable loss per metric, such as mawe=5%,clip=0.5. "
-    "Exit with 1 unless the loss is significantly smaller.",
+    "Exit with 1 if the loss reaches it, and with 5 if the loss is smaller, but not significantly.",
 )
 @click.option(
     "--reference",

@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import numpy as np
 import pandas as pd
 
 from bench._system.containers import group_by
-from bench.analysis.broken import fail_if_broken
+from bench.analysis.broken import fail_if_broken, flag_truncated, penalize_lost
+from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
 from bench.analysis.records.plugins import load_usable_plugins
 from bench.analysis.records.reviews import REVIEWED_METRIC
 from bench.analysis.temporal.derived_scores import add_script_mawe
-from bench.analysis.temporal.windows import can_read_series, restore_metric
+from bench.analysis.temporal.windows import Window, can_read_series, restore_metric
 from bench.config.importing.scopes import use_modules_of
 from bench.config.plugin_trust import is_trusted_plugin
 from bench.errors import ConfigError
+from bench.store.records import Record
 from bench.store.store import Store, read_record_file
 from metrics.api import MetricInfo
 from metrics.curves import align_curves, compute_curve, plot_curves
@@ -33,32 +35,34 @@ VIDEO_COLUMNS = ("method", "title", "prompt_id", "seed")
 
 def tabulate_curves(rows: pd.DataFrame, stores: Sequence[Store]) -> pd.DataFrame:
     """Return the curves of the rows of one metric. See `bench.analysis.scores.Scores.over_time`."""
-    curves = _compute_curves(rows, _find_metric_class(rows, stores))
-    return pd.concat(curves, ignore_index=True)[[*VIDEO_COLUMNS, "frame", "seconds", "value"]]
+    curves = _compute_curves(rows, _read_records(rows), _find_metric_class(rows, stores))
+    videos = rows[[*VIDEO_COLUMNS]].to_dict("records")
+    table = pd.concat([curve.assign(**videos[video]) for video, curve in curves.items()], ignore_index=True)
+    return table[[*VIDEO_COLUMNS, "frame", "seconds", "value"]]
 
 
 def plot_model_curves(rows: pd.DataFrame, stores: Sequence[Store], ax: Axes | None) -> Axes:
     """Plot the mean curve of each model in the rows of one metric, with the report's titles and penalties."""
     metric_class = _find_metric_class(rows, stores)
-    curves = _compute_curves(rows, metric_class)
-    by_title = group_by(_penalize_broken_curves(curves, metric_class.info), lambda curve: curve["title"].iloc[0])
+    records = flag_truncated(_read_records(rows))
+    curves = _compute_curves(rows, records, metric_class)
+    values = _penalize_curves(curves, records, metric_class.info)
+    by_title = {}
+    for title, videos in group_by(range(len(records)), lambda video: records[video].title).items():
+        if own := [curves[video] for video in videos if video in curves]:
+            mean = values.loc[align_curves(own).index, videos].mean(axis=1)
+            by_title[title] = [mean.rename("value").reset_index()]
     return plot_curves(by_title, metric_class.info, ax)
 
 
-def _penalize_broken_curves(curves: Sequence[pd.DataFrame], metric: MetricInfo) -> Iterator[pd.DataFrame]:
-    """Yield the curves, of which no broken video's is better than the worst intact video at the same time."""
-    is_broken = np.array([curve["broken"].iloc[0] for curve in curves], dtype=bool)
-    if metric.better == "neither" or not is_broken.any():
-        yield from curves
-        return
-    sign = 1.0 if metric.better == "lower" else -1.0
-    worst_losses = (sign * align_curves(curves).loc[:, ~is_broken]).max(axis=1)
-    for curve, is_penalized in zip(curves, is_broken, strict=True):
-        if is_penalized:
-            losses = np.fmax(sign * curve["value"].to_numpy(), worst_losses.loc[curve["seconds"]].to_numpy())
-            yield curve.assign(value=sign * losses)
-        else:
-            yield curve
+def _penalize_curves(curves: Mapping[int, pd.DataFrame], records: Sequence[Record], metric: MetricInfo) -> pd.DataFrame:
+    """Return each video's values by second, in a column with the index of its record. Lost videos are penalized."""
+    videos = range(len(records))
+    values = align_curves(list(curves.values())).set_axis(list(curves), axis=1).reindex(columns=videos)
+    windows = [Window(number, 0, 0) for number in range(len(values))]
+    block = ScoreBlock(metric.name, "segment", videos, windows, values.to_numpy())
+    scores = penalize_lost(join_blocks([block], records, [metric.name]), records, [metric])
+    return pd.DataFrame(scores["value"].to_numpy().reshape(values.shape), index=values.index)
 
 
 def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]:
@@ -78,11 +82,20 @@ def _find_metric_class(rows: pd.DataFrame, stores: Sequence[Store]) -> type[Any]
     return plugin.cls
 
 
-def _compute_curves(rows: pd.DataFrame, metric_class: type[Any]) -> list[pd.DataFrame]:
-    """Return the curve of each video that has one, with the columns `VIDEO_COLUMNS` and `broken`."""
+def _read_records(rows: pd.DataFrame) -> list[Record]:
+    """Return the record of each row, with the names that the table gives to its model."""
+    records = []
+    for path, method, title in rows[["record", "method", "title"]].itertuples(index=False):
+        record = fail_if_broken(add_script_mawe(read_record_file(Path(path))))
+        records.append(replace(record, key=path, method=method, title=title))
+    return records
+
+
+def _compute_curves(rows: pd.DataFrame, records: Sequence[Record], metric_class: type[Any]) -> dict[int, pd.DataFrame]:
+    """Return the curve of each video that has one, by the index of its record."""
     try:
         with use_modules_of(metric_class):
-            curves = [curve for curve in _read_curves(rows, metric_class) if len(curve)]
+            curves = {video: curve for video, curve in _read_curves(records, metric_class) if len(curve)}
     except SettingError as error:
         raise ConfigError(str(error)) from None
     if not curves:
@@ -91,11 +104,10 @@ def _compute_curves(rows: pd.DataFrame, metric_class: type[Any]) -> list[pd.Data
     return curves
 
 
-def _read_curves(rows: pd.DataFrame, metric_class: type[Any]) -> Iterator[pd.DataFrame]:
+def _read_curves(records: Sequence[Record], metric_class: type[Any]) -> Iterator[tuple[int, pd.DataFrame]]:
     info: MetricInfo = metric_class.info
-    records = [read_record_file(Path(path)) for path in rows["record"]]
-    for record, video in zip(records, rows[[*VIDEO_COLUMNS]].to_dict("records"), strict=True):
-        score = fail_if_broken(add_script_mawe(record)).scores.get(info.name)
+    for video, record in enumerate(records):
+        score = record.scores.get(info.name)
         if score is None or not score.series:
             continue
         if not can_read_series(info, score):
@@ -103,6 +115,4 @@ def _read_curves(rows: pd.DataFrame, metric_class: type[Any]) -> Iterator[pd.Dat
                 f"version {info.version} of {info.name} cannot read the series of version {score.version}. Score "
                 f"{record.title} again, or use `series({info.name!r})`."
             )
-        metric = restore_metric(score, metric_class)
-        curve = compute_curve(metric, score.series, record.num_frames, record.fps)
-        yield curve.assign(**video, broken=bool(record.broken))
+        yield video, compute_curve(restore_metric(score, metric_class), score.series, record.num_frames, record.fps)

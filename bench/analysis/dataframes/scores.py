@@ -26,7 +26,7 @@ import numpy as np
 import pandas as pd
 
 from bench._system.containers import group_by
-from bench.analysis.broken import fail_if_broken, find_lost_videos, penalize_lost
+from bench.analysis.broken import fail_if_broken, find_lost_videos, is_undefined, penalize_lost
 from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
 from bench.analysis.dataframes.window_scores import describe_unreadable_series, score_time_windows, score_windows
 from bench.analysis.inline_code import without_backticks
@@ -40,9 +40,6 @@ from metrics.vbench.scale import RANGES, final_scale
 SEAMS = "seams"
 """The metric behind the reading "seam". Its series are `seam` (first frame after a boundary) and `contrast`."""
 
-TIMED_READINGS = ("sliding", "second", "segment", "seam")
-"""The readings that place single videos in time. A video with an error has no rows of them."""
-
 
 def build_scores_table(
     records: Sequence[Record],
@@ -50,8 +47,6 @@ def build_scores_table(
     classes: Mapping[str, type[Any]],
     count_shared_frames: Callable[[Record], int],
     readings: Collection[str] = WINDOW_READINGS,
-    *,
-    only_broken: bool = False,
 ) -> tuple[pd.DataFrame, tuple[str, ...]]:
     """Return the `scores` DataFrame, and notes on metrics whose stored series cannot be read.
 
@@ -61,7 +56,6 @@ def build_scores_table(
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         count_shared_frames: A function that returns the length of a video's shared first chunk.
         readings: The readings to compute from the series. The stored values are always included.
-        only_broken: Whether no other lost video is penalized.
     """
     records = [fail_if_broken(record) for record in records]
     names = [metric.name for metric in metrics]
@@ -83,10 +77,9 @@ def build_scores_table(
         except PluginError as error:
             notes.append(f"No scores over time for {without_backticks(display_title(metric_class.info))}: {error}.")
 
-    if not only_broken:
-        blocks += _fill_in_errors([block for block in blocks if block.reading not in TIMED_READINGS], records)
+    blocks += _fill_in_lost(blocks, records)
     scores = join_blocks(blocks, records, [*names, SEAMS])
-    return penalize_lost(scores, records, metrics, only_broken=only_broken), tuple(notes)
+    return penalize_lost(scores, records, metrics), tuple(notes)
 
 
 def build_curve_scores_table(
@@ -110,19 +103,24 @@ def build_curve_scores_table(
         for video, video_windows in windows.items():
             values = score_time_windows(records[video].scores.get(metric.name), metric_class, video_windows)
             blocks.append(ScoreBlock(metric.name, "segment", [video], video_windows, values))
-    blocks += _fill_in_errors(blocks, records)
+    blocks += _fill_in_lost(blocks, records)
     return penalize_lost(join_blocks(blocks, records, [metric.name]), records, [metric])
 
 
-def _fill_in_errors(blocks: Sequence[ScoreBlock], records: Sequence[Record]) -> list[ScoreBlock]:
-    """Return blocks without values for the videos that were lost to errors, with the windows of their model."""
-    errors = [video for video in find_lost_videos(records) if records[video].status != "ok"]
+def _fill_in_lost(blocks: Sequence[ScoreBlock], records: Sequence[Record]) -> list[ScoreBlock]:
+    """Return blocks without values for the windows that a lost video lacks, and that its model's longest video has."""
+    lost = set(find_lost_videos(records))
     filled = []
-    for method, videos in group_by(errors, lambda video: records[video].method).items():
-        own = [block for block in blocks if any(records[video].method == method for video in block.videos)]
-        for alike in group_by(own, lambda block: (block.metric, block.reading)).values():
-            longest = max(alike, key=lambda block: len(block.windows))
-            filled.append(longest._replace(videos=videos, values=np.full((len(longest.windows), len(videos)), np.nan)))
+    for metric, metric_blocks in group_by(blocks, lambda block: block.metric).items():
+        videos = [video for video, record in enumerate(records) if video in lost or is_undefined(record, metric)]
+        for reading, alike in group_by(metric_blocks if videos else [], lambda block: block.reading).items():
+            windows = {video: block.windows for block in alike for video in block.videos}
+            by_length = sorted(windows.items(), key=lambda item: len(item[1]))
+            longest = {records[video].method: own for video, own in by_length}
+            for video in videos:
+                numbers = {window.number for window in windows.get(video, ())}
+                missing = [window for window in longest.get(records[video].method, ()) if window.number not in numbers]
+                filled.append(ScoreBlock(metric, reading, [video], missing, np.full((len(missing), 1), np.nan)))
     return filled
 
 

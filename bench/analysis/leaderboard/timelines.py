@@ -78,7 +78,9 @@ def summarize_time_windows(results: Results) -> pd.DataFrame:
 
 
 def _get_frame_rates(scores: pd.DataFrame, results: Results) -> Array:
-    rates = np.array([record.fps for record in results.records], dtype=np.float64)
+    """Return the frame rate of each row's video. One that ended in an error takes its model's."""
+    usual = {record.method: record.fps for record in results.records if record.fps}
+    rates = np.array([record.fps or usual.get(record.method) for record in results.records], dtype=np.float64)
     videos: NDArray[np.intp] = scores["video"].to_numpy()
     return rates[videos]
 

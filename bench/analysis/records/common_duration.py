@@ -79,8 +79,13 @@ def with_capped_times(records: Sequence[Record]) -> list[Record]:
 def keep_pair_durations(
     sources: Sources, pairs: Sequence[Sequence[Record]], load_classes: ClassLoader
 ) -> CommonDuration:
-    """Cut the longer video of each pair to the shorter one. See `keep_common_duration` for the other arguments."""
-    unequal = [pair for pair in pairs if len(_list_finished(pair)) == 2 and _find_limits(pair, min_ratio=0)]
+    """Cut the longer video of each pair to the shorter one. As in a table, a truncated video is lost, and cuts nothing.
+
+    See `keep_common_duration` for the other arguments.
+    """
+    sources = replace(sources, records=tuple(flag_truncated(sources.records)))
+    intact = [pair for pair in pairs if not any(ENDS_EARLY in video.flags for video in pair)]
+    unequal = [pair for pair in intact if len(_list_finished(pair)) == 2 and _find_limits(pair, min_ratio=0)]
     similar = [pair for pair in unequal if _find_limits(pair, MIN_DURATION_RATIO)]
     if len(unequal) - len(similar) > max(1, MAX_TRUNCATED_FRACTION * len(pairs)):
         unequal = similar

@@ -119,13 +119,13 @@ def _compare_pooled_scores(
         test=PairedTest(None, None, None, None, prompts, exact=True),
         smallest=None,
         obstacle="; ".join(dict.fromkeys(score.reason for _, score in scores if score.value is None)),
-        margin=MarginTest(margin, limit, shown=False, prompts=None),
+        margin=MarginTest(margin, limit, shown=False),
     )
     if not compared:
         return comparison
     value = _pool_series(metric, [score.series[metric.column] for _, score in compared])
     is_within_margin = value >= limit if metric.info.better == "higher" else value <= limit
-    comparison = replace(comparison, new=value, margin=MarginTest(margin, limit, shown=is_within_margin, prompts=None))
+    comparison = replace(comparison, new=value, margin=MarginTest(margin, limit, shown=is_within_margin))
     if not is_within_margin:
         return replace(comparison, verdict="worse", failures=(f"{value:.4g} is beyond the margin of {limit:g}",))
     return replace(comparison, verdict="equal" if value == perfect else "not worse")

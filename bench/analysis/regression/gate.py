@@ -16,8 +16,8 @@ import numpy as np
 import pandas as pd
 
 from bench._system.console import abbreviate, join_words, pluralize, split_commas
-from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, name_video
-from bench.analysis.dataframes.comparisons import pair_scores, paired_durations, prompt_codes
+from bench.analysis.broken import describe_broken_videos, describe_lost_videos, describe_suspect_videos, name_video
+from bench.analysis.dataframes.comparisons import pair_scores, paired_durations
 from bench.analysis.loader import LoadedResults
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_survival_time, is_time_to_failure
 from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
@@ -32,13 +32,13 @@ from bench.analysis.regression.broken_videos import (
     compare_broken_videos,
     describe_unpaired_broken_videos,
 )
+from bench.analysis.regression.lost_videos import compare_with_and_without, find_lost_pairs
 from bench.analysis.regression.metric_comparison import Change, Margin, MetricComparison
 from bench.analysis.regression.new_events import compare_model_events
 from bench.analysis.regression.new_failures import compare_failure_counts, compare_frozen_videos, describe_causes
 from bench.analysis.regression.overview import Overview, build_overview
 from bench.analysis.regression.runs import NEW, OLD
 from bench.analysis.regression.totals import Totals, compare_totals, find_totals, list_compared_titles
-from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
 from bench.analysis.sentences.clip_to_clip import describe_clip_gaps, find_clip_gaps
 from bench.analysis.sentences.detector import describe_checks, warn_about_bars
@@ -198,7 +198,7 @@ class VersionComparison:
 
     @property
     def inconclusive(self) -> bool:
-        """True if nothing fails the gate, but a large loss was measured that is not significant."""
+        """True if nothing fails the gate, but more prompts are needed to pass it."""
         return not self.failures and any(row.inconclusive for row in self.rows)
 
 
@@ -250,9 +250,9 @@ def _align_versions(versions: Sources) -> _AlignedVersions:
     """Cut each pair of videos to its common duration, and add the scores that are derived from the stored ones."""
     loaded = LoadedResults(versions, list_pairs=runs.pair_videos)
     cut, note = loaded.common.sources, loaded.common.note
-    results = Results(add_derived_metrics(replace(cut, notes=(note, *cut.notes)) if note else cut), only_broken=True)
+    results = Results(add_derived_metrics(replace(cut, notes=(note, *cut.notes)) if note else cut))
     rules_notes = tuple(describe_unchecked_videos(results.records))
-    truncated = _describe_truncated_videos(Results(loaded.whole)) if note else ()
+    truncated = _describe_truncated_videos(Results(loaded.whole))
     return _AlignedVersions(results, rules_notes, length_note=note, truncated=truncated)
 
 
@@ -326,6 +326,7 @@ def _collect_notes(aligned: _AlignedVersions, tests: _TestResults, options: Comp
     notes += describe_broken_videos(paired_videos)
     if find_broken_pairs(results, runs.SIDES):
         notes.append(HOW_BROKEN_PAIRS_COUNT)
+    notes += describe_lost_videos(results.records)
     notes += describe_suspect_videos(results.records)
 
     if tests.no_gain_note:
@@ -344,7 +345,7 @@ def _includes_failure_kinds(options: CompareOptions) -> bool:
 def _describe_truncated_videos(whole_videos: Results) -> tuple[str, ...]:
     """Return a clause on the new videos that end much earlier than their old ones, if there are any.
 
-    Their pairs are compared on the shorter length, on which the new video may look fine. The rest of it is missing.
+    The rest of such a video is missing.
     """
     names = [name_video(video) for video in list_truncated_videos(runs.pair_videos(whole_videos))]
     if not names:
@@ -374,7 +375,8 @@ def _compare_metrics(
     for metric, obstacle in zip(metrics, obstacles, strict=True):
         paired = pair_scores(results.scores, metric, runs.SIDES, results.durations)
         scores.append(_discard_values(paired) if obstacle else tie_broken_pairs(paired, broken_pairs))
-    judged = compare_scores(scores, prompt_codes(results.scores), options.margins, gains_count=gains_count)
+    lost_pairs = [find_lost_pairs(results, [metric.name]) for metric in metrics]
+    judged = compare_with_and_without(results, scores, lost_pairs, options.margins, gains_count=gains_count)
 
     # A gate that has compared nothing must not pass.
     allow_missing = options.allow_missing and any(paired.num_pairs for paired in scores)

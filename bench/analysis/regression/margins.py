@@ -10,8 +10,8 @@ Source: Berger (1982), Multiparameter hypothesis testing and acceptance sampling
 from bench.analysis.regression.measurements import Measurement
 from bench.analysis.regression.metric_comparison import Margin, MarginTest
 from bench.analysis.stats.intervals import DECIBELS
-from bench.analysis.stats.sample_size import bound_unseen_rate, estimate_practical_prompts, format_estimate
-from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, paired_tests, prompts_needed
+from bench.analysis.stats.sample_size import bound_unseen_rate, estimate_practical_prompts
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, paired_tests
 
 
 def check_margin(measured: Measurement, margin: Margin) -> MarginTest | None:
@@ -21,21 +21,16 @@ def check_margin(measured: Measurement, margin: Margin) -> MarginTest | None:
         return None
     excess = _test_excess(measured, limit)
     if excess.difference is None or excess.p is None:  # The gate reports the missing scores.
-        return MarginTest(margin, limit, shown=False, prompts=None)
+        return MarginTest(margin, limit, shown=False)
 
-    allowed = f"{limit:.3g} ({margin})" if margin.relative else f"{limit:.3g}"
     if excess.difference >= 0:
+        allowed = f"{limit:.3g} ({margin})" if margin.relative else f"{limit:.3g}"
         failure = f"worse by {excess.difference + limit:.3g}, and the margin allows less than {allowed}"
-        return MarginTest(margin, limit, shown=False, prompts=None, failure=failure)
-
-    needed = prompts_needed(excess.difference, excess.std, 1)
+        return MarginTest(margin, limit, shown=False, failure=failure)
     if excess.p < SIGNIFICANCE_LEVEL:
-        return MarginTest(margin, limit, shown=True, prompts=needed, unseen_failure_rate=bound_unseen_rate(excess.n))
-
-    failure = f"a loss of {allowed} or more is not ruled out"
-    if estimate := estimate_practical_prompts(excess.difference, excess.std, excess.n, 1):
-        failure += f": that would take {format_estimate(estimate)}, and there are {excess.n}"
-    return MarginTest(margin, limit, shown=False, prompts=needed, failure=failure)
+        return MarginTest(margin, limit, shown=True, unseen_failure_rate=bound_unseen_rate(excess.n))
+    needed = estimate_practical_prompts(excess.difference, excess.std, excess.n, 1)
+    return MarginTest(margin, limit, shown=False, prompts=needed)
 
 
 def _test_excess(measured: Measurement, limit: float) -> PairedTest:

@@ -49,8 +49,8 @@ class MarginTest:
         margin: The margin as the user stated it.
         size: The margin in the metric's unit.
         shown: Whether the loss is significantly smaller than the margin.
-        prompts: The approximate number of prompts needed to show this. None if the measured loss reaches the margin.
-        failure: Why the margin is missed. Empty if it is met, or if there are no scores.
+        prompts: The number of prompts that would show this, if the measured loss is smaller, but not significantly.
+        failure: Why the margin is missed. Empty unless the measured loss reaches it.
         unseen_failure_rate: For a margin that is met, the fraction of all prompts that a failure could affect although
             no tested prompt shows it (the upper 95 % confidence bound).
     """
@@ -58,7 +58,7 @@ class MarginTest:
     margin: Margin
     size: float
     shown: bool
-    prompts: int | None
+    prompts: PromptEstimate | None = None
     failure: str = ""
     unseen_failure_rate: float | None = None
 
@@ -76,15 +76,16 @@ class Change(NamedTuple):
         difference, low, high, p: The paired test of new minus old.
         p_adjusted: The p-value that decides the verdict, with Westfall and Young's correction over the metrics.
         p_holm: The p-value with Holm's correction. It decides nothing.
-        inconclusive: Whether the loss is large, but not significant.
+        inconclusive: Whether only more prompts can decide: a large loss is not significant, a loss below the margin is
+            not significantly below it, or the scores differ on fewer than six prompts.
         cause: For the time to failure, why new videos fail earlier than the old ones.
         smallest: The minimum detectable difference at 80 % power.
         margin: The largest accepted loss, in the metric's unit.
         unseen_failure_rate: See `MarginTest`.
         failures: Why the gate fails on this metric.
         lacks: Why scores are missing or cannot be compared.
-        prompts_needed: The estimated number of prompts that would detect the difference with 80 % power. None unless
-            the verdict is "no difference shown" and fewer than 1,000 prompts suffice.
+        prompts_needed: The estimated number of prompts that would detect the difference, or show that it is within the
+            margin, with 80 % power. None unless that question is open and fewer than 1,000 prompts suffice.
         old_is_lower_bound, new_is_lower_bound: Whether a mean stable time includes videos that never degrade.
         interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_adjusted`.
             Where that interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % bootstrap interval,
@@ -137,9 +138,9 @@ class MetricComparison:
         margin: The test of the metric's margin, if one was stated.
         failures: Why the gate fails on this metric. Empty if it passes.
         verdict: The result in words.
-        prompts_needed: The prompts that would detect the difference with 80 % power, if it is not significant.
+        prompts_needed: See `Change`.
         lower_bounds: Whether the old and the new mean are only lower bounds.
-        inconclusive: Whether the loss is large, but not significant.
+        inconclusive: Whether only more prompts can decide. See `Change`.
         cause: For the time to failure, why new videos fail earlier than the old ones.
         is_small_gain: Whether the verdict is "better", although a loss of the same size would not count as worse.
     """

@@ -21,8 +21,8 @@ from bench.analysis.leaderboard.protocol.values import (
 )
 from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
 from bench.analysis.regression import runs
+from bench.analysis.regression.lost_videos import compare_with_and_without, find_lost_pairs
 from bench.analysis.regression.metric_comparison import Margin, MetricComparison
-from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import Array
 from bench.analysis.stats.joint_test import PairedScores
@@ -86,15 +86,17 @@ def compare_totals(
         if total.formula is not None and not obstacle:
             old, new = split_for_paired_test(total.formula, aligned, prompts)
         paired = tie_broken_pairs(PairedScores(totals.columns[name], old, new), find_broken_pairs(results, runs.SIDES))
-        (comparison,) = compare_scores([paired], prompts, margins, gains_count=gains_count)
-        missing = () if obstacle else _describe_missing_values(results, aligned)
+        lost_pairs = find_lost_pairs(results, metrics)
+        (comparison,) = compare_with_and_without(results, [paired], [lost_pairs], margins, gains_count=gains_count)
+        missing = () if obstacle else _describe_missing_values(results, aligned, metrics)
         comparisons.append(replace(comparison, obstacle=obstacle, missing=missing))
     return comparisons
 
 
-def _describe_missing_values(results: Results, aligned: Array) -> tuple[str, ...]:
+def _describe_missing_values(results: Results, aligned: Array, metrics: Collection[str]) -> tuple[str, ...]:
     """Return a clause on the new videos that lack a value of the old ones, given [versions, columns, videos]."""
     old, new = np.isfinite(aligned)
+    new[:, find_lost_pairs(results, metrics, [runs.NEW])] = False
     num_lacking = int((old & ~new).any(axis=0).sum())
     if not num_lacking:
         return ()

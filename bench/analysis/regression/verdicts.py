@@ -16,7 +16,6 @@ from types import MappingProxyType
 
 import numpy as np
 
-from bench._system.console import count_noun
 from bench.analysis.metric_names import is_mawe, is_survival_time
 from bench.analysis.regression.margins import check_margin
 from bench.analysis.regression.measurements import Measurement, measure_differences
@@ -113,17 +112,12 @@ def _is_small_gain(measured: Measurement) -> bool:
 
 
 def _explain_failure(measured: Measurement, verdict: Verdict) -> str:
-    """Return why a metric without a margin fails the gate, or "" if it passes."""
+    """Return why a metric without a margin fails the gate, or "" if it does not."""
     if verdict == "worse" and measured.is_significant:
         return format_loss(measured.loss, measured.p_adjusted)
     if verdict == "worse":
         count = _count_newly_degraded(measured)
         return f"{count} of {measured.scores.num_pairs} videos newly degrade, which counts as worse at any p-value"
-    if verdict == "no difference shown" and measured.test.n < MIN_PROMPTS:
-        return (
-            f"{count_noun(measured.test.n, 'prompt is', 'prompts are')} too few to test these scores. At least "
-            f"{MIN_PROMPTS} are needed for a significant result, and usually many more for 80% power"
-        )
     return ""
 
 
@@ -151,9 +145,14 @@ def compare_scores(
 def _judge(measured: Measurement, margin: Margin | None, *, gains_count: bool) -> MetricComparison:
     verdict = decide_verdict(measured, gains_count=gains_count)
     margin_test = check_margin(measured, margin) if margin else None
-    failure = margin_test.failure if margin_test else _explain_failure(measured, verdict)
-    is_undecided = verdict == "no difference shown"
-    passes_for_lack_of_evidence = is_undecided and not margin_test and not failure
+    if margin_test:
+        failure, prompts_needed = margin_test.failure, margin_test.prompts
+        inconclusive = bool(measured.scores.num_pairs) and not margin_test.shown and not failure
+    else:
+        is_undecided = verdict == "no difference shown"
+        failure = _explain_failure(measured, verdict)
+        prompts_needed = measured.estimate_prompts() if is_undecided else None
+        inconclusive = is_undecided and (measured.test.n < MIN_PROMPTS or _is_large_loss(measured))
     return MetricComparison(
         measured.scores.metric,
         old=measured.old_mean,
@@ -164,7 +163,7 @@ def _judge(measured: Measurement, margin: Margin | None, *, gains_count: bool) -
         margin=margin_test,
         failures=(failure,) if failure else (),
         verdict=verdict,
-        prompts_needed=measured.estimate_prompts() if is_undecided else None,
-        inconclusive=passes_for_lack_of_evidence and _is_large_loss(measured),
+        prompts_needed=prompts_needed,
+        inconclusive=inconclusive,
         is_small_gain=verdict == "better" and _is_small_gain(measured),
     )

@@ -84,7 +84,8 @@ def _build_curves(report: Report, keys: Collection[str]) -> dict[str, VideoCurve
     video_indices = [index for index, record in enumerate(records) if record.key in keys]
     windows = scores[scores["reading"] == "sliding"]
     windows = windows[windows["video"].isin(video_indices) & (windows["metric"] != STABLE_TIME)]
-    windows = windows.sort_values(["video", "metric", "start"])
+    lengths = windows["video"].map({index: records[index].num_frames for index in video_indices})
+    windows = windows[windows["stop"] <= lengths].sort_values(["video", "metric", "start"])
     metrics = report.by_name
     curves: dict[str, VideoCurves] = {}
     for video, metric, start, value in windows[["video", "metric", "start", "measured"]].itertuples(index=False):

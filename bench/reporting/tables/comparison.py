@@ -113,7 +113,7 @@ def format_comparison_junit(comparison: VersionComparison) -> str:
     failed = [row for row in comparison.rows if row.failures]
     reasons = {row.metric: "; ".join(filter(None, (*row.failures, row.cause))) for row in failed}
     if comparison.inconclusive:
-        reason = f"inconclusive: the loss is large, but not significant. {describe_deciding_prompts(comparison.rows)}"
+        reason = f"inconclusive: a loss is neither shown nor ruled out. {describe_deciding_prompts(comparison.rows)}"
         reasons = {row.metric: reason for row in comparison.rows if row.inconclusive}
     counts = {
         "tests": str(len(comparison.rows)),

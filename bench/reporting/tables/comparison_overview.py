@@ -7,6 +7,7 @@ from bench._system.shortening import shorten_titles
 from bench.analysis.regression.broken_videos import BROKEN_VIDEOS
 from bench.analysis.regression.gate import VersionComparison
 from bench.analysis.scorecard.card import format_seconds
+from bench.analysis.stats.joint_test import MIN_PROMPTS
 from bench.analysis.temporal.paired_qualities import MOTION
 from bench.reporting.tables.comparison import (
     MAX_LISTED_FAILURES,
@@ -114,8 +115,8 @@ def _format_main_verdict(row: Any) -> str:
 def _format_verdict(row: Any) -> str:
     """Return the verdict on a metric, or "" if it shows no change that counts."""
     if row.margin is not None and row.videos:
-        return "within the margin" if row.margin_kept else "margin not met"
-    if row.inconclusive:
+        return "within the margin" if row.margin_kept else "inconclusive" if row.inconclusive else "margin not met"
+    if row.inconclusive and row.prompts >= MIN_PROMPTS:  # With fewer prompts, nearly every metric is.
         return "inconclusive"
     if row.verdict not in ("worse", "better", "not compared"):
         return ""

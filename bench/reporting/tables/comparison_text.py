@@ -1,5 +1,6 @@
 """Put the comparison of two versions into words: one verdict, the videos that newly fail, and notes."""
 
+import math
 import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
@@ -18,6 +19,9 @@ from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.stability import DEGRADATION
 
 MAX_NAMED_METRICS = 3
+
+RECOMMENDED_PROMPTS = 24
+"""With this many prompts, equal versions are rarely inconclusive."""
 
 
 def name_versions(comparison: VersionComparison) -> tuple[str, str]:
@@ -55,19 +59,19 @@ def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> s
     sentence = f"{_state_verdict(comparison, gate)} ({count_noun(num_prompts, 'prompt')})."
     if gate and comparison.failures:
         return f"FAILS: {sentence}"
-    rows = comparison.rows
-    lacks_prompts = not gate and any(map(_has_too_few_prompts, rows)) and not _select(rows, "worse")
     if comparison.inconclusive:
         return f"INCONCLUSIVE: {sentence} {describe_deciding_prompts(comparison.rows)}"
-    if lacks_prompts:
-        return f"INCONCLUSIVE: {sentence}"
     return f"PASSES: {sentence}" if gate else sentence
 
 
 def describe_deciding_prompts(rows: Sequence[Any]) -> str:
-    """Return a sentence on the fewest prompts that would confirm one of the large losses with 80% power."""
-    counts = [row.prompts_needed for row in rows if row.inconclusive and row.prompts_needed]
-    amount = f"about {min(counts)}" if counts else f"over {MAX_STATED_PROMPTS}"
+    """Return a sentence on the prompts that would show every margin, or else confirm one large loss, with 80% power."""
+    undecided = [row for row in rows if row.inconclusive]
+    if any(row.prompts < MIN_PROMPTS for row in undecided):
+        return f"Deciding takes at least {MIN_PROMPTS} prompts, and {RECOMMENDED_PROMPTS} are recommended."
+    for_margins = [row.prompts_needed or math.inf for row in undecided if row.margin is not None]
+    needed = max(for_margins, default=min(row.prompts_needed or math.inf for row in undecided))
+    amount = f"about {needed}" if needed <= MAX_STATED_PROMPTS else f"over {MAX_STATED_PROMPTS}"
     return f"Deciding takes {amount} prompts."
 
 
@@ -85,17 +89,16 @@ def _state_verdict(comparison: VersionComparison, gate: bool) -> str:
     rows = _sort_for_sentence(comparison.rows)
     small_gains = _find_small_gains(comparison)
     better = [row for row in _select(rows, "better") if row.metric not in small_gains]
-    worse = _select(rows, "worse")
     if gate and comparison.failures:  # Beside a margin, a loss on another metric may not be the reason.
-        worse = [row for row in worse if row.failures]
-    if worse:
+        rows = [row for row in rows if row.failures]
+    if worse := _select(rows, "worse"):
         gains = f", but better on {_name_metrics(better)}" if better else ""
         return f"{new} is worse on {_name_metrics(worse)}{gains}"
-    if any(map(_has_too_few_prompts, rows)):
+    if any(map(_has_too_few_prompts, rows)) and not (gate and comparison.failures):
         if comparison.overview.new_failed > comparison.overview.old_failed:
             return f"{new} looks worse, but there are too few prompts to tell"
         return f"there are too few prompts to tell whether {new} is worse"
-    if missed := [row for row in rows if row.margin_kept is False and row.videos]:
+    if missed := [row for row in rows if row.margin_kept is False and row.videos and not (gate and row.lacks)]:
         return f"{new} is not shown to be within the margin on {_name_metrics(missed)}"
     incomplete = [row for row in rows if row.lacks and row.failures]
     compared = [row for row in rows if row.verdict != "not compared"]
@@ -212,10 +215,7 @@ def _describe_unpaired(comparison: VersionComparison) -> str:
 
 
 def _describe_prompts_needed(comparison: VersionComparison, rows: Sequence[Any]) -> str:
-    """Return the number of prompts for one undecided row: degradation, or else the one that needs the fewest.
-
-    A missed margin states its own number.
-    """
+    """Return the number of prompts for one undecided row: degradation, or else the one that needs the fewest."""
     titles = {row.metric: row.title for row in rows}
     estimates = {}
     for compared in comparison.metrics:

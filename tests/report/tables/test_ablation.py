@@ -60,10 +60,15 @@ def test_one_other_model_gets_the_p_values_of_compare(tmp_path, num_prompts):
     base, ours = draw_videos("base", 0, num_prompts), draw_videos("ours", 0.1, num_prompts)
     base[0] = make_scored_video("base", 0, (100.0, 8.0, 0.0, 1.0), broken="blank")
     ours[0] = make_scored_video("ours", 0, (200.0, 8.0, 0.0, 9.0), broken="blank")
+    base[1] = replace(base[1], status="failed", reason="out of memory", num_frames=0, seams=())
+    ours[2] = replace(ours[2], status="failed", reason="out of memory", num_frames=0, seams=())
+    ours[3] = replace(ours[3], num_frames=ours[3].num_frames // 2, seams=())
+    ours[4] = ours[4].with_scores({"mawe": replace(ours[4].scores["mawe"], value=None)})
     store = save_run(tmp_path, [*base, *ours[:-1]])
     tests = ablate_store(store, metrics="mawe,clip").ablation.comparisons.set_index("metric")
     compared = compare(f"{tmp_path}:base", f"{tmp_path}:ours", metrics="mawe,clip").table.set_index("metric")
     assert tests["p_adjusted"].to_dict() == compared.loc[["mawe", "clip"], "p_adjusted"].to_dict()
+    assert tests["difference"].to_dict() == compared.loc[["mawe", "clip"], "difference"].to_dict()
 
 
 def test_a_frozen_model_is_not_called_better_and_other_settings_are_not_tested():

@@ -231,9 +231,7 @@ def _replace_with_part(scores: pd.DataFrame, results: Results, column: Column) -
         score = results.records[index].scores.get(column.metric)
         part = None if score is None else score.parts.get(column.part)
         values.append(float(part) if isinstance(part, int | float) else math.nan)
-    return penalize_lost(
-        scores.assign(value=values), results.records, results.info.metrics, only_broken=results.only_broken
-    )
+    return penalize_lost(scores.assign(value=values), results.records, results.info.metrics)
 
 
 def _read_imported_videos(

@@ -255,6 +255,31 @@ def test_a_broken_video_does_not_improve_the_plot_of_loaded_scores(tmp_path):
     assert scores.over_time("mawe")["value"].min() == 0
 
 
+@pytest.mark.parametrize("loss", ["error", "truncated", "undefined"])
+def test_a_lost_video_counts_in_every_mean_over_time(tmp_path, loss):
+    prompts = [Prompt(f"p{number}", f"Prompt {number}") for number in range(3)]
+    videos = [make_video("sound", error=error, prompt=own) for error, own in zip((1, 1, 7), prompts, strict=True)]
+    videos += [make_video("flaky", error=1, prompt=prompt) for prompt in prompts[:2]]
+    whole = make_video("flaky", error=1, prompt=prompts[2])
+    lost = {
+        "error": replace(whole, status="failed", reason="out of memory", num_frames=0, fps=0.0, scores={}),
+        "truncated": make_video("flaky", error=1, prompt=prompts[2], num_frames=100),
+        "undefined": whole.with_scores({"mawe": replace(whole.scores["mawe"], value=None, series={})}),
+    }
+    videos.append(lost[loss])
+    report = build_report(*videos)
+    (mean,) = {round(row.scores["mawe"].mean, 9) for row in report.rows}
+    for table in (tabulate_summaries(report)["timelines.csv"], summarize_time_windows(report.results)):
+        assert {*table.query("metric == 'mawe'")["mean"].round(9)} == {mean}
+
+    store = Store(tmp_path)
+    store.open(replace(describe_run(videos), plugins=()))
+    for video in videos:
+        store.save(replace(video, video_bytes=1))
+    axes = load(tmp_path, all_runs=True).plot_over_time("mawe", create_figure(4, 3).add_subplot())
+    assert [{*line.get_ydata().round(9)} for line in axes.lines] == [{mean}] * 2
+
+
 def test_no_other_output_over_time_drops_the_pairs_at_its_borders():
     errors = np.where(np.arange(1, NUM_FRAMES) % 4 == 0, 4.0, 0.0)  # A seam before every fourth frame.
     report = build_report(make_video("a", error=errors))

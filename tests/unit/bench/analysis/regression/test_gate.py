@@ -199,20 +199,31 @@ def test_extra_videos_of_the_new_version_are_counted_but_not_missing(old: Path, 
 
 def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
     few = write_scored_run(tmp_path / "few", {"a": [1.0, 2.0, 3.0], "b": [9.0, 9.0, 9.5]})
-    (failure,) = compare(f"{few}:a", f"{few}:b").failures["wobble"]
-    assert failure.startswith("3 prompts are too few to test these scores. At least 6 are needed")
-    summary = summarize_comparison(compare(f"{few}:a", f"{few}:b"))
-    assert summary == "INCONCLUSIVE: there are too few prompts to tell whether b is worse (3 prompts)."
+    comparison = compare(f"{few}:a", f"{few}:b")
+    assert (comparison.passed, comparison.inconclusive) == (False, True)
+    assert summarize_comparison(comparison) == (
+        "INCONCLUSIVE: there are too few prompts to tell whether b is worse (3 prompts). "
+        "Deciding takes at least 6 prompts, and 24 are recommended."
+    )
+    assert call("compare", f"{few}:a", f"{few}:b", "--fail-if-worse") == 5
     assert compare(f"{few}:a", f"{few}:a").passed  # nothing changed at all
 
 
-@pytest.mark.parametrize(("num_videos", "prompts"), [(6, "5 prompts"), (2, "1 prompt")])
-def test_the_text_does_not_count_a_pair_without_scores(tmp_path: Path, num_videos: int, prompts: str) -> None:
-    old = write_scored_run(tmp_path / "old", {"ours": [1.0] * num_videos})
-    new = write_scored_run(tmp_path / "new", {"ours": [9.0] * num_videos}, lost=0)
+def test_the_text_does_not_count_a_pair_without_scores(tmp_path: Path) -> None:
+    old = write_scored_run(tmp_path / "old", {"ours": [None] + [1.0] * 5})
+    new = write_scored_run(tmp_path / "new", {"ours": [None] + [9.0] * 5})
     comparison = compare(old, new)
-    assert summarize_comparison(comparison).endswith(f"({prompts}).")
-    assert f"of videos from {prompts}" in list_comparison_notes(comparison)[-1]
+    assert "(5 prompts)." in summarize_comparison(comparison)
+    assert "of videos from 5 prompts" in list_comparison_notes(comparison)[-1]
+
+
+@pytest.mark.parametrize("options", [{}, {"margin": "wobble=0.5"}], ids=["test", "margin"])
+def test_a_baseline_that_lost_videos_does_not_excuse_a_loss(tmp_path: Path, options: dict[str, str]) -> None:
+    old = write_scored_run(tmp_path / "old", {"ours": [None, None, 50.0, *[1.0] * 9]})
+    new = write_scored_run(tmp_path / "new", {"ours": [2.0, 2.0, 51.0, *[2.0] * 9]})
+    comparison = compare(old, new, **options)
+    assert comparison.rows[0].new < comparison.rows[0].old
+    assert comparison.failures["wobble"][0].startswith("without the lost videos, worse by 1")
 
 
 @pytest.mark.slow
@@ -293,9 +304,12 @@ def test_a_margin_passes_only_if_the_test_is_significant(old: Path, tmp_path: Pa
     assert kept.passed
     assert not compare(old, new, margin="wobble=0.1").passed
     loose = write_scored_run(tmp_path / "loose", {"ours": (10 + 3 * SPREAD[::-1]).tolist()})
-    (failure,) = compare(old, loose, margin="wobble=0.5").failures["wobble"]
-    assert int(re.findall(r"about (\d+) prompts", failure)[0]) > 12
-    assert call("compare", str(old), str(loose), "--margin", "wobble=0.5") == 1
+    undecided = compare(old, loose, margin="wobble=0.5")
+    assert (undecided.passed, undecided.inconclusive) == (False, True)
+    assert int(re.findall(r"Deciding takes about (\d+) prompts", summarize_comparison(undecided, gate=True))[0]) > 12
+    assert ElementTree.fromstring(format_comparison_junit(undecided)).get("failures") == "1"
+    assert call("compare", str(old), str(loose), "--margin", "wobble=0.5") == 5
+    assert call("compare", str(old), str(new), "--margin", "wobble=0.1") == 1
 
 
 @pytest.mark.parametrize("words", ["wobble", "wobble=", "wobble=-1", "wobble=nan%", "=3", "wobble=0"])

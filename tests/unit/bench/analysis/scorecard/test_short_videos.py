@@ -64,7 +64,8 @@ def test_shortening_one_video_never_hides_the_other_failures_from_the_gate(seed)
     comparison = run_gate(make_run(cause, frame, lengths), allow_missing=True)
     assert not comparison.passed
     assert "not compared" not in {row.verdict for row in comparison.rows}
-    assert comparison.notes[0].startswith(f"{index}.mp4 of {model.title()} ends after {num_frames / FPS:g} of 30 s")
+    shortened = f"{index}.mp4 of {model.title()} ends after {num_frames / FPS:g} of 30 s"
+    assert (shortened if num_frames >= 270 else f"{model.title()} lost {index}.mp4") in " ".join(comparison.notes)
 
 
 def test_a_truncated_new_video_is_missing():

@@ -184,7 +184,9 @@ def check_gate(sources, run):
 
     times = pair_times(old, new)
     (row,) = [row for row in gate.rows if row.metric == NAME]
-    if row.videos:
+    if row.videos and TRUNCATED in [video.length for video in (*old.values(), *new.values())]:
+        assert all([row.old, row.new] <= times.mean(axis=1) + 1e-9)  # A lost video can only lower a mean.
+    elif row.videos:
         assert [row.old, row.new] == pytest.approx(times.mean(axis=1))
     is_incomplete = len(new) < len(old) or any(new[prompt].length == TRUNCATED < old[prompt].length for prompt in new)
     if is_incomplete:
