@@ -257,6 +257,8 @@ def test_a_step_has_no_means_while_it_has_videos_of_an_abandoned_run(tmp_path, m
     assert log("resumed", restart, 0, ["rain"]) == {}
     assert "earlier run: 'snow'" in capsys.readouterr().err
     assert load(tmp_path)["value"].tolist() == [0]
+    assert len(load(tmp_path, all_runs=True)) == 2
+    assert "leaves out 1 stored video" in capsys.readouterr().err
     assert log("resumed", restart, 0, ["snow"]) == {"exposure": 0}
     assert load(tmp_path)["value"].tolist() == [0, 0]
 
