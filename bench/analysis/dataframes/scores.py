@@ -26,7 +26,7 @@ import numpy as np
 import pandas as pd
 
 from bench._system.containers import group_by
-from bench.analysis.broken import fail_if_broken, find_lost_videos, is_undefined, penalize_lost
+from bench.analysis.broken import find_lost_videos, is_undefined, penalize_lost
 from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
 from bench.analysis.dataframes.window_scores import describe_unreadable_series, score_time_windows, score_windows
 from bench.analysis.inline_code import without_backticks
@@ -51,13 +51,12 @@ def build_scores_table(
     """Return the `scores` DataFrame, and notes on metrics whose stored series cannot be read.
 
     Args:
-        records: The records of the run. Only finished and lost videos get rows.
+        records: The records of the run, after `fail_if_broken`. Only finished and lost videos get rows.
         metrics: The metrics of the run.
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         count_shared_frames: A function that returns the length of a video's shared first chunk.
         readings: The readings to compute from the series. The stored values are always included.
     """
-    records = [fail_if_broken(record) for record in records]
     names = [metric.name for metric in metrics]
     blocks = [_score_whole_videos(records, name, VIDEO, lambda _metric, score: score.value) for name in names]
     blocks += [_score_whole_videos(records, name, VBENCH, _scale_like_vbench) for name in names if name in RANGES]

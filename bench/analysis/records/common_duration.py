@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from bench._system.console import join_words, log_message, pluralize
-from bench.analysis.broken import ENDS_EARLY, MAX_TRUNCATED_FRACTION, MIN_DURATION_RATIO, flag_truncated, name_video
+from bench.analysis.broken import ENDS_EARLY, MIN_DURATION_RATIO, flag_truncated, name_video
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.first_frames import MIN_FRAMES, count_frames, list_rates, shorten_sources
 from bench.analysis.records.imported_lengths import mention_imports
@@ -63,7 +63,7 @@ def find_common_lengths(records: Sequence[Record]) -> dict[str, int]:
     finished = [record for record in flag_truncated(_list_finished(records)) if ENDS_EARLY not in record.flags]
     if len({record.method for record in finished}) < 2:
         return {}
-    return _find_limits(finished, MIN_DURATION_RATIO)
+    return _find_limits(finished)
 
 
 def with_capped_times(records: Sequence[Record]) -> list[Record]:
@@ -79,38 +79,20 @@ def with_capped_times(records: Sequence[Record]) -> list[Record]:
 def keep_pair_durations(
     sources: Sources, pairs: Sequence[Sequence[Record]], load_classes: ClassLoader
 ) -> CommonDuration:
-    """Cut the longer video of each pair to the shorter one. As in a table, a truncated video is lost, and cuts nothing.
+    """Cut the longer video of each pair to the shorter one, if their durations differ only slightly.
 
     See `keep_common_duration` for the other arguments.
     """
-    sources = replace(sources, records=tuple(flag_truncated(sources.records)))
-    intact = [pair for pair in pairs if not any(ENDS_EARLY in video.flags for video in pair)]
-    unequal = [pair for pair in intact if len(_list_finished(pair)) == 2 and _find_limits(pair, min_ratio=0)]
-    similar = [pair for pair in unequal if _find_limits(pair, MIN_DURATION_RATIO)]
-    if len(unequal) - len(similar) > max(1, MAX_TRUNCATED_FRACTION * len(pairs)):
-        unequal = similar
+    unequal = [pair for pair in pairs if len(_list_finished(pair)) == 2 and _find_limits(pair)]
     if not unequal:
         return CommonDuration(sources)
-    limits: dict[str, int] = {}
-    for pair in unequal:
-        limits |= _find_limits(pair, min_ratio=0)
+    limits = {key: frames for pair in unequal for key, frames in _find_limits(pair).items()}
+    sources = replace(sources, records=tuple(flag_truncated(sources.records)))
     common = _cut_videos(sources, limits, load_classes(), _describe_short_videos(unequal))
     compared = [metric for metric in common.uncut_metrics if metric.better != "neither"]
     if not compared:
         return common
     return replace(common, sources=replace(common.sources, notes=(*sources.notes, describe_uncut(compared))))
-
-
-def list_truncated_videos(pairs: Sequence[Sequence[Record]]) -> list[Record]:
-    """Return the second video of each pair if it lasts less than `MIN_DURATION_RATIO` of the first."""
-    truncated = []
-    for old, new in pairs:
-        if old.status != "ok" or new.status != "ok":
-            continue
-        (old_length, new_length), _ = _measure_lengths([old, new])
-        if new_length < old_length and not _are_close([old_length, new_length], MIN_DURATION_RATIO):
-            truncated.append(new)
-    return truncated
 
 
 def _list_finished(records: Sequence[Record]) -> list[Record]:
@@ -148,17 +130,17 @@ def describe_uncut(metrics: Sequence[MetricInfo]) -> str:
     return f"{join_words(titles)} {pluralize(len(titles), 'covers', 'cover')} the whole videos."
 
 
-def _find_limits(finished: Sequence[Record], min_ratio: float) -> dict[str, int]:
+def _find_limits(finished: Sequence[Record]) -> dict[str, int]:
     """Return the number of frames to keep by record key. Empty if the lengths are equal, or differ too much."""
     rates = list_rates(finished)
     if not rates or nearly_equal(rates[0], rates[-1]):
         lengths = [record.num_frames for record in finished]
-        if not _are_close(lengths, min_ratio):
+        if not _are_close(lengths):
             return {}
         limits = {record.key: min(lengths) for record in finished}
     elif all(map(stated_rate, finished)):
         durations = [record.num_frames / stated_rate(record) for record in finished]
-        if not _are_close(durations, min_ratio) or min(durations) * rates[0] < MIN_FRAMES:
+        if not _are_close(durations) or min(durations) * rates[0] < MIN_FRAMES:
             return {}
         limits = count_frames(finished, min(durations), "the common duration")
     else:
@@ -166,8 +148,8 @@ def _find_limits(finished: Sequence[Record], min_ratio: float) -> dict[str, int]
     return limits if any(record.num_frames > limits[record.key] for record in finished) else {}
 
 
-def _are_close(lengths: Sequence[float], min_ratio: float) -> bool:
-    return round(min(lengths) / max(lengths), 9) >= min_ratio
+def _are_close(lengths: Sequence[float]) -> bool:
+    return round(min(lengths) / max(lengths), 9) >= MIN_DURATION_RATIO
 
 
 def _list_lost_metrics(whole: Record, cut_scores: Mapping[str, StoredScore]) -> list[str]:

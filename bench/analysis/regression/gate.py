@@ -8,21 +8,20 @@ Example:
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple, Self
+from typing import Any, Self
 
 import numpy as np
 import pandas as pd
 
-from bench._system.console import abbreviate, join_words, pluralize, split_commas
-from bench.analysis.broken import describe_broken_videos, describe_lost_videos, describe_suspect_videos, name_video
+from bench._system.console import join_words, pluralize, split_commas
+from bench.analysis.broken import describe_broken_videos, describe_lost_videos, describe_suspect_videos
 from bench.analysis.dataframes.comparisons import pair_scores, paired_durations
 from bench.analysis.loader import LoadedResults
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_survival_time, is_time_to_failure
 from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
 from bench.analysis.ranking.flags import find_static_flag
-from bench.analysis.records.common_duration import list_truncated_videos
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import describe_unchecked_videos
@@ -51,8 +50,6 @@ from metrics.api import MetricInfo
 from metrics.cards import metrics_for_question
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.names import Titles, find_name, find_names
-
-MAX_NAMED_VIDEOS = 3
 
 
 def parse_margins(text: str, option: str = "--margin") -> dict[str, Margin]:
@@ -150,12 +147,9 @@ class VersionComparison:
         checks_prompt_following: Whether the gate includes a metric of prompt following, such as `clip`. None for a
             frame-by-frame comparison, which needs none.
         overview: The failed videos and the motion of both versions.
-        length_note: The note on videos that shortened their pairs, or "".
-        rules_notes: The notes on scores that allow fewer checks than those of the other version.
+        leading_notes: The notes on videos that shortened their pairs, or that have fewer checks than the others.
         scope_notes: The notes on broken or stored videos that the comparison does not cover.
-        formula_notes: The notes on the rows whose name papers use for another formula.
         totals: The comparisons on the totals of the protocol. Only those that were requested are also in `table`.
-        bars_note: The warning of bars at the border of the compared videos, or "".
     """
 
     old: str
@@ -169,12 +163,9 @@ class VersionComparison:
     metrics: tuple[MetricComparison, ...] = field(default=(), repr=False)
     checks_prompt_following: bool | None = None
     overview: Overview = field(default_factory=Overview, repr=False)
-    length_note: str = field(default="", repr=False)
-    rules_notes: tuple[str, ...] = field(default=(), repr=False)
+    leading_notes: tuple[str, ...] = field(default=(), repr=False)
     scope_notes: tuple[str, ...] = field(default=(), repr=False)
-    formula_notes: tuple[str, ...] = field(default=(), repr=False)
     totals: tuple[MetricComparison, ...] = field(default=(), repr=False)
-    bars_note: str = field(default="", repr=False)
 
     @property
     def further_totals(self) -> list[Change]:
@@ -208,77 +199,32 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     Raises:
         ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
-    aligned = _align_versions(versions)
-    options = options.resolve_titles(list_compared_titles(aligned.results))
-    tests = _test_versions(aligned, options)
-    notes = _collect_notes(aligned, tests, options)
-
-    results = aligned.results
-    return replace(
-        assemble_comparison(results, tests.rows, notes),
-        checks_prompt_following=_checks_prompt_following(tests.rows, options),
-        overview=build_overview(results),
-        formula_notes=_explain_formulas(tests.rows, results),
-        length_note=aligned.length_note,
-        rules_notes=aligned.rules_notes,
-        totals=tests.totals,
-    )
-
-
-class _AlignedVersions(NamedTuple):
-    """Two versions whose paired videos have the same duration.
-
-    `truncated` is the result of `_describe_truncated_videos`. `VersionComparison` documents the notes.
-    """
-
-    results: Results
-    rules_notes: tuple[str, ...]
-    length_note: str = ""
-    truncated: tuple[str, ...] = ()
-
-
-class _TestResults(NamedTuple):
-    """The rows of a comparison, and the notes that explain which were tested and how."""
-
-    rows: Sequence[MetricComparison]
-    omission_notes: Sequence[str]
-    no_gain_note: str
-    totals: tuple[MetricComparison, ...]
-
-
-def _align_versions(versions: Sources) -> _AlignedVersions:
-    """Cut each pair of videos to its common duration, and add the scores that are derived from the stored ones."""
-    loaded = LoadedResults(versions, list_pairs=runs.pair_videos)
-    cut, note = loaded.common.sources, loaded.common.note
-    results = Results(add_derived_metrics(replace(cut, notes=(note, *cut.notes)) if note else cut))
-    rules_notes = tuple(describe_unchecked_videos(results.records))
-    truncated = _describe_truncated_videos(Results(loaded.whole))
-    return _AlignedVersions(results, rules_notes, length_note=note, truncated=truncated)
-
-
-def _test_versions(aligned: _AlignedVersions, options: CompareOptions) -> _TestResults:
-    """Test the selected metrics, then each kind of failure, and the protocol's totals."""
-    results = aligned.results
+    common = LoadedResults(versions, list_pairs=runs.pair_videos).common
+    results = Results(add_derived_metrics(replace(common.sources, notes=(common.note, *common.sources.notes))))
+    options = options.resolve_titles(list_compared_titles(results))
     totals = find_totals(results)
-    named_totals = [name for name in options.named if name in totals.columns]
     selected = choose_metrics(results, options, totals.columns)
     omission_notes = [] if options.metrics else _describe_skipped_metrics(results, selected)
-    if not selected and not named_totals:
+    if not selected and totals.columns.keys().isdisjoint(options.named):
         raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *omission_notes)))
+
     no_gain_note = _explain_no_gain(results)
-    rows = _compare_metrics(results, selected, options, aligned.truncated, gains_count=not no_gain_note)
-
-    if _includes_failure_kinds(options):
-        rows = [*_compare_failure_kinds(results, options), *rows]
-    if not any(row.metric.name == "freeze_videos" and row.failures for row in rows):
-        is_overruled = TIME_TO_FAILURE.name in options.margins
-        frozen = compare_frozen_videos(results)
-        rows = [*(_apply_options(row, can_fail=not is_overruled, allow_missing=True) for row in frozen), *rows]
-
-    compared_totals, total_notes = _test_totals(aligned, totals, options, gains_count=not no_gain_note)
-    rows += [total for total in compared_totals if total.metric.name in named_totals]
-    notes = (*omission_notes, *total_notes)
-    return _TestResults(rows, notes, no_gain_note, compared_totals)
+    compared_totals, total_notes = _test_totals(results, totals, options, gains_count=not no_gain_note)
+    rows = [
+        *_compare_failures(results, options),
+        *_compare_metrics(results, selected, options, gains_count=not no_gain_note),
+        *(total for total in compared_totals if total.metric.name in options.named),
+    ]
+    unchecked = describe_unchecked_videos(results.records)
+    formulas = [explain_formulas([row.metric], results.records) for row in rows]
+    notes = [*omission_notes, *total_notes, *_describe_videos(results, options), no_gain_note, *unchecked, *formulas]
+    return replace(
+        assemble_comparison(results, rows, notes),
+        checks_prompt_following=_checks_prompt_following(rows, options),
+        overview=build_overview(results),
+        leading_notes=(common.note, *unchecked),
+        totals=compared_totals,
+    )
 
 
 def _describe_skipped_metrics(results: Results, compared: Sequence[MetricInfo]) -> list[str]:
@@ -295,18 +241,17 @@ def _describe_skipped_metrics(results: Results, compared: Sequence[MetricInfo]) 
 
 
 def _test_totals(
-    aligned: _AlignedVersions, totals: Totals, options: CompareOptions, *, gains_count: bool
+    results: Results, totals: Totals, options: CompareOptions, *, gains_count: bool
 ) -> tuple[tuple[MetricComparison, ...], list[str]]:
     """Return the comparisons on the totals, and notes on those without a test. Only a named total can fail the gate."""
     names = [name for name in totals.columns if name in options.named or not options.metrics]
     compared = []
     untested: dict[str, list[str]] = {}
-    for total in compare_totals(aligned.results, totals, names, options.margins, gains_count=gains_count):
+    for total in compare_totals(results, totals, names, options.margins, gains_count=gains_count):
         name = total.metric.name
         if name in options.named:
-            described = replace(total, missing=(*total.missing, *aligned.truncated))
             allow_missing = options.allow_missing and total.videos > 0
-            compared.append(_apply_options(described, can_fail=options.decides(name), allow_missing=allow_missing))
+            compared.append(_apply_options(total, can_fail=options.decides(name), allow_missing=allow_missing))
         elif total.obstacle:
             untested.setdefault(total.obstacle, []).append(total.metric.title)
         elif total.videos:
@@ -315,57 +260,25 @@ def _test_totals(
     return tuple(compared), [*filter(None, [totals.note]), *notes]
 
 
-def _collect_notes(aligned: _AlignedVersions, tests: _TestResults, options: CompareOptions) -> list[str]:
-    """Return the notes on omitted metrics and checks, on broken videos, and on how the scores count."""
-    results = aligned.results
-    notes = list(tests.omission_notes)
+def _describe_videos(results: Results, options: CompareOptions) -> Iterator[str]:
+    """Yield the notes on omitted checks, on broken, lost and suspect videos, and on how these count."""
     if _includes_failure_kinds(options):
-        notes.append(describe_checks(results.records))
-
-    paired_videos = [video for pair in runs.pair_finished_videos(results) for video in pair]
-    notes += describe_broken_videos(paired_videos)
+        yield describe_checks(results.records)
+    yield from describe_broken_videos([video for pair in runs.pair_finished_videos(results) for video in pair])
     if find_broken_pairs(results, runs.SIDES):
-        notes.append(HOW_BROKEN_PAIRS_COUNT)
-    notes += describe_lost_videos(results.records)
-    notes += describe_suspect_videos(results.records)
-
-    if tests.no_gain_note:
-        notes.append(tests.no_gain_note)
-    return [*notes, *aligned.rules_notes, *_explain_formulas(tests.rows, results)]
-
-
-def _explain_formulas(rows: Sequence[MetricComparison], results: Results) -> tuple[str, ...]:
-    return tuple(filter(None, (explain_formulas([row.metric], results.records) for row in rows)))
+        yield HOW_BROKEN_PAIRS_COUNT
+    yield from describe_lost_videos(results.records)
+    yield from describe_suspect_videos(results.records)
 
 
 def _includes_failure_kinds(options: CompareOptions) -> bool:
     return not options.metrics or TIME_TO_FAILURE.name in options.named
 
 
-def _describe_truncated_videos(whole_videos: Results) -> tuple[str, ...]:
-    """Return a clause on the new videos that end much earlier than their old ones, if there are any.
-
-    The rest of such a video is missing.
-    """
-    names = [name_video(video) for video in list_truncated_videos(runs.pair_videos(whole_videos))]
-    if not names:
-        return ()
-    version = runs.version_title(whole_videos, NEW)
-    return (f"{version}: {len(names)} × truncated video ({abbreviate(names, MAX_NAMED_VIDEOS)})",)
-
-
 def _compare_metrics(
-    results: Results,
-    metrics: Sequence[MetricInfo],
-    options: CompareOptions,
-    truncated: Sequence[str],
-    *,
-    gains_count: bool,
+    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, gains_count: bool
 ) -> list[MetricComparison]:
-    """Compare the scores that both versions have, describe the others, and apply the user's options.
-
-    The clauses in `truncated` count as missing scores of every metric.
-    """
+    """Compare the scores that both versions have, describe the others, and apply the user's options."""
     if not metrics:
         return []
     old_videos, new_videos = zip(*runs.pair_videos(results), strict=True)
@@ -383,7 +296,7 @@ def _compare_metrics(
     comparisons = []
     for comparison, paired, obstacle in zip(judged, scores, obstacles, strict=True):
         name = paired.metric.name
-        missing = () if obstacle else (*runs.describe_missing_scores(results, name), *truncated)
+        missing = () if obstacle else runs.describe_missing_scores(results, name)
         described = replace(
             comparison,
             obstacle=obstacle,
@@ -395,11 +308,18 @@ def _compare_metrics(
     return comparisons
 
 
-def _compare_failure_kinds(results: Results, options: CompareOptions) -> list[MetricComparison]:
-    """Return a row for each new kind of failure or fault at the joins. A margin on the time to failure overrules."""
-    can_fail = options.decides(TIME_TO_FAILURE.name) and TIME_TO_FAILURE.name not in options.margins
-    rows = [*compare_failure_counts(results), *compare_model_events(results)]
-    return [_apply_options(row, can_fail=can_fail, allow_missing=True) for row in rows]
+def _compare_failures(results: Results, options: CompareOptions) -> list[MetricComparison]:
+    """Return a row for frozen videos, and for each new kind of failure. A margin on the time to failure overrules."""
+    is_overruled = TIME_TO_FAILURE.name in options.margins
+    rows = []
+    if _includes_failure_kinds(options):
+        can_fail = options.decides(TIME_TO_FAILURE.name) and not is_overruled
+        kinds = [*compare_failure_counts(results), *compare_model_events(results)]
+        rows = [_apply_options(row, can_fail=can_fail, allow_missing=True) for row in kinds]
+    if any(row.metric.name == "freeze_videos" and row.failures for row in rows):
+        return rows
+    frozen = compare_frozen_videos(results)
+    return [*(_apply_options(row, can_fail=not is_overruled, allow_missing=True) for row in frozen), *rows]
 
 
 def _apply_options(comparison: MetricComparison, *, can_fail: bool, allow_missing: bool) -> MetricComparison:
@@ -455,7 +375,6 @@ def assemble_comparison(
         notes=tuple(dict.fromkeys(filter(None, all_notes))),
         scope_notes=scope_notes,
         metrics=tuple(comparisons),
-        bars_note=bars_note,
     )
 
 

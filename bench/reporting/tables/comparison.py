@@ -46,17 +46,7 @@ COLUMN_HEADERS = (
 )
 """The table's headers. The minimum detectable difference is given at 80% power."""
 
-UNSTORED_FIELDS = (
-    "table",
-    "metrics",
-    "overview",
-    "length_note",
-    "rules_notes",
-    "scope_notes",
-    "formula_notes",
-    "totals",
-    "bars_note",
-)
+UNSTORED_FIELDS = ("table", "metrics", "overview", "leading_notes", "scope_notes", "totals")
 """The fields of a comparison that its JSON leaves out."""
 
 MAX_LISTED_FAILURES = 50
@@ -86,7 +76,7 @@ def collect_notes(
 ) -> tuple[Note, ...]:
     """Return the newly failing videos and the other notes. See `list_comparison_notes`, whose last is no warning."""
     *warnings, sample = list_comparison_notes(comparison, gate, shown=shown)
-    warnings += [describe_further_totals(comparison), *comparison.formula_notes, comparison.bars_note]
+    warnings.append(describe_further_totals(comparison))
     new_failures = describe_new_failures(comparison, most_failures)
     return order_notes([*make_warnings(new_failures, *warnings), *make_remarks(sample)])
 

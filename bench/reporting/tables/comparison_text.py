@@ -174,8 +174,7 @@ def list_comparison_notes(
     others = [row for row in rows if row not in significant]
     times = [row for row in rows if row.metric == TIME_TO_FAILURE.name]
     notes = [
-        comparison.length_note,
-        *comparison.rules_notes,
+        *comparison.leading_notes,
         *_describe_problems(others, gate, brief=brief),
         *comparison.scope_notes,
         _describe_unpaired(comparison),
