@@ -318,7 +318,7 @@ def _compare_failures(results: Results, options: CompareOptions) -> list[MetricC
         rows = [_apply_options(row, can_fail=can_fail, allow_missing=True) for row in kinds]
     if any(row.metric.name == "freeze_videos" and row.failures for row in rows):
         return rows
-    frozen = compare_frozen_videos(results)
+    frozen = compare_frozen_videos(results, counts_freezes=_includes_failure_kinds(options))
     return [*(_apply_options(row, can_fail=not is_overruled, allow_missing=True) for row in frozen), *rows]
 
 

@@ -43,18 +43,29 @@ def compare_failure_counts(results: Results) -> list[MetricComparison]:
     return comparisons
 
 
-def compare_frozen_videos(results: Results) -> list[MetricComparison]:
+def compare_frozen_videos(results: Results, *, counts_freezes: bool) -> list[MetricComparison]:
     """Return a row if the new version has more frozen videos, which score well on most metrics. It is tested alone.
 
-    An old video that was never checked counts as moving, unless it is the same file as the new one.
+    An old video that was never checked counts as moving, unless it is the same file as the new one. With
+    `counts_freezes`, a video that is frozen only for a stretch counts too, unless the time to failure covers that.
     """
     pairs = runs.pair_finished_videos(results)
     old = np.array([_is_still(old) or (new.is_frozen and runs.is_same_file(old, new)) for old, new in pairs])
     new = np.array([new.is_frozen or (_is_still(new) and _is_still(old)) for old, new in pairs])
+    for index, pair in enumerate(pairs):
+        if counts_freezes and _needs_frozen_spans(pair):
+            old[index] |= bool(pair[0].frozen_spans)
+            new[index] |= bool(pair[1].frozen_spans)
     if new.sum() <= old.sum():
         return []
     _, prompts = np.unique([video.prompt_key for video, _ in pairs], return_inverse=True)
     return compare_scores([PairedScores(FROZEN_VIDEOS, 100.0 * old, 100.0 * new)], prompts.tolist())
+
+
+def _needs_frozen_spans(pair: VideoPair) -> bool:
+    """Return whether only the check of the content has looked for a freeze in both videos."""
+    is_timed = all("freeze" in read_checks(video.scores.get(TIME_TO_FAILURE.name)) for video in pair)
+    return not is_timed and all(video.frozen_spans is not None for video in pair)
 
 
 def _is_still(video: Record) -> bool:

@@ -98,6 +98,20 @@ def test_newly_frozen_videos_stop_the_gate_with_any_metrics(tmp_path, old_frozen
     assert call("compare", str(old), str(new), "--metrics", "metric_0", "--fail-if-worse") == code
 
 
+@pytest.mark.parametrize(
+    ("old_spans", "options", "code"),
+    [((), [], 1), ((), ["--metrics", "metric_0"], 0), (((2, 4),), [], 0), (None, [], 0)],
+    ids=["new", "narrowed", "in both", "unchecked baseline"],
+)
+def test_a_freeze_in_a_part_of_each_video_stops_the_gate_without_stillness(tmp_path, old_spans, options, code):
+    for name, spans in (("old", old_spans), ("new", ((2, 4),))):
+        store = Store(write_run(tmp_path / name / "run", ["metric_0"]))
+        for video in store.records():
+            store.save(replace(video, frozen_spans=spans, video_sha256=""))
+    old, new = (str(tmp_path / name / "run") for name in ("old", "new"))
+    assert call("compare", old, new, "--fail-if-worse", *options) == code
+
+
 @pytest.mark.parametrize(("old_bars", "new_bars", "passed"), [(0, 8, False), (8, 0, False), (8, 8, True), (0, 2, True)])
 def test_bars_in_only_one_version_fail_the_gate(tmp_path, old_bars, new_bars, passed):
     for name, count in (("old", old_bars), ("new", new_bars)):
