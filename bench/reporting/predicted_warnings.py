@@ -7,16 +7,15 @@ from dataclasses import replace
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo, count_pipeline_frames
 from baselines.adapters.independent_calls import makes_independent_calls
 from baselines.adapters.program.command import Command, count_program_frames
-from bench.analysis.metric_names import STILLNESS
 from bench.analysis.protocols.deviations import predict_deviations
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import table_rows
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
-from bench.analysis.sentences.caveats import Scoring, write_warnings
+from bench.analysis.sentences.caveats import warn_about_scores
 from bench.analysis.sentences.footnotes import explain_flags
 from bench.analysis.sentences.joined_clips import describe_clip_counts
-from bench.analysis.sentences.scope import describe_toy_weights
+from bench.analysis.sentences.scope import describe_toys
 from bench.config.catalog import Catalog
 from bench.config.protocol import Protocol
 from bench.config.settings import construct, resolve_key_settings
@@ -24,7 +23,7 @@ from bench.planning.grid import Grid, empty_record, run_info
 from bench.planning.prepare import PreparedWork
 from bench.planning.reuse.finished_table import list_kept_records
 from bench.store.findings.hidden_videos import find_foreign_records
-from bench.store.records import Record
+from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo, merge_run_info
 
 METHOD_FLAGS = (FlagKind.FIRST_PROMPT_ONLY, FlagKind.REMARK)
@@ -36,14 +35,17 @@ def predict_warnings(work: PreparedWork) -> Iterator[str]:
     planned = run_info(work.grid, work.catalog, name="")
     kept = list_kept_records(work.grid, work.store)
     info = merge_run_info(work.store.info_or_none(), planned, kept)
-    records = tuple(_list_unscored_videos(work, info, kept))
+    scores = {
+        name: StoredScore(0.0, settings=resolve_key_settings(work.catalog.metrics[name], settings))
+        for name, settings in work.grid.metrics.items()
+    }
+    records = tuple(replace(video, scores=scores, frozen_spans=()) for video in _list_unscored_videos(work, info, kept))
     results = Results(Sources(info, records, {record.key: (work.store, record) for record in records}))
     rows = table_rows(results, [])
-    scoring = _plan_scoring(work, [row.method for row in rows])
 
     if any(row.is_toy and row.ok for row in rows):
-        yield describe_toy_weights(rows, planned.metrics, scoring.attempted)
-    yield from (note.text for note in write_warnings(rows, planned.metrics, results.records, scoring))
+        yield describe_toys(rows, planned.metrics, records)
+    yield from (note.text for note in warn_about_scores(rows, planned.metrics, results.records))
     yield from predict_joined_clips(work.grid, work.catalog)
     rows = [replace(row, flags=tuple(flag for flag in row.flags if flag.kind in METHOD_FLAGS)) for row in rows]
     # The note of a baseline or of the ground truth only explains its row in the table.
@@ -74,19 +76,6 @@ def predict_protocol_deviations(protocol: Protocol, grid: Grid, catalog: Catalog
     conversions = {native.color_conversion for native in grid.native_formats.values()}
     settings = {name: resolve_key_settings(catalog.metrics[name], own) for name, own in grid.metrics.items()}
     return predict_deviations(protocol, grid.prompts, len(grid.seeds), shape, conversions, settings)
-
-
-def _plan_scoring(work: PreparedWork, methods: list[str]) -> Scoring:
-    """Return how the videos will be scored if every metric succeeds for every model."""
-    metrics = work.grid.metrics
-    settings = {name: [resolve_key_settings(work.catalog.metrics[name], metrics[name])] for name in metrics}
-    return Scoring(
-        attempted=settings,
-        computed=settings,
-        methods=dict.fromkeys(metrics, methods),
-        detects_static=True,
-        with_stillness=methods if STILLNESS in metrics else (),
-    )
 
 
 def _list_unscored_videos(work: PreparedWork, info: RunInfo, kept: Sequence[Record]) -> Iterator[Record]:

@@ -42,7 +42,6 @@ Trait = Literal[
     "stability",
     "guard",
     "won_by_frozen",
-    "shows_motion",
     "adjacent_frames",
     "compares_with_start",
     "counts_cuts",
@@ -54,7 +53,6 @@ Trait = Literal[
 - stability: It measures how long a video lasts. These metrics lead the tables.
 - guard: It only exposes a failure. A video that dissolves into noise scores perfectly, so no winner is named.
 - won_by_frozen: A frozen video gets the best score.
-- shows_motion: It exposes a frozen video.
 - adjacent_frames: It compares adjacent frames without optical flow, and therefore improves with the frame rate.
 - compares_with_start: It compares a video with its beginning, so it is not ranked if the prompt changes.
 - counts_cuts: A cut worsens the score, so it is not ranked if a prompt requests one.

@@ -53,7 +53,7 @@ def test_all_models_are_ranked_and_their_typical_failures_are_named(report):
     assert "LongLive resets at 50.1 s in 12 of 13 videos" in summary
     assert "CausVid flashes by 12% every 3.75 s (60 frames)" in summary
     assert not any("CausVid" in note for note in read_warnings(report)), "its row already shows the flashes"
-    assert "LongLive also resets at 32.8 s in 6 of 13 videos." in read_scorecard_notes(report)
+    assert "LongLive resets at 50.1 s in 12 of 13 videos and at 32.8 s in 6 of 13." in read_scorecard_notes(report)
 
 
 @pytest.mark.slow

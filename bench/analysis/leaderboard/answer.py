@@ -1,6 +1,6 @@
 """The answer of Table 1. It names the model with the best mean rank, which a reader can check from the table.
 
-A warning follows if that model has errors, or broken, static or looping videos, little motion (`FAR_LESS_MOTION`), or
+A warning follows if that model has broken, static or looping videos, little motion (`FAR_LESS_MOTION`), or
 many stagnant videos (`_is_remarkable_stagnation`). A stagnant video hardly changes for several seconds.
 """
 
@@ -157,7 +157,7 @@ def _test_lead(
 def qualify_leaders(
     leaders: Sequence[TableRow], models: Sequence[TableRow], rows: Sequence[ScorecardRow], results: Results
 ) -> list[str]:
-    """Return a sentence on the leaders that may owe their place to lost videos or to standing still, if any."""
+    """Return a sentence on the leaders that may owe their place to useless videos or to standing still, if any."""
     by_method = {row.model.method: row for row in rows}
     methods = {model.method for model in models}
     motions = {method: row.motion for method, row in by_method.items() if row.motion is not None}
@@ -168,8 +168,6 @@ def qualify_leaders(
     clauses = []
     for leader in leaders:
         caveats = []
-        if leader.failed:
-            caveats.append(f"only {leader.ok}/{leader.expected} videos")
         usual_fraction = median(fraction for method, fraction in stagnation.items() if method != leader.method)
         for kind, count in sorted(useless[leader.method].items()):
             if kind != STAGNANT or _is_remarkable_stagnation(count, leader.ok, usual_fraction):

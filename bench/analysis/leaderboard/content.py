@@ -218,16 +218,16 @@ class Report:
         return omit_diagnostics(scored or self.columns)[:MAX_SCORECARD_COLUMNS]
 
     @property
-    def detector(self) -> str:
-        """The variant and accuracy of the degradation metric, and what the checks for failures left out."""
+    def detector_notes(self) -> list[str]:
+        """The sentences on the variant and accuracy of the degradation metric, and on missing checks for failures."""
         records = self.results.records
         sentences = []
         if self.stability:
             rows = [model.row for model in self.stability]
-            sentences += [describe_detector(records), *describe_accuracy_by_length(records, rows)]
+            sentences += [describe_detector(records), " ".join(describe_accuracy_by_length(records, rows))]
         if self.stability or any(map(is_time_to_failure, self.info.metrics)):
             sentences.append(describe_checks(records))
-        return " ".join(filter(None, sentences))
+        return sentences
 
     @property
     def accuracies(self) -> dict[str, DetectorAccuracy | None]:

@@ -8,7 +8,7 @@ from bench.analysis.leaderboard.fidelity import warn_of_uncompared
 from bench.analysis.metric_names import STABILITY_METRICS, is_time_to_failure
 from bench.analysis.records.time_to_failure import describe_unchecked_videos
 from bench.analysis.sentences import footnotes
-from bench.analysis.sentences.caveats import warn_about_scores
+from bench.analysis.sentences.caveats import warn_about_scores, warn_of_unknown_words
 from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations, explain_formulas
 from bench.analysis.sentences.names import format_metric_list
 from bench.analysis.sentences.notes import Note, make_remarks, make_warnings
@@ -25,6 +25,7 @@ def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
     metrics = [column_metric(column.name) for column in columns]
     yield from make_warnings(describe_toys(rows, columns, records), in_caption=True)
     yield from warn_about_scores(rows, columns, records)
+    yield from warn_of_unknown_words(rows, columns, records)
     yield from make_warnings(describe_replaced_scores(results.scores_with(()), records, columns), in_caption=True)
     yield from (note for note in report.notes if not note.metrics or not {*note.metrics}.isdisjoint(metrics))
     yield from make_warnings(*warn_of_uncompared(results), *describe_unscored(report, columns))
@@ -42,10 +43,9 @@ def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
     if len(report.comparisons):
         yield from make_remarks(footnotes.describe_tests(report.comparisons))
     yield from make_remarks(
-        *footnotes.describe_frozen_winners(columns),
-        *footnotes.explain_settings(rows, columns, records),
+        *footnotes.explain_settings(columns, records),
         *footnotes.explain_flags(rows),
-        "" if {*STABILITY_METRICS}.isdisjoint(metrics) else report.detector,
+        *(() if {*STABILITY_METRICS}.isdisjoint(metrics) else report.detector_notes),
         *results.series_errors,
     )
 

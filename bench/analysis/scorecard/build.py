@@ -12,7 +12,6 @@ from bench.analysis.records.time_to_failure import describe_unchecked_videos
 from bench.analysis.results import Results
 from bench.analysis.scorecard import notes
 from bench.analysis.scorecard.card import Scorecard, build_rows
-from bench.analysis.scorecard.findings import name_counted_event
 from bench.analysis.scorecard.review import ReviewSummary
 from bench.analysis.scorecard.verdict import write_verdict
 from bench.analysis.sentences.detector import (
@@ -64,9 +63,6 @@ def build_scorecard(
         qualifications = list(notes.qualify_failures(rows, failures, comparisons, results, failed_in_review))
 
     titles = {row.method: row.title for row in table}
-    findings = {row.model.method: row.findings for row in rows}
-    named_events = [event for event in events if name_counted_event(event) in findings[event.method]]
-    further_events = [event for event in events if event not in named_events]
     limits = [
         *describe_unchecked_videos(results.records),
         notes.describe_jumps_at_switches(records),
@@ -81,8 +77,7 @@ def build_scorecard(
         notes=(
             *make_warnings(*limits, *qualifications),
             *(Note(text, is_warning=with_verdict) for text in checks if text),
-            *make_remarks(*describe_model_events(named_events, titles)),
-            *make_remarks(*describe_model_events(further_events, titles, also=True)),
+            *make_remarks(*describe_model_events(events, titles)),
             *make_remarks(notes.describe_borderline(rows), describe_detector(records)),
         ),
     )

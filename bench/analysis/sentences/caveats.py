@@ -1,7 +1,7 @@
 """The warnings above the results table, without which its numbers would be misread."""
 
 import math
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from bench._system.console import count_noun, join_words
@@ -21,9 +21,10 @@ from bench.analysis.ranking.mismatches import (
     depends_on_rate,
     find_mismatched_models,
     find_other_settings,
+    list_score_settings,
     uses_optical_flow,
 )
-from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow, has_any_mean
+from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
 from bench.analysis.records.first_frames import list_rates
 from bench.analysis.result_files.imports import is_measured
 from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list, format_range
@@ -45,10 +46,8 @@ from metrics.flow import DIS_WARNING
 from metrics.motion.moving_stills import count_required_frames
 
 WON_BY_FROZEN_VIDEOS = frozenset(metrics_with_trait("won_by_frozen"))
-"""Metrics on which a frozen video scores well, on any scale. A frozen video also has almost no drift."""
+"""Metrics on which a frozen video scores well, on any scale."""
 
-MOTION_METRICS = metrics_with_trait("shows_motion")
-"""Metrics that expose a frozen video; the notes name those that the run has scored."""
 
 MAWE_COLUMNS = (MAWE, MAWE_SCRIPT)
 """A moving still wins these columns, because it has motion but almost no warp error."""
@@ -68,37 +67,11 @@ FORMAT_FLAGS = {
 """Flags that exclude a model from metrics of adjacent frames, with the property in which its videos differ."""
 
 
-class Scoring(NamedTuple):
-    """The actual or planned scoring of the models' videos. The mappings have an entry for each column.
-
-    Attributes:
-        attempted: The settings of all scores.
-        computed: The settings of the scores that have a value.
-        methods: The models that have a mean.
-        detects_static: Whether every video has a score that would show that it is frozen.
-        with_stillness: The models whose videos all have `stillness`, which also finds moving stills and loops.
-    """
-
-    attempted: Mapping[str, Sequence[Settings]]
-    computed: Mapping[str, Sequence[Settings]]
-    methods: Mapping[str, Collection[str]]
-    detects_static: bool
-    with_stillness: Collection[str]
-
-
 class _Obstacle(NamedTuple):
     """The reason why some models cannot be compared, and its remedies. All are clauses without a period."""
 
     finding: str
     advice: list[str]
-
-
-def warn_about_scores(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
-) -> Iterator[Note]:
-    """Yield the warnings on converted, broken or incomparable videos, skipped checks, and unsuitable networks."""
-    yield from write_warnings(rows, columns, records, _read_scoring(rows, columns, records))
-    yield from warn_of_unknown_words(rows, columns, records)
 
 
 def warn_of_unknown_words(
@@ -124,46 +97,13 @@ def warn_of_unknown_words(
         yield Note(text, is_warning=True, caption=f"{start}, {end}")  # pdfLaTeX rejects many scripts.
 
 
-def list_skipped_checks(
+def warn_about_scores(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
-) -> list[Note]:
-    """Return only the warnings on static videos that may have gone unnoticed."""
-    models, finished = _select_finished(rows, records)
-    scoring = _read_scoring(rows, columns, records)
-    return list(_warn_of_skipped_checks(models, columns, finished, scoring))
-
-
-def _select_finished(rows: Sequence[TableRow], records: Sequence[Record]) -> tuple[list[TableRow], list[Record]]:
-    """Return the models that have finished videos, and these videos."""
+) -> Iterator[Note]:
+    """Yield the warnings on converted, broken or incomparable videos, skipped checks, and substitute networks."""
     models = [row for row in rows if row.is_model and row.ok]
     methods = {row.method for row in models}
-    return models, [record for record in records if record.status == "ok" and record.method in methods]
-
-
-def _read_scoring(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> Scoring:
-    models, finished = _select_finished(rows, records)
-    attempted, computed, methods = {}, {}, {}
-    for column in columns:
-        metric = column_metric(column.name)
-        scores = [record.scores[metric] for record in finished if metric in record.scores]
-        attempted[column.name] = [score.settings for score in scores]
-        computed[column.name] = [score.settings for score in scores if score.value is not None]
-        methods[column.name] = {
-            row.method for row in models if column.name in row.scores and has_any_mean([row], column)
-        }
-    detects_static = bool(finished) and all(detect_static(record) is not None for record in finished)
-    unchecked = {record.method for record in finished if STILLNESS not in record.scores}
-    return Scoring(attempted, computed, methods, detects_static, {row.method for row in models} - unchecked)
-
-
-def write_warnings(
-    rows: Sequence[TableRow],
-    columns: Sequence[MetricInfo],
-    records: Sequence[Record],
-    scoring: Scoring,
-) -> Iterator[Note]:
-    """Yield the warnings of `warn_about_scores`. Given `scoring`, the rows and records need no scores."""
-    models, finished = _select_finished(rows, records)
+    finished = [record for record in records if record.status == "ok" and record.method in methods]
     for describe in (describe_mixed_videos, describe_stretched_videos):
         yield from pair_warnings(map(without_backticks, describe(records)), describe(records, advise=False))
     yield from make_warnings(*map(without_backticks, describe_converted_videos(records)), in_caption=True)
@@ -177,19 +117,24 @@ def write_warnings(
     if len(models) > 1:
         obstacles = [
             *_describe_incomparable_models(models, finished),
-            *_describe_other_durations(models, columns, finished, scoring),
-            *_describe_incomparable_metrics(models, columns, finished, scoring),
+            *_describe_other_durations(models, columns, finished),
+            *_describe_incomparable_metrics(models, columns, finished),
             *_describe_other_settings(models, columns, records),
         ]
         yield from _format_obstacles(obstacles)
-    yield from _warn_of_skipped_checks(models, columns, finished, scoring)
+    yield from _warn_of_skipped_checks(models, columns, finished)
 
     if not any(row.is_toy for row in models):
         has_mawe = any(column.name == MAWE for column in columns)  # `mawe_script` has the same flow.
         for column in [column for column in columns if column.name != MAWE_SCRIPT or not has_mawe]:
-            yield from make_warnings(
-                *_describe_substitute_models(column, scoring.computed[column.name]), in_caption=True
-            )
+            settings = list_score_settings(_select_scored(finished, column), column_metric(column.name))
+            yield from make_warnings(*_describe_substitute_models(column, settings), in_caption=True)
+
+
+def _select_scored(records: Sequence[Record], column: MetricInfo) -> list[Record]:
+    """Return the videos that have a value for the metric of a column."""
+    metric = column_metric(column.name)
+    return [record for record in records if metric in record.scores and record.scores[metric].value is not None]
 
 
 def _format_obstacles(obstacles: Sequence[_Obstacle]) -> Iterator[Note]:
@@ -203,25 +148,21 @@ def _format_obstacles(obstacles: Sequence[_Obstacle]) -> Iterator[Note]:
 
 
 def _warn_of_skipped_checks(
-    models: Sequence[TableRow],
-    columns: Sequence[MetricInfo],
-    finished: Sequence[Record],
-    scoring: Scoring,
+    models: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
 ) -> Iterator[Note]:
     """Yield warnings if a static video could pass or win, because it is too short or lacks the score to expose it."""
     contests = columns if len(models) > 1 else ()
-    ranks_mawe = any(scoring.methods[column.name] for column in contests if column.name in MAWE_COLUMNS)
+    ranks_mawe = any(_select_scored(finished, column) for column in contests if column.name in MAWE_COLUMNS)
+    unchecked = {record.method for record in finished if STILLNESS not in record.scores}
     short = list(filter(is_too_short_to_check, finished))
-    if short and (ranks_mawe or scoring.with_stillness):
+    if short and (ranks_mawe or len(unchecked) < len(models)):
         seconds = max(count_required_frames(record.fps) / record.fps for record in short)
         owners = _name_owners(models, {record.method for record in short})
         warning = f"Videos{owners} under {seconds:.2g} s are too short to rule out moving stills and loops."
         yield from make_warnings(warning, in_caption=True)
 
     won_by_frozen = [column for column in contests if column.name in WON_BY_FROZEN_VIDEOS]
-    shows_motion = any(scoring.methods.get(name) for name in MOTION_METRICS)
-    unchecked = {row.method for row in models if row.method not in scoring.with_stillness}
-    if won_by_frozen and not scoring.detects_static and not shows_motion:
+    if won_by_frozen and any(detect_static(record) is None for record in finished):
         metrics = format_metric_list(won_by_frozen)
         warning = f"The videos were not checked for frozen frames, and a frozen video scores well on {metrics}."
     elif ranks_mawe and unchecked and len(short) < len(finished):
@@ -303,11 +244,11 @@ def _describe_incomparable_models(models: Sequence[TableRow], finished: Sequence
 
 
 def _describe_other_durations(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record], scoring: Scoring
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
 ) -> Iterator[_Obstacle]:
     """Yield which models are not compared on metrics that depend on time, with advice."""
     excluded = [row for row in rows if row.has_other_duration and not row.is_incomparable]
-    candidates = _select_ranked_columns(columns, excluded, scoring)
+    candidates = _select_ranked_columns(columns, excluded, finished)
     affected = [column for column in candidates if depends_on_duration(column.name)]
     if not affected:
         return
@@ -319,15 +260,16 @@ def _describe_other_durations(
 
 
 def _select_ranked_columns(
-    columns: Sequence[MetricInfo], rows: Sequence[TableRow], scoring: Scoring
+    columns: Sequence[MetricInfo], rows: Sequence[TableRow], finished: Sequence[Record]
 ) -> list[MetricInfo]:
-    """Return the columns that rank models, and in which one of these rows has a mean."""
-    ranked = [column for column in columns if column.better != "neither"]
-    return [column for column in ranked if any(row.method in scoring.methods[column.name] for row in rows)]
+    """Return the columns that rank models, and in which one of these rows has a score."""
+    methods = {row.method for row in rows}
+    videos = [record for record in finished if record.method in methods]
+    return [column for column in columns if column.better != "neither" and _select_scored(videos, column)]
 
 
 def _describe_incomparable_metrics(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record], scoring: Scoring
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
 ) -> Iterator[_Obstacle]:
     """Yield which models are not compared on metrics that depend on the video format, with advice."""
     excluded = []
@@ -340,8 +282,8 @@ def _describe_incomparable_metrics(
 
     has_other_rate = not kinds.isdisjoint((FlagKind.OTHER_FRAME_RATE, FlagKind.OTHER_FRAMING))
     affected = []
-    for column in _select_ranked_columns(columns, excluded, scoring):
-        settings = scoring.attempted[column.name]
+    for column in _select_ranked_columns(columns, excluded, finished):
+        settings = list_score_settings(finished, column_metric(column.name))
         if uses_optical_flow(settings) or (has_other_rate and depends_on_rate(column_metric(column.name), settings)):
             affected.append(column)
     if not affected:

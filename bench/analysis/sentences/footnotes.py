@@ -5,21 +5,19 @@ from pathlib import Path
 
 import pandas as pd
 
-from bench._system.console import count_noun, join_words, pluralize
+from bench._system.console import count_noun, join_words
 from bench.analysis.dataframes.comparisons import has_too_few_prompts, name_test
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import is_mawe, is_survival_time
 from bench.analysis.ranking.marks import is_better_mean
 from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.sentences.caveats import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
 from bench.analysis.sentences.notes import Note
 from bench.analysis.stats.intervals import ENOUGH_CLUSTERS
-from bench.analysis.temporal.windows import column_metric, column_reading
+from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
 from bench.store.external_videos import may_be_outdated, outdated_reason
 from bench.store.records import Record
-from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from metrics.stability import STABLE_TIME
@@ -59,21 +57,13 @@ def explain_intervals(rows: Sequence[TableRow], columns: Sequence[MetricInfo], r
     return f"Brackets: {intervals}." if intervals else ""
 
 
-def explain_settings(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
-) -> Iterator[str]:
+def explain_settings(columns: Sequence[MetricInfo], records: Sequence[Record]) -> Iterator[str]:
     """Yield a sentence on each column whose scores come from several settings."""
     for column in columns:
-        metric = column_metric(column.name)
-        labels = settings_labels(records, metric)
-        if len(labels) < 2:
-            continue
-        title = without_backticks(display_title(column))
-        text = f"{title} was computed with {len(labels)} different settings ({' | '.join(labels)})"
-        excluded = [without_backticks(row.title) for row in rows if metric in row.incomparable]
-        if excluded:
-            text += f"; on it, {join_words(excluded)} {pluralize(len(excluded), 'is', 'are')} not compared"
-        yield f"{text}."
+        labels = settings_labels(records, column_metric(column.name))
+        if len(labels) > 1:
+            title = without_backticks(display_title(column))
+            yield f"{title} was computed with {len(labels)} different settings ({' | '.join(labels)})."
 
 
 def explain_flags(rows: Sequence[TableRow]) -> Iterator[str]:
@@ -106,25 +96,6 @@ def _warn_of_few_prompts(comparisons: pd.DataFrame) -> str:
     if per_pair.min() < per_pair.max():
         prompts = f"{per_pair.min()} to {per_pair.max()} shared prompts per pair of models"
     return f" With {prompts}, no difference can be significant."
-
-
-def describe_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[str]:
-    """Yield a sentence on the columns on which a frozen video scores well."""
-    affected = []
-    showing_motion = []
-    for column in columns:
-        title = without_backticks(display_title(column))
-        metric = column_metric(column.name)
-        is_drift = column_reading(column.name) in DRIFTS
-        if is_drift or metric in WON_BY_FROZEN_VIDEOS:
-            affected.append(title)
-        if not is_drift and metric in MOTION_METRICS:
-            showing_motion.append(title)
-    if not affected:
-        return
-    pronoun = pluralize(len(affected), "it", "them")
-    motion = join_words(showing_motion) or "a measure of motion"
-    yield f"A frozen video scores well on {join_words(affected)}: read {pronoun} beside {motion}."
 
 
 def explain_excused_degradation(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:

@@ -40,11 +40,8 @@ def name_fault(event: ModelEvent) -> str:
             return verb
 
 
-def describe_model_events(events: Sequence[ModelEvent], titles: Mapping[str, str], *, also: bool = False) -> list[str]:
-    """Return a sentence for each model and kind of event, the most widespread first.
-
-    `titles` is by method. With `also`, the sentences add to a finding that the reader has already seen.
-    """
+def describe_model_events(events: Sequence[ModelEvent], titles: Mapping[str, str]) -> list[str]:
+    """Return a sentence for each model and kind of event, the most widespread first. `titles` is by method."""
     groups: dict[tuple[str, str], list[ModelEvent]] = {}
     for event in sorted(events, key=lambda event: -event.videos / event.total):
         groups.setdefault((event.method, event.fault.name), []).append(event)
@@ -54,8 +51,7 @@ def describe_model_events(events: Sequence[ModelEvent], titles: Mapping[str, str
         if len(group) > MAX_EVENTS_PER_SENTENCE:
             others.append(f"at {count_noun(len(group) - MAX_EVENTS_PER_SENTENCE, 'other time')}")
         clauses = [f"{first} videos", *others]
-        subject = f"{titles[method]} also" if also else titles[method]
-        sentences.append(f"{subject} {name_fault(group[0])} {join_words(clauses)}.")
+        sentences.append(f"{titles[method]} {name_fault(group[0])} {join_words(clauses)}.")
     return sentences
 
 

@@ -1,6 +1,6 @@
 """Describe the scope of a run: its numbers of prompts and frames, and its toy models and metrics."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from bench._system.console import count_noun, join_words
 from bench.analysis.ranking.mismatches import list_score_settings
@@ -72,17 +72,10 @@ def _format_seconds(records: Sequence[Record]) -> str:
 
 
 def describe_toys(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
-    """Return `describe_toy_weights` for the settings of stored scores."""
-    settings = {column.name: list_score_settings(records, column_metric(column.name)) for column in columns}
-    return describe_toy_weights(rows, columns, settings)
-
-
-def describe_toy_weights(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], settings: Mapping[str, Sequence[Settings]]
-) -> str:
     """Return a sentence on the models and the metrics that use toy weights, or "" if none does."""
     models = [row for row in rows if row.is_model and row.ok]
     toy_models = [row.title for row in models if row.is_toy]
+    settings = {column.name: list_score_settings(records, column_metric(column.name)) for column in columns}
     toy_metrics = [display_title(column) for column in columns if uses_toy_network(settings[column.name])]
     toys = []
     if toy_models:

@@ -82,7 +82,8 @@ def build_scores_table(report: Report, columns: Sequence[MetricInfo], *, detaile
     notes = [*list_standing_warnings(report, columns), *table.notes]
     notes += make_warnings(*describe_unscored(report, report.columns))
     if has_detector_column(columns):
-        notes = [replace(note, caption=note.text) if note.text == report.detector else note for note in notes]
+        detector_notes = report.detector_notes
+        notes = [replace(note, caption=note.text) if note.text in detector_notes else note for note in notes]
     return replace(
         table,
         name="scores",

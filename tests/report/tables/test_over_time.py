@@ -194,22 +194,6 @@ def test_table_on_vbenchs_scale(run):
         read(*run, reading="vbench")
 
 
-@pytest.mark.slow
-def test_a_note_names_motion_metrics_for_columns_that_frozen_videos_win(run):
-    info, records = run
-    for metrics, words in (
-        (
-            (SubjectConsistency.info, DynamicDegree.info),
-            "scores well on Subject consistency: read it beside Dynamic degree.",
-        ),
-        ((SubjectConsistency.info,), "beside a measure of motion"),
-    ):
-        scored = [replace(r, scores={metric.name: StoredScore(1.0) for metric in metrics}) for r in records]
-        notes = read_notes(make_report(replace(info, metrics=metrics), scored))
-        assert any(words in note for note in notes)
-    assert not any("A frozen video scores well" in note for note in read_notes(make_report(info, records)))
-
-
 def test_a_drift_over_fewer_videos_shows_their_count(survivors):
     data = read(*survivors)
     steady, falling = markdown_cells(format_drift_markdown(data))[:2]

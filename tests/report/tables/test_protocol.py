@@ -281,11 +281,12 @@ def test_every_form_has_the_same_warnings(tmp_path):
     report = build_report(store)
     assert not any(row.ranked for row in report.rows)
     warnings = build_protocol_table(report).warnings
-    for words in ("not checked for frozen frames", "same results"):
-        for text in (" ".join(warnings), format_protocol_latex(report), format_protocol_markdown(report)):
-            assert text.count(words) == 1
-        assert words not in get_printed(format_protocol_latex(report))
-    assert "not checked for frozen frames" in format_summary(report)
+    printed = get_printed(format_protocol_latex(report))
+    for text in (" ".join(warnings), format_protocol_latex(report), format_protocol_markdown(report)):
+        assert text.count("same results") == 1
+    assert "same results" not in printed
+    for text in (" ".join(warnings), printed, format_protocol_markdown(report), format_summary(report)):
+        assert text.count("not checked for frozen frames") == 1
 
 
 def test_each_length_may_have_its_own_folder(tmp_path):

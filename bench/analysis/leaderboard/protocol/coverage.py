@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from bench._system.console import join_words, pluralize
+from bench._system.console import join_words
 from bench._system.containers import group_by
 from bench.analysis.leaderboard.protocol.values import ColumnValues, ModelValues
 from bench.analysis.ranking.rows import TableRow
@@ -69,32 +69,21 @@ def count_videos(row: TableRow, own: ModelValues, models: Sequence[ModelValues],
 def describe_missing_videos(
     models: Sequence[tuple[str, VideoCount, ModelValues]], columns: Mapping[str, Column]
 ) -> Iterator[str]:
-    """Yield the sentences on the models that lack videos, given the title, the count and the values of each model."""
-    largest: dict[str, int] = {}
-    for _, _, values in models:
-        for name, column in _select_countable(values).items():
-            largest[name] = max(largest.get(name, 0), column.num_videos)
-    titles_by_shortfall: dict[str, list[str]] = {}
-    for title, count, values in models:
-        if shortfall := _describe_shortfall(count, _select_countable(values), largest, columns):
-            titles_by_shortfall.setdefault(shortfall, []).append(title)
-    for shortfall, titles in titles_by_shortfall.items():
-        yield f"{join_words(titles)} {pluralize(len(titles), 'has', 'have')} only {shortfall}."
+    """Name the columns in which a model lacks videos, unless the count in its label explains them.
 
-
-def _describe_shortfall(
-    count: VideoCount, countable: ModelValues, largest: Mapping[str, int], columns: Mapping[str, Column]
-) -> str:
-    """Return the count in a row's label, followed by those of the columns that it does not explain. Empty for none."""
-    counts = {name: VideoCount(countable[name].num_videos, largest[name]) for name in columns if name in countable}
-    fewer = [name for name, own in counts.items() if own.is_incomplete and own.actual != count.actual]
-    clauses = []
-    for own, names in group_by(fewer, counts.__getitem__).items():
-        clauses.append(
-            f"{own.actual} of {own.expected} videos in {join_words([columns[name].title for name in names])}"
-        )
-    total = f"{count.actual} of {count.expected} videos" if count.is_incomplete else ""
-    return ", and ".join(filter(None, [total, join_words(clauses)]))
+    `models` has the title, the count and the values of each model.
+    """
+    countable = [_select_countable(values) for _, _, values in models]
+    for (title, count, _), own in zip(models, countable, strict=True):
+        counts = {
+            name: VideoCount(own[name].num_videos, max(other[name].num_videos for other in countable if name in other))
+            for name in columns
+            if name in own
+        }
+        fewer = [name for name in counts if counts[name].is_incomplete and counts[name].actual != count.actual]
+        for (actual, expected), names in group_by(fewer, counts.__getitem__).items():
+            titles = join_words([columns[name].title for name in names])
+            yield f"{title} has only {actual} of {expected} videos in {titles}."
 
 
 def count_file_names(

@@ -9,7 +9,10 @@ from bench.analysis.leaderboard.lengths import merge_notes
 from bench.analysis.leaderboard.protocol.table import ProtocolTable
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.result_files.import_warnings import describe_sums
-from bench.analysis.sentences.caveats import MOTION_METRICS, list_skipped_checks, warn_about_scores
+from bench.analysis.sentences.caveats import (
+    warn_about_scores,
+    warn_of_unknown_words,
+)
 from bench.analysis.sentences.notes import Note, make_warnings
 from bench.analysis.sentences.scope import describe_toys
 
@@ -49,9 +52,7 @@ def _warn_about_videos(report: Report, table: ProtocolTable) -> Iterator[Note]:
     records = report.results.records
     yield from make_warnings(describe_toys(report.rows, columns, records), in_caption=True)
     yield from warn_about_scores(report.rows, columns, records)
-    # A column for motion usually exposes frozen videos, but it weighs too little in a total.
-    without_motion = [column for column in columns if column.name not in MOTION_METRICS]
-    yield from (replace(note, caption="") for note in list_skipped_checks(report.rows, without_motion, records))
+    yield from warn_of_unknown_words(report.rows, columns, records)
 
 
 def _describe_tested_duration(table: ProtocolTable) -> str:

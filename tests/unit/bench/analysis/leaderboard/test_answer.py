@@ -115,14 +115,6 @@ def test_a_column_whose_best_mean_comes_from_easier_prompts_has_no_mark_and_does
     assert not read_column_marks(report.rankings["mawe"])
 
 
-def test_a_best_model_with_errors_is_named_with_its_number_of_videos():
-    report = build_from_values({"a": [None, *STEADY[1:]], "b": WORSE, "lost": [None] * 12})
-    assert (
-        report.table_1.answer
-        == f"Incomplete: 1 model has no video. {A_LEADS}, {SURVIVES}. But A has only 11/12 videos."
-    )
-
-
 def test_pending_videos_are_no_caveat_on_the_leader_if_no_model_has_more():
     report = build_from_videos(make_scored_videos("a", GOOD, range(1)) + make_scored_videos("b", POOR, range(1)))
     interim = replace(report, rows=tuple(replace(row, planned=4) for row in report.rows))

@@ -311,7 +311,7 @@ def test_only_the_metric_with_other_settings_is_excluded(tmp_path: Path) -> None
     assert read_marks(data, "pan") == {"wobble": "best"}
     assert rows_by_title(data)["Svd"].incomparable == frozenset()
     assert [{c.first, c.second} for c in data.comparisons.itertuples()] == [{"svd", "pan"}]
-    assert any("on it, Mine is not compared" in note for note in read_notes(data))
+    assert any("2 different settings" in note for note in read_notes(data))
 
 
 @pytest.fixture

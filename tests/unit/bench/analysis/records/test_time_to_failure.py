@@ -258,7 +258,7 @@ def test_the_accuracy_of_all_checks_is_quoted_for_the_length_of_the_videos(secon
     monkeypatch.setattr(failure_accuracy, "ACCURACY_BY_LENGTH", {("pixels", Degradation.info.version): bands})
     frames = round(seconds * FPS)
     info, (record,) = stability_run({"a": [stability_scores(num_frames=frames)]})
-    assert expected in make_report(info, [replace(record, num_frames=frames)]).detector
+    assert expected in " ".join(make_report(info, [replace(record, num_frames=frames)]).detector_notes)
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,6 @@ import pytest
 from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.selection import select_models
 from bench.analysis.sentences.caveats import warn_about_scores
-from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.config.prompt import Prompt
 from bench.reporting.tables.scores import build_scores_table
 from bench.reporting.terminal.summary import format_summary
@@ -115,18 +114,13 @@ def test_a_selection_of_models_counts_only_their_prompts() -> None:
     assert [prompt.id for prompt in select_models(info, records, "a")[0].prompts] == ["a-p0", "a-p1", "a-p2"]
 
 
-def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
-    exposure = replace(report_from_scores(FAR, GROUPS).columns[0], name="exposure", title="Exposure")
-    rows = report_from_scores(FAR, GROUPS).rows
-    (said,) = [note.text for note in warn_about_scores(rows, [exposure], []) if "frozen frames" in note.text]
-    assert "Exposure change. Add `stillness` to `--metrics`" in said
-    stillness = replace(exposure, name="stillness")
-    for score, is_warned in ((rows[0].scores["mawe"], False), (NO_SUMMARY, True)):
-        scored = [replace(row, scores={"stillness": score}) for row in rows]
-        assert (
-            any("frozen frames" in note.text for note in warn_about_scores(scored, [exposure, stillness], []))
-            == is_warned
-        )
+@pytest.mark.parametrize("frozen_spans", [None, ()], ids=["unchecked", "checked"])
+def test_a_caveat_warns_if_frozen_videos_were_not_checked(frozen_spans) -> None:
+    data = report_from_scores(FAR, GROUPS)
+    flickering = replace(data.columns[0], name="flickering", title="Flickering")
+    records = [replace(video, frozen_spans=frozen_spans, scores={}) for video in data.results.records]
+    warnings = [note.text for note in warn_about_scores(data.rows, [flickering], records)]
+    assert any("not checked for frozen frames" in warning for warning in warnings) == (frozen_spans is None)
 
 
 TOY_PROMPTS = ("a red circle", "a red square")

@@ -50,19 +50,19 @@ def read_counts(tex):
 
 
 @pytest.mark.parametrize("build", [report_files, report_videos])
-def test_a_row_and_the_caption_have_one_count(build):
+def test_the_caption_does_not_repeat_the_count_of_a_row(build):
     for model, count in (("tiny", 3), ("small", 5), ("big", 8)):
         write_files(model, scene=NAMES[:count])
     expected = [("tiny", "3", "8"), ("small", "5", "8")]
-    assert read_counts(build("tiny", "small", "big")) == (expected, expected)
+    assert read_counts(build("tiny", "small", "big")) == (expected, [])
 
 
-def test_measured_rows_and_the_answer_have_one_count():
+def test_measured_rows_have_their_counts():
     levels = {"tiny": np.full(8, 0.9), "small": np.full(9, 0.5), "big": np.full(12, 0.4)}
     report = build_report(write_protocol_run(Path("run"), {name: {"look": x, "move": x} for name, x in levels.items()}))
     tex = format_protocol_latex(report)
     expected = [("tiny", "8", "12"), ("small", "9", "12")]
-    assert read_counts(tex) == (expected, expected)
+    assert read_counts(tex) == (expected, [])
     assert "Not ranked: Tiny (it has only 8 of 9 prompts)" in tex
 
 
@@ -80,14 +80,14 @@ def test_only_color_and_the_static_filter_may_omit_videos(build, dimension, fold
     write_files("base", **{dimension: [folder + name for name in NAMES[:5]]})
     write_files("better", **{dimension: [folder + name for name in NAMES[1:]]})
     expected = [("base", "5", "7")] if is_missing else []
-    assert read_counts(build("base", "better")) == (expected, expected)
+    assert read_counts(build("base", "better")) == (expected, [])
 
 
 def test_a_model_that_lacks_videos_is_labeled_beside_color():
     write_files("base", color=COLORED, subject_consistency=PEOPLE[:-2])
     write_files("better", color=COLORED[6:], subject_consistency=PEOPLE)
     tex = report_files("base", "better")
-    assert read_counts(tex) == ([("base", "13", "15")], [("base", "13", "15")])
+    assert read_counts(tex) == ([("base", "13", "15")], [])
     assert re.findall(r"% Deviation: (.*prompt.*)\.", tex)[:2] == [
         "7 prompts, not 944",
         "base: 3 and 5 videos of each prompt, not 5",
