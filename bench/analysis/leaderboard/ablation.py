@@ -27,6 +27,7 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.protocol.table import ProtocolTable
 from bench.analysis.leaderboard.protocol.values import expand_column
 from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
+from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import TableRow, has_any_mean
 from bench.analysis.records.selection import find_shown_model, list_selected_names
 from bench.analysis.results import Results
@@ -143,6 +144,11 @@ def _list_protocol_columns(
 
 def _list_comparable(column: MetricInfo, baseline: TableRow, variants: Sequence[TableRow]) -> list[str]:
     """Return the methods that can be tested against the baseline. A diagnostic metric has no tests."""
-    if column.better == "neither" or not baseline.is_compared_on(column.name):
+    if column.better == "neither" or not _is_testable(baseline, column):
         return []
-    return [row.method for row in variants if row.is_compared_on(column.name)]
+    return [row.method for row in variants if _is_testable(row, column)]
+
+
+def _is_testable(row: TableRow, column: MetricInfo) -> bool:
+    """Return whether a row's mean describes one finished model. A frozen or broken one can be shown to be worse."""
+    return row.is_compared_on(column.name) and not any(map(row.has_flag, (FlagKind.UNFINISHED, FlagKind.MIXED)))

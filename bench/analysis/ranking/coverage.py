@@ -53,7 +53,8 @@ def find_shortfalls(prompts: Mapping[str, Set[str]]) -> dict[str, Shortfall]:
 def measure_coverage(records: Sequence[Record]) -> Coverage:
     """Return the unfinished rows and metrics, given the records of the models without the trivial baselines.
 
-    Result files may have other prompts for each dimension, so their row is unfinished only if all of its metrics are.
+    Result files may have other prompts for each dimension, so their row is unfinished only if all metrics are that it
+    shares with another model.
     """
     videos: dict[str, set[str]] = {}
     scores: dict[str, dict[str, set[str]]] = {}  # by metric and method
@@ -72,7 +73,7 @@ def measure_coverage(records: Sequence[Record]) -> Coverage:
     metrics = {}
     for method in {method for shortfalls in by_metric.values() for method in shortfalls} - rows.keys():
         unfinished = {metric: found[method] for metric, found in by_metric.items() if method in found}
-        if len(unfinished) == sum(method in by_method for by_method in scores.values()):
+        if len(unfinished) == sum(method in by_method for by_method in scores.values() if len(by_method) > 1):
             rows[method] = max(unfinished.values())
         else:
             metrics[method] = frozenset(unfinished)

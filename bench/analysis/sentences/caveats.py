@@ -32,6 +32,7 @@ from bench.analysis.sentences.notes import Note, make_warnings, pair_warnings
 from bench.analysis.sentences.scope import uses_toy_network
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
+from bench.config.prompt import Prompt
 from bench.config.sections import Settings
 from bench.formats.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.formats.conversions import describe_converted_videos, describe_stretched_videos
@@ -86,8 +87,11 @@ def warn_of_unknown_words(
         is_toy_video = record.method in toy_models or (record.method in with_toy_start and bool(record.start))
         scores = [record.scores[metric] for metric in text_metrics if metric in record.scores]
         settings = [score.settings for score in scores if is_measured(score)]
-        if record.status == "ok" and (is_toy_video or uses_toy_network(settings)):
+        if record.status == "ok" and is_toy_video:
             prompts[record.prompt_key] = record.prompt
+        elif record.status == "ok" and uses_toy_network(settings):
+            translation = Prompt(record.prompt.id, record.prompt.score_prompt)
+            prompts.setdefault(record.prompt_key, translation if translation.text else record.prompt)
     unknown = find_unknown_words(prompts.values())
     if unknown.num_prompts:
         subject = count_noun(unknown.num_prompts, "prompt has", "prompts have")

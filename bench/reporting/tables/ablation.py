@@ -115,7 +115,7 @@ def _explain_differences(tests: pd.DataFrame, baseline: str) -> str:
     has_interval = (tests["low"].notna() & ~tests["is_range"]).any()
     text = f"Δ: the paired difference from {baseline}{', with its 95% confidence interval' if has_interval else ''}."
     if tests["is_range"].any():
-        text += " Range: the extremes of the prompts' differences, where too few prompts leave the interval unbounded."
+        text += " Range: the extremes of the prompts' differences, where the test gives no bounded interval."
     return text
 
 
@@ -145,7 +145,7 @@ def _write_answer(ablation: Ablation, models: Sequence[TableRow]) -> str:
     baseline, *variants = models
     tests = ablation.comparisons
     if tests.empty:
-        return f"No model has scores that can be paired with those of {baseline.title}."
+        return f"No model can be tested against {baseline.title}."
     if tests["prompts"].max() < MIN_PROMPTS:
         return f"Too few prompts to tell: a test and an interval need at least {MIN_PROMPTS}."
 

@@ -64,7 +64,7 @@ def test_one_other_model_gets_the_p_values_of_compare(tmp_path, num_prompts):
     ours[2] = replace(ours[2], status="failed", reason="out of memory", num_frames=0, seams=())
     ours[3] = replace(ours[3], num_frames=ours[3].num_frames // 2, seams=())
     ours[4] = ours[4].with_scores({"mawe": replace(ours[4].scores["mawe"], value=None)})
-    store = save_run(tmp_path, [*base, *ours[:-1]])
+    store = save_run(tmp_path, [*base, *ours[:19]])  # Of 20 prompts, one may be missing.
     tests = ablate_store(store, metrics="mawe,clip").ablation.comparisons.set_index("metric")
     compared = compare(f"{tmp_path}:base", f"{tmp_path}:ours", metrics="mawe,clip").table.set_index("metric")
     assert tests["p_adjusted"].to_dict() == compared.loc[["mawe", "clip"], "p_adjusted"].to_dict()
@@ -87,6 +87,14 @@ def test_the_range_that_replaces_an_unbounded_interval_is_not_called_an_interval
     table = build_ablation_table(add_ablation(build_from_videos(videos)))
     assert table.get_cell("a", "Δ CLIP").interval.startswith("range [" if is_range else "[")
     assert any("95%" in note.caption for note in table.notes) != is_range
+
+
+@pytest.mark.parametrize(("baseline", "tested"), [("base", {"whole"}), ("half", set())])
+def test_an_unfinished_model_has_no_test(baseline, tested):
+    videos = [*draw_videos("base", 0, 16), *draw_videos("whole", -1, 16), *draw_videos("half", -2, 8)]
+    content = add_ablation(build_from_videos(videos), baseline=baseline, metrics="scuts")
+    assert set(content.ablation.comparisons["first"]) == tested
+    assert build_ablation_table(content).get_cell("half", "SCuts").value == 6.5
 
 
 def test_five_prompts_give_a_difference_but_no_interval_and_no_star():

@@ -95,6 +95,12 @@ def test_a_model_that_lacks_videos_is_labeled_beside_color():
     assert "better:" not in tex
 
 
+def test_a_dimension_without_a_rival_does_not_finish_a_row():
+    write_files("base", scene=NAMES[:8])
+    write_files("half", scene=NAMES[:4], subject_consistency=NAMES[:4])
+    assert "Not ranked: half (it has only 4 of 8 prompts)" in report_files("base", "half")
+
+
 def test_a_missing_dimension_or_a_mean_alone_is_no_lack_of_videos():
     write_files("base", scene=COLORED, subject_consistency=PEOPLE)
     write_files("better", subject_consistency=PEOPLE)
