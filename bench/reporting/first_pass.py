@@ -15,6 +15,7 @@ from bench.planning.hardware import estimate_ram_gb, networks_gb, simulated_gpu_
 from bench.reporting.figures.contact_sheets import compose_sheet
 from bench.reporting.figures.style import can_draw, report_style
 from bench.reporting.html.previews import STRIP_HEIGHT, choose_strip_frames, join_thumbnails, make_thumbnail
+from bench.reporting.renderers.text import format_plain_rows
 from bench.reporting.terminal.screen import Screen
 from bench.store.records import Record, describe_status
 from bench.store.store import Store
@@ -64,7 +65,7 @@ def _format_table(records: Sequence[Record], grid: Grid, screen: Screen) -> str:
     rows = [_format_row(record, grid.methods[record.method]) for record in records]
     names, minutes, *others = zip(HEADER, *rows, strict=True)
     filled = [column for column in others if set(column[1:]) != {"-"}]
-    table = screen.format_table(list(zip(names, minutes, *filled, strict=True)))
+    table = format_plain_rows(list(zip(names, minutes, *filled, strict=True)), screen)
     has_published_clip = any("(" in row[-1] for row in rows)
     return f"{table}\n{CLIP_CAVEAT}" if has_published_clip else table
 

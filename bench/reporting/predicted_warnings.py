@@ -43,8 +43,8 @@ def predict_warnings(work: PreparedWork) -> Iterator[str]:
     results = Results(Sources(info, records, {record.key: (work.store, record) for record in records}))
     rows = table_rows(results, [])
 
-    if any(row.is_toy and row.ok for row in rows):
-        yield describe_toys(rows, planned.metrics, records)
+    if toys := describe_toys(rows, planned.metrics, records):
+        yield toys
     yield from (note.text for note in warn_about_scores(rows, planned.metrics, results.records))
     yield from predict_joined_clips(work.grid, work.catalog)
     rows = [replace(row, flags=tuple(flag for flag in row.flags if flag.kind in METHOD_FLAGS)) for row in rows]

@@ -24,7 +24,7 @@ from bench.analysis.ranking.mismatches import (
     list_score_settings,
     uses_optical_flow,
 )
-from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.first_frames import list_rates
 from bench.analysis.result_files.imports import is_measured
 from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list, format_range
@@ -197,12 +197,8 @@ def _describe_substitute_models(column: MetricInfo, settings: Sequence[Settings]
     if other_weights:
         yield f"{display_title(column)} uses RAFT weights that are not the paper's ({join_words(other_weights)})."
 
-    if metric == "clip":
-        if _list_values(settings, "weights", prefix=TOY_WEIGHTS_PREFIX):
-            yield f"{column.title} uses our toy model, which knows only the synthetic dataset."
-        hub_models = _list_values(settings, "model", prefix=HUB_PREFIX)
-        if hub_models:
-            yield f"{column.title} uses {join_words(hub_models)}; papers use OpenAI's CLIP."
+    if metric == "clip" and (hub_models := _list_values(settings, "model", prefix=HUB_PREFIX)):
+        yield f"{column.title} uses {join_words(hub_models)}; papers use OpenAI's CLIP."
 
 
 def _list_values(settings: Sequence[Settings], name: str, prefix: str = "") -> list[str]:

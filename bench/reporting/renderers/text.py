@@ -11,8 +11,8 @@ from rich.cells import cell_len, chop_cells, set_cell_size
 from bench._system.console import escape_lines, escape_text
 from bench._system.wrapping import wrap_text
 from bench.analysis.sentences.signs import LOWER_BOUND
-from bench.reporting.tables.table import ARROWS, Cell, Column, Table
-from bench.reporting.terminal.screen import COLUMN_GAP, PIPE, Screen
+from bench.reporting.tables.table import ARROWS, Cell, Column, Row, Table
+from bench.reporting.terminal.screen import COLUMN_GAP, PIPE, Screen, TextTable
 
 MARKS = {"best": "*", "second": "+", "": ""}
 
@@ -62,6 +62,14 @@ def to_text(tables: Sequence[Table], screen: Screen = PIPE) -> str:
         paragraphs += [screen.wrap(escape_lines(table.title)), _format_rows(table, screen.width)]
         paragraphs.append(screen.wrap(escape_lines(below)))
     return "\n\n".join(filter(None, paragraphs))
+
+
+def format_plain_rows(rows: TextTable, screen: Screen) -> str:
+    """Return a header and rows of plain text, without a title or notes."""
+    header, *body = rows
+    columns = [Column(title, is_text=True) for title in header]
+    table = Table("", "", columns, {"": [Row("", list(map(Cell, texts))) for texts in body]})
+    return _format_rows(table, screen.width)
 
 
 def draw_curve(heights: Sequence[float]) -> str:

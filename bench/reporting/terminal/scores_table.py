@@ -26,6 +26,7 @@ from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.temporal.stability import read_record_stability
 from bench.analysis.titles import display_title
 from bench.config.provenance import current_release
+from bench.reporting.renderers.text import format_plain_rows
 from bench.reporting.tables.formatting import format_header
 from bench.reporting.terminal.plan_table import VIDEOS_AT_EACH_END, format_path, shorten_prompt
 from bench.reporting.terminal.screen import PIPE, Screen
@@ -74,7 +75,7 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo],
         scores = [_format_video_score(record, metric, decimals[metric.name]) for metric in columns]
         status = "; ".join([_describe_status(record, names), *record.flags])
         rows.append((_name_video(record), prompt, record.title, frames, *scores, status))
-    return screen.format_table(rows)
+    return format_plain_rows(rows, screen)
 
 
 def _choose_decimals(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> dict[str, int]:

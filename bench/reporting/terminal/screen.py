@@ -1,12 +1,11 @@
 """Fit text and tables into the width of a terminal. Text for a pipe or a file is never wrapped, split or cut.
 
 Example:
-    >>> print(Screen(width=20).format_table([("model", "precision", "recall"), ("ours", "0.9", "0.8")]))
-    model  precision
-    ours   0.9
-    <BLANKLINE>
-    model  recall
-    ours   0.8
+    >>> print(Screen(width=20).fit_table([("model", "status"), ("ours", "needs more memory")]))
+    model
+    ours
+        status: needs
+        more memory
 """
 
 import sys
@@ -81,30 +80,6 @@ class Screen:
                 lines.append(self.wrap(OVERFLOW_INDENT + overflow))
             texts.append("\n".join(lines))
         return texts
-
-    def format_table(self, table: TextTable) -> str:
-        """Align a table of numbers. If it is too wide, it continues in tables that repeat its first column."""
-        if self.width is None:
-            return format_text_table(table)
-        names, *others = zip(*table, strict=True)
-        names = shorten_titles(
-            names, max(self.width // 2, self.width - sum(COLUMN_GAP + _measure(column) for column in others))
-        )
-        room = self.width - _measure(names)
-        parts: list[list[Sequence[str]]] = [[]]
-        for column in others:
-            cells = shorten_titles(column, room - COLUMN_GAP)
-            if sum(COLUMN_GAP + _measure(kept) for kept in (*parts[-1], cells)) > room:
-                parts.append([])
-            parts[-1].append(cells)
-        tables: list[str] = []
-        for part in parts:
-            header, *rows = zip(names, *part, strict=True)
-            if tables:
-                rows = [row for row in rows if any(row[1:])]
-            if rows or not tables:
-                tables.append(format_text_table([header, *rows]))
-        return "\n\n".join(tables)
 
     def fits(self, table: TextTable) -> bool:
         """Return whether a table fits with one line per row."""

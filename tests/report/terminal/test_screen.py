@@ -2,13 +2,10 @@
 
 import re
 
-import pytest
-
 from bench.reporting.terminal.screen import Screen
 
 
-@pytest.mark.parametrize("lay_out", [Screen.format_table, Screen.fit_table])
-def test_long_names_that_differ_in_their_middle_stay_distinct_and_keep_whole_numbers(lay_out):
+def test_long_names_that_differ_in_their_middle_stay_distinct_and_keep_whole_numbers():
     names = [f"checkpoint=/data/runs/first_try/step_{step}/weights/ema/model.safetensors" for step in (500, 5000)]
-    _, first, second = lay_out(Screen(40), [("model", "MAWE"), *((name, "1.00") for name in names)]).splitlines()
+    _, first, second = Screen(40).fit_table([("model", "MAWE"), *((name, "1.00") for name in names)]).splitlines()
     assert (re.findall(r"\d{3,}", first), re.findall(r"\d{3,}", second)) == (["500"], ["5000"])

@@ -130,7 +130,6 @@ TOY_PROMPTS = ("a red circle", "a red square")
     ("settings", "said"),
     [
         ({"model": "ViT-B-32-quickgelu", "weights": ""}, ""),
-        ({"model": "ViT-B-32-quickgelu", "weights": "mini:clip_score#ec2c"}, "CLIP uses our toy model"),
         (
             {"model": "hub:google/siglip-base-patch16-224", "weights": ""},
             "CLIP uses hub:google/siglip-base-patch16-224",
@@ -149,9 +148,9 @@ def test_every_format_names_a_substitute_clip_model(settings: dict[str, str], sa
     )
 
 
-def build_toy_report(text, *, model="hub:svd", first_chunk="hub:modelscope", clip="", **changes):
+def build_toy_report(text, *, model="hub:svd", first_chunk="hub:modelscope", clip="", scored_as="", **changes):
     """Return Table 1 for one prompt, given the weights of the model, of its first chunk and of CLIP."""
-    video = make_video("svd", num_frames=24, prompt=Prompt("p", text), **changes)
+    video = make_video("svd", num_frames=24, prompt=Prompt("p", text, score_prompt=scored_as), **changes)
     video = replace(video, scores={**video.scores, "clip": replace(video.scores["clip"], settings={"weights": clip})})
     settings = {"methods": {"svd": {"weights": model}}, "first_chunk": {"weights": first_chunk}}
     return make_report(replace(describe_run([video]), settings=settings), [video])
@@ -165,6 +164,7 @@ def build_toy_report(text, *, model="hub:svd", first_chunk="hub:modelscope", cli
         ("A red tiger.", {"first_chunk": "mini:text_to_video"}, True),
         ("A red tiger.", {"first_chunk": "mini:text_to_video", "start": ""}, False),
         ("A red tiger.", {}, False),
+        ("A red tiger.", {"clip": "mini:clip_score", "scored_as": "A red circle."}, False),
         ("A red circle.", {"model": "mini:svd", "clip": "mini:clip_score"}, False),
     ],
 )
