@@ -333,7 +333,7 @@ def test_caveats_give_advice_once_and_a_reason_only_for_the_models_that_it_appli
     flow = {"stagnation": replace(HOLDS["stagnation"], settings={"flow": "dis"})}
     changes = {"c": {"width": 96}, "d": {"num_frames": 48}, "e": {"prompt": Prompt("other", "Another prompt")}}
     records = [replace(r, source="a.mp4", scores=HOLDS | flow, **changes.get(r.method, {})) for r in records]
-    first, second = read_warnings(make_report(info, records))
+    first, second = read_warnings(make_report(info, [replace(video, frozen_spans=()) for video in records]))
     assert first.startswith("D and E cannot be compared with the other models: some of them share no prompts")
     assert "score them with --size" in first
     assert second == "C cannot be compared on Stagnation: the videos differ in resolution."
