@@ -33,6 +33,7 @@ def audit(table: str, profile: str, column_names: tuple[str, ...]) -> None:
     from bench.analysis.protocols.printed_tables import read_cells
     from bench.config.profile import load_profile
     from bench.config.protocol import get_protocol, packaged_protocols
+    from bench.reporting.renderers.text import format_plain_rows
     from bench.reporting.terminal.screen import detect_screen
 
     protocol = get_protocol(load_profile(profile))
@@ -51,5 +52,6 @@ def audit(table: str, profile: str, column_names: tuple[str, ...]) -> None:
         notes = [*notes, f"Not checked, because a total or one of its columns is missing: {', '.join(unchecked)}."]
     mismatches = sum(check.verdict == auditing.MISMATCH for check in checks)
     result = f"{mismatches} of {len(checks)} totals do not match." if mismatches else f"All {len(checks)} totals match."
-    print_output("\n".join([detect_screen().format_table([auditing.TotalCheck._fields, *checks]), "", *notes, result]))
+    rows = format_plain_rows([auditing.TotalCheck._fields, *checks], detect_screen())
+    print_output("\n".join([rows, "", *notes, result]))
     sys.exit(BenchError.exit_code if mismatches else 0)
