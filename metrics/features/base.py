@@ -47,7 +47,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, runtime_checkable
 
@@ -132,12 +132,16 @@ class VideoInputs:
 
 @dataclass(frozen=True)
 class VideoFacts:
-    """The metadata of a video. See `metrics.api.Accumulator.compute` for `seams`."""
+    """The metadata of a video. See `metrics.api.Accumulator.compute` for `seams`.
+
+    In `shared`, a metric can leave results that it derived from the video's features, for other metrics to reuse.
+    """
 
     prompt: str
     fps: float
     num_frames: int
     seams: tuple[int, ...] = ()
+    shared: dict[Hashable, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     @property
     def inputs(self) -> VideoInputs:

@@ -81,8 +81,11 @@ class SeverityReader(EmbeddingReader):
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         if video.num_frames < 2:
             return Score(None, {"variant": self._variant}, reason=TOO_SHORT)
-        arrays = [tables[feature] for feature in self.features_at(video.fps)]  # the statistics, and any embeddings
-        changes = VideoChanges.measure(video, *arrays)
+        features = self.features_at(video.fps)  # the statistics, and any embeddings
+        if (VideoChanges, features) not in video.shared:
+            arrays = [tables[feature] for feature in features]
+            video.shared[VideoChanges, features] = VideoChanges.measure(video, *arrays)
+        changes: VideoChanges = video.shared[VideoChanges, features]
 
         def score_variant(variant: str) -> Score:
             return self.build_score(changes.assess(variant, load_calibration()), video)
@@ -127,7 +130,7 @@ class Degradation(SeverityReader):
     onset until the video recovers). `fps` and `version` have a single value.
 
     A score also stores the result of every simpler variant. For example, a score of DINOv2 includes the results of
-    "texture" and "pixels". Two scores of different variants can then be compared on a variant that both contain.
+    "texture" and "pixels". The studies compare the variants by them.
     """
 
     def window(self, series: Series, start: int, stop: int) -> float | None:

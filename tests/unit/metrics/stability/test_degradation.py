@@ -10,12 +10,14 @@ from metrics.decoding import read_frames
 from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import CachedFeatures, FeatureCache
 from metrics.scoring import VideoScorer
+from metrics.stability import assessment
 from metrics.stability.camera import estimate_camera_steps
 from metrics.stability.degradation import Degradation
 from metrics.stability.features import embeddings
 from metrics.stability.features.image_statistics import measure_image
 from metrics.stability.features.sampling import FrameSampler, resize_square
 from metrics.stability.kinds import parse_kinds
+from metrics.stability.pixel_changes import measure_changes
 from metrics.stability.severity import find_onset
 from metrics.stability.siglip_changes import load_directions
 from metrics.stability.stable_time import StableTime
@@ -42,6 +44,18 @@ def test_a_stronger_fault_scores_higher(kind):
     values = [score_frames(Degradation(), degrade(make_still(0, 4), kind, 1, 2, a)).value for a in (0, 0.3, 0.6, 1)]
     assert values[0] == 0
     assert np.all(np.diff(values) > 0)
+
+
+def test_degradation_and_stable_time_measure_a_video_once(monkeypatch):
+    calls = []
+    monkeypatch.setattr(assessment, "measure_changes", lambda *inputs: calls.append(1) or measure_changes(*inputs))
+    frames = degrade(make_still(0, 3), "blur", 1, 2)
+    metrics = {"degradation": Degradation(), "stable_time": StableTime(), "pixels": Degradation(PIXELS)}
+    scorer = VideoScorer(metrics, "", FPS)
+    scorer.update(frames)
+    together = scorer.compute()
+    assert len(calls) == 1
+    assert together == {name: score_frames(metric, frames) for name, metric in metrics.items()}
 
 
 @pytest.mark.parametrize("grain", [0, 1, 4], ids=["black", "fine noise", "coarse noise"])
