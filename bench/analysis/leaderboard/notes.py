@@ -46,7 +46,6 @@ def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
         *footnotes.explain_settings(columns, records),
         *footnotes.explain_flags(rows),
         *(() if {*STABILITY_METRICS}.isdisjoint(metrics) else report.detector_notes),
-        *results.series_errors,
     )
 
 

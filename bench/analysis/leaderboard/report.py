@@ -146,7 +146,7 @@ def _never_fails(model: ModelStability, column: str) -> bool:
 
 
 def build_run_report(loaded: LoadedResults) -> Report:
-    """Build the report that `run` and `score` print. They draw no curves, so a missing plugin needs no note."""
+    """Build the report that `run` and `score` print. They draw no curves, so they read no windows of a series."""
     return _assemble_report(loaded, ReportOptions(), missing=())
 
 
@@ -158,7 +158,8 @@ def build_full_report(loaded: LoadedResults, options: ReportOptions) -> Report:
         *list_selection_notes(loaded.whole, options.methods),
     ):
         log_message(f"note: {note}")
-    return _assemble_report(loaded, options, loaded.plugin_notes)
+    report = _assemble_report(loaded, options, loaded.plugin_notes)
+    return replace(report, notes=(*report.notes, *make_remarks(*report.results.series_errors)))
 
 
 def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Sequence[str]) -> Report:

@@ -443,3 +443,12 @@ def test_the_final_garbage_collection_is_kept_for_the_code_of_users(run_command,
     monkeypatch.setattr(sys.modules["bench.cli.score"], "skip_final_collection", lambda: calls.append(True))
     run_command(f"score a.mkv --no-cache {options}")
     assert bool(calls) == skips
+
+
+@pytest.mark.usefixtures("here")
+def test_the_printed_table_reads_no_windows_of_a_series(run_command, monkeypatch):
+    """Windows take a hundred times as long as whole videos, and only a report shows them."""
+    calls = []
+    monkeypatch.setattr("bench.analysis.dataframes.scores.score_windows", lambda *arguments: calls.append(1) or ())
+    run_command("score a.mkv --metrics flickering --no-cache")
+    assert not calls

@@ -6,7 +6,10 @@ from dataclasses import replace
 import pytest
 
 from bench.analysis.dataframes.breaks import describe_detector_agreement, merge_cuts
+from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.problems import list_missing_results
+from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.loader import LoadedResults
 from bench.analysis.temporal.windows import column_name
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
@@ -254,12 +257,14 @@ def test_every_mean_over_time_has_its_number_of_videos_beside_it(survivors):
     assert row["clip_own_n"] == "1"
 
 
-def test_a_metric_that_fails_on_its_series_gives_a_note(run):
+def test_a_metric_that_fails_on_its_series_gives_a_note(run, monkeypatch):
     class Broken(ClipScore):
         def window(self, series, start, stop):
             raise KeyError("cosine")
 
-    data = read(*run, Broken)
+    results = read(*run, Broken).results
+    monkeypatch.setattr(LoadedResults, "tabulate", lambda self, sources: results)
+    data = build_full_report(LoadedResults(results.sources), ReportOptions())
     assert set(data.summary["reading"]) == {"video"}
     assert any("No scores over time for CLIP" in note for note in read_notes(data))
 
