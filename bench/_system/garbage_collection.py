@@ -44,7 +44,12 @@ def skip_final_collection() -> None:
 
     Do not call this after a user's code has run. It may rely on that collection to flush a file that it left open.
     """
-    atexit.register(gc.freeze)
+    atexit.register(_freeze_objects)
+
+
+def _freeze_objects() -> None:
+    if "triton" not in sys.modules:  # Its bindings would print dozens of lines about the objects that they "leaked".
+        gc.freeze()
 
 
 def keep_freed_memory() -> None:
