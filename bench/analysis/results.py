@@ -21,10 +21,13 @@ from bench.analysis.dataframes.videos import build_videos_table
 from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
 from bench.analysis.records.sources import Sources
 from bench.analysis.stats.intervals import Array
+from bench.analysis.temporal.switch_scores import RESPONSE
 from bench.analysis.temporal.windows import WINDOW_READINGS
 from bench.store.cell_names import get_method
 from bench.store.records import Record
 from generators.api import MethodInfo
+from metrics.alignment.languages import UNREADABLE_REASON, is_mostly_non_latin, reads_only_english
+from metrics.api import Score
 
 
 class Results:
@@ -38,6 +41,7 @@ class Results:
     Attributes:
         records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with
             broken videos failed at 0 s (see `bench.analysis.broken`). The `videos` DataFrame has the stored seeds.
+            Scores of prompts that their metric cannot read are undefined.
     """
 
     def __init__(
@@ -50,7 +54,7 @@ class Results:
         self.info = sources.info
         self.classes = dict(classes)
         self.method_infos = _complete_method_infos(self.info.method_infos, method_infos)
-        records = [fail_if_broken(record) for record in sources.records]
+        records = [_withdraw_unreadable_scores(fail_if_broken(record)) for record in sources.records]
         # With a reference model, videos that have no prompt are paired by name.
         if self.info.reference:
             records = [use_name_as_prompt(record) for record in records]
@@ -141,6 +145,18 @@ class Results:
         if info is None or not info.continues_start or not record.start or not record.seams:
             return 0
         return record.seams[0]
+
+
+def _withdraw_unreadable_scores(record: Record) -> Record:
+    """Make the measured scores of a record undefined if their text encoder cannot read its prompt."""
+    if not is_mostly_non_latin(record.prompt.scored_text):
+        return record
+    scores = dict(record.scores)
+    for name, score in record.scores.items():
+        is_measured = score.value is not None and "imported" not in score.settings
+        if is_measured and reads_only_english("clip" if name == RESPONSE.name else name, score.settings):
+            scores[name] = score.with_score(Score(None, {}, {series: [] for series in score.series}, UNREADABLE_REASON))
+    return replace(record, scores=scores)
 
 
 def _complete_method_infos(

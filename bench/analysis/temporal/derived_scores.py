@@ -13,7 +13,6 @@ from bench.analysis.temporal.onset_breaks import has_degradation
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
-from metrics.alignment.languages import UNREADABLE_REASON, is_unreadable
 from metrics.api import MetricInfo, Score
 from metrics.failures.switches import Switches
 from metrics.motion.local_change import LOCAL_CHANGE
@@ -92,17 +91,6 @@ def describe_context(records: Sequence[Record], metrics: Sequence[str]) -> Itera
 def source_metric(metric: str) -> str:
     """Return the stored metric from which a column is derived, or the column's own name if it is not derived."""
     return {DYNAMIC_DEGREE_LONG.name: DYNAMIC_DEGREE, MAWE_SCRIPT: MAWE}.get(metric, metric)
-
-
-def withdraw_unreadable_scores(record: Record) -> Record:
-    """Make the measured scores of a record undefined if their text encoder cannot read its prompt."""
-    prompt = record.prompt.scored_text
-    withdrawn = {
-        name: score.with_score(Score(None, {}, {series: [] for series in score.series}, UNREADABLE_REASON))
-        for name, score in record.scores.items()
-        if is_unreadable(prompt, name, score.settings) and score.value is not None and "imported" not in score.settings
-    }
-    return replace(record, scores={**record.scores, **withdrawn}) if withdrawn else record
 
 
 def with_script_mawe(info: RunInfo, records: Sequence[Record]) -> tuple[RunInfo, tuple[Record, ...]]:

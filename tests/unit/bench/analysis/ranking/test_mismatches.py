@@ -85,6 +85,7 @@ def test_stored_scores_of_an_english_clip_do_not_count_for_other_scripts(num_chi
         for number, video in enumerate(make_videos(model, values, 20))
     ]
     sources = make_sources(build_from_videos(videos).info, videos).with_derived_scores()
+    assert all(video.scores["clip"].value for video in sources.records)  # `load` and bundles keep the stored scores.
     report = build_from_videos(sources.records)
     table = build_table_1(report)
     clip = table.get_cell("b", "CLIP")
