@@ -36,7 +36,10 @@ def make_run(*models):
         scores = stability_scores(onset, num_frames=frames, fps=fps)
         videos[method] = [scores | {"quality": StoredScore(onset or 99.0, version="1")}] * 7
     info, records = stability_run(videos)
-    records = [replace(r, num_frames=shapes[r.method][0], fps=shapes[r.method][1], source="a.mp4") for r in records]
+    records = [
+        replace(r, num_frames=shapes[r.method][0], fps=shapes[r.method][1], source="a.mp4", frozen_spans=())
+        for r in records
+    ]
     return make_sources(replace(info, metrics=(*info.metrics, QUALITY)), records)
 
 
