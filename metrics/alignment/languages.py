@@ -21,11 +21,16 @@ WIDE_LETTER_WEIGHT = 2
 UNREADABLE_REASON = "the text encoder was trained on English, and the prompt is in a non-Latin script"
 """The reason of a score that is undefined because `is_unreadable` holds."""
 
-_SHORT_QUOTATION = re.compile(r"""["'“‘«「『][^"'“”‘’«»「」『』a-zA-Z]{1,24}["'”’»」』]""")
+MIN_FRAMING_WORDS = 3
+"""With this many words around them, quotations of any length are part of the scene, and not the prompt itself."""
+
+_QUOTATION = re.compile(r"""["'“‘«「『][^"'“”‘’«»「」『』a-zA-Z]+["'”’»」』]""")
+
+_SHORT_QUOTATION = re.compile(_QUOTATION.pattern.replace("+", "{1,24}"))
 
 _ENGLISH_MODEL = re.compile(
     r"^(?:RN\d|ViT|EVA|PE-|coca|convnext|roberta|mini:)|mini.weights"
-    r"|openai|laion|datacomp|dfn\d|metaclip|mobileclip|siglip|clip-vit",
+    r"|openai|laion|datacomp|dfn\d|metaclip|mobileclip|siglip[^/]*/?$|clip-vit-\w+-patch\d+(?:-\d+)?/?$",
     re.IGNORECASE,
 )
 """The names of open_clip's architectures, of the toy weights, and of repositories or folders with English models."""
@@ -50,6 +55,8 @@ def reads_only_english(metric: str, settings: Mapping[str, object]) -> bool:
     model = str(settings.get("model", ""))
     if settings.get("weights") and not model.startswith(HUB_PREFIX):
         model = str(settings["weights"])
+    elif re.search(r"[./]", pretrained := str(settings.get("pretrained", ""))) and not model.startswith(HUB_PREFIX):
+        model = pretrained  # A file of weights, and not one of open_clip's tags.
     return bool(_ENGLISH_MODEL.search(model)) and not _MULTILINGUAL_MODEL.search(model)
 
 
@@ -61,9 +68,11 @@ def is_mostly_non_latin(prompt: object) -> bool:
 
 
 def _has_non_latin_majority(text: str) -> bool:
-    """Count the letters outside short quotations, such as the words on a sign. Without any, count all letters."""
+    """Count the letters outside quotations, such as the words on a sign. Without any, count all letters."""
     text = unicodedata.normalize("NFKC", text)
-    unquoted = _SHORT_QUOTATION.sub("", text)
+    unquoted = _QUOTATION.sub("", text)
+    if len(unquoted.split()) < MIN_FRAMING_WORDS:
+        unquoted = _SHORT_QUOTATION.sub("", text)
     if any(map(str.isalpha, unquoted)):
         text = unquoted
     num_latin = num_other = 0

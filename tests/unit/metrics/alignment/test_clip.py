@@ -148,6 +148,11 @@ def test_latin_prompts_may_have_foreign_characters(prompt):
     assert not is_mostly_non_latin(prompt)
 
 
+@pytest.mark.parametrize(("template", "expected"), [("A sign reads “{}”", False), ("“{}”, 4K", True)])
+def test_a_long_quotation_counts_unless_a_sentence_frames_it(template, expected):
+    assert is_mostly_non_latin(template.format("Добро пожаловать в наш прекрасный город")) == expected
+
+
 @pytest.mark.parametrize("prompt", [None, math.nan, 7, ["a fox"], "狐".encode(), PromptSchedule("rain", ((8, None),))])
 def test_a_prompt_that_is_not_a_string_has_no_language(prompt):
     assert not is_mostly_non_latin(prompt)
@@ -159,6 +164,11 @@ def test_a_prompt_that_is_not_a_string_has_no_language(prompt):
         ({"model": "hub:google/siglip-base-patch16-224", "weights": "unused"}, True),
         ({"model": "ViT-B-32", "weights": "/models/vit_base_patch32_clip_224.openai"}, True),
         ({"model": "ViT-B-32", "weights": "/models/mine"}, False),
+        ({"model": "ViT-B-32", "weights": "/models/siglip/mine"}, False),
+        ({"model": "ViT-B-32", "pretrained": "/models/mine.pt"}, False),
+        ({"model": "ViT-B-32", "pretrained": "laion2b_s34b_b79k"}, True),
+        ({"model": "/models/clip-vit-base-patch32"}, True),
+        ({"model": "/models/clip-vit-base-patch32-ko"}, False),
         ({"model": "ViT-B-16-SigLIP2"}, False),
         ({"model": "hub:OFA-Sys/chinese-clip-vit-base-patch16"}, False),
     ],
