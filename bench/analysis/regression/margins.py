@@ -27,7 +27,8 @@ def check_margin(measured: Measurement, margin: Margin) -> MarginTest | None:
         allowed = f"{limit:.3g} ({margin})" if margin.relative else f"{limit:.3g}"
         failure = f"worse by {excess.difference + limit:.3g}, and the margin allows less than {allowed}"
         return MarginTest(margin, limit, shown=False, failure=failure)
-    if excess.p < SIGNIFICANCE_LEVEL:
+    is_equal = not measured.test.difference and not measured.test.std  # This also passes without a margin.
+    if is_equal or excess.p < SIGNIFICANCE_LEVEL:
         return MarginTest(margin, limit, shown=True, unseen_failure_rate=bound_unseen_rate(excess.n))
     needed = estimate_practical_prompts(excess.difference, excess.std, excess.n, 1)
     return MarginTest(margin, limit, shown=False, prompts=needed)

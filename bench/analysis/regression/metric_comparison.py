@@ -48,7 +48,7 @@ class MarginTest:
     Attributes:
         margin: The margin as the user stated it.
         size: The margin in the metric's unit.
-        shown: Whether the loss is significantly smaller than the margin.
+        shown: Whether the loss is significantly smaller than the margin, or the scores are equal.
         prompts: The number of prompts that would show this, if the measured loss is smaller, but not significantly.
         failure: Why the margin is missed. Empty unless the measured loss reaches it.
         unseen_failure_rate: For a margin that is met, the fraction of all prompts that a failure could affect although

@@ -295,6 +295,13 @@ def test_the_gate_detects_common_failures_without_weights_or_flow(
     assert seen in ("", *comparison.failures)
 
 
+def test_equal_scores_meet_a_margin_on_any_number_of_prompts(tmp_path: Path) -> None:
+    old = write_scored_run(tmp_path / "old", {"ours": [1.0, 2.0, 3.0]})
+    close = write_scored_run(tmp_path / "close", {"ours": [1.1, 2.0, 2.9]})
+    assert compare(old, old, margin="wobble=2").passed
+    assert compare(old, close, margin="wobble=2").inconclusive
+
+
 def test_a_margin_passes_only_if_the_test_is_significant(old: Path, tmp_path: Path) -> None:
     new = write_scored_run(tmp_path / "new", {"ours": (10.2 + SPREAD + 0.1 * SPREAD[::-1]).tolist()})
     assert compare(old, new).rows[0].verdict == "worse"
