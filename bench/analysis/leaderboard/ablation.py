@@ -94,7 +94,7 @@ def _list_columns(
     report: Report, baseline: TableRow, variants: Sequence[TableRow], selection: str
 ) -> Iterator[AblationColumn]:
     """Yield the columns of `--metrics`, or else those of the protocol or of Table 1, or else all ranking metrics."""
-    metrics = [column for column in report.columns if has_any_mean([baseline, *variants], column)]
+    metrics = [column for column in report.columns if selection or has_any_mean([baseline, *variants], column)]
     if report.leads_with_protocol and report.protocol is not None:
         yield from _list_protocol_columns(report.protocol, report.results, baseline, variants)
         shown = {*report.protocol.columns, *(column.metric for column in report.protocol.columns.values())}

@@ -22,6 +22,7 @@ from bench.store.records import Record
 from bench.store.run_info import RunInfo, list_aliases, settings_of_runs
 from metrics.api import MetricInfo
 from metrics.names import Titles, find_name, join_split_titles, pair_aliases
+from metrics.registry import BUILT_IN
 
 
 def parse_selection(text: str, titles: Titles, aliases: Titles, option: str) -> dict[str, str]:
@@ -177,6 +178,13 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
     titles = [*((name, name) for name in columns), *list_column_titles(info)]
 
     column_aliases = [(name, column.title) for name, column in columns.items()]
+    unscored = (list_selected_names(text, [*titles, *column_aliases]) & BUILT_IN.keys()) - {*metrics, *columns}
+    if unscored:
+        names = ",".join(sorted(unscored))
+        raise ConfigError(
+            f"--metrics {names}: not scored in these results. Available: {', '.join([*columns, *metrics]) or 'none'}. "
+            f"To add scores to a results folder, run `python -m bench score --out RESULTS --metrics {names}`"
+        )
     selected: dict[str, MetricInfo] = {}
     column_titles = {}
     for name, title in parse_selection(text, titles, column_aliases, "--metrics").items():

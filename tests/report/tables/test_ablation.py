@@ -15,6 +15,7 @@ from bench.analysis.sentences.signs import NOT_COMPARED, SIGNIFICANT, UNRANKED_S
 from bench.errors import ConfigError
 from bench.reporting.export.data_files import tabulate_comparisons
 from bench.reporting.tables.ablation import build_ablation_table
+from bench.store.records import StoredScore
 from metrics.vbench.totals import QUALITY
 from tests.conftest import shared_data
 from tests.support.protocol_runs import build_report, draw_scores, write_protocol_run
@@ -152,3 +153,19 @@ def test_result_files_give_the_published_gain_of_commit_forcing():
     assert tests.loc["subject_consistency", "difference"] == pytest.approx(0.0027, abs=0.0001)
     for path in (page, Path("tables/ablation.tex"), Path("tables/ablation.md")):
         assert "+0.72" in path.read_text(encoding="utf-8")
+
+
+def test_a_requested_metric_without_scores_keeps_its_column_and_gets_a_note():
+    videos = [*draw_videos("base"), *draw_videos("fewer", -2)]
+    skipped = StoredScore(None, status="skipped", reason="no weights")
+    content = build_from_videos([replace(video, scores={**video.scores, "clip": skipped}) for video in videos])
+    table = build_ablation_table(add_ablation(content, metrics="scuts,clip"))
+    assert table.get_cell("fewer", "Δ CLIP").value is None
+    assert table.get_cell("fewer", "Δ SCuts").signs == SIGNIFICANT
+    assert any("has a score for CLIP" in note.text for note in table.notes)
+
+
+def test_a_metric_that_was_not_scored_is_refused_with_the_command_that_adds_it(tmp_path):
+    store = write_protocol_run(tmp_path / "run", {"base": draw_scores(0), "a": draw_scores(1)})
+    with pytest.raises(ConfigError, match=r"not scored in these results.*score --out RESULTS --metrics exposure`"):
+        ablate_store(store, metrics="total,exposure")
