@@ -34,7 +34,7 @@ TABLE_TIME_FRACTION = 0.05
 LINE_SECONDS = 10.0
 """On a terminal without a bar, the time between two lines for a list of videos that is too long to show."""
 
-SAFE_TO_STOP = "Ctrl-C is safe from now on: `report` shows the finished videos, and the same command resumes."
+SAFE_TO_STOP = "You can stop here with Ctrl-C: `report` shows the finished videos, and the same command resumes."
 
 
 class ProgressDisplay(Progress):

@@ -116,7 +116,8 @@ def describe_sample(report: Report, *details: str) -> str:
     videos = format_range(str(min(counts)), str(max(counts)))
     sample = [describe_prompt_count(report.results)]
     if report.info.prompt_set != OWN_PROMPTS:
-        sample[0] += f" from {report.info.prompt_set}"
+        source = report.info.prompt_set.removeprefix(f"first {len(report.info.prompts)} of ")  # The count says so.
+        sample[0] += f" from {source}"
     if len(report.results.seeds) > 1:
         sample.append(count_noun(len(report.results.seeds), "seed"))
     return f"Means over {videos} {pluralize(max(counts), 'video')} per model ({', '.join([*sample, *details])})."
