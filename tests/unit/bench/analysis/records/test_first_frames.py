@@ -70,7 +70,7 @@ def test_scores_flags_and_breaks_equal_those_of_a_video_that_was_cut_before_scor
 def mixed_lengths():
     late, early = (stability_scores(onset, num_frames=80) for onset in (30.0, 4.0))
     info, records = stability_run({"late": [late] * 7, "early": [early] * 7, "short": [stability_scores()] * 7})
-    records = [replace(record, video_sha256=f"{number:064x}") for number, record in enumerate(records)]
+    records = [replace(record, video_sha256=f"{number:064x}", frozen_spans=()) for number, record in enumerate(records)]
     return info, [record if record.method == "short" else replace(record, num_frames=80) for record in records]
 
 
@@ -128,7 +128,9 @@ def equal_videos_at(*shapes):
     }
     info, records = stability_run(videos)
     by_method = dict(zip(videos, shapes, strict=True))
-    return info, [replace(r, num_frames=by_method[r.method][0], fps=by_method[r.method][1]) for r in records]
+    return info, [
+        replace(r, num_frames=by_method[r.method][0], fps=by_method[r.method][1], frozen_spans=()) for r in records
+    ]
 
 
 @pytest.mark.slow
