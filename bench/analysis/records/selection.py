@@ -178,8 +178,8 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
     titles = [*((name, name) for name in columns), *list_column_titles(info)]
 
     column_aliases = [(name, column.title) for name, column in columns.items()]
-    unscored = (list_selected_names(text, [*titles, *column_aliases]) & BUILT_IN.keys()) - {*metrics, *columns}
-    if unscored:
+    requested = {name for name, _ in _read_entries(text, titles, column_aliases).values()}
+    if unscored := (requested & BUILT_IN.keys()) - {*metrics, *columns}:
         names = ",".join(sorted(unscored))
         raise ConfigError(
             f"--metrics {names}: not scored in these results. Available: {', '.join([*columns, *metrics]) or 'none'}. "
