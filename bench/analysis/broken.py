@@ -5,7 +5,7 @@ reward the model. Two rules prevent that wherever scores are aggregated. Stored 
 
 1. A broken video (see `metrics.content`) has collapsed at 0 s: its `degradation` is 3 and its `stable_time` is 0.
 2. On every ranking metric, a lost video counts as no better than the worst intact video of any model in the table.
-   Over time, this holds in each window.
+   Over time, this holds in each window. A model that is not compared, or is unfinished, penalizes only its own videos.
 
 A video is lost if it is broken or truncated. So is one with an error or an undefined score, provided that another
 model has a score for its prompt. `GUARD_METRICS` have no winner, so their undefined scores stay so.
@@ -13,25 +13,29 @@ model has a score for its prompt. `GUARD_METRICS` have no winner, so their undef
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import PurePath
 from statistics import median_high
 from typing import TYPE_CHECKING
 
 import numpy as np
+from numpy.typing import NDArray
 
 from bench._system.console import count_noun, join_words, pluralize, to_one_line
 from bench._system.containers import group_by
+from bench.analysis.exclusions import Exclusion, Level, find_excluded, find_outsiders
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
-from bench.analysis.temporal.windows import VIDEO
+from bench.analysis.temporal.windows import VIDEO, column_name
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo, Score
 from metrics.broken_scores import FAILED_VALUES, fail_at_start
 from metrics.content import KINDS
+from metrics.failures.time_to_failure import TIME_TO_FAILURE
+from metrics.stability import STABLE_TIME
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -77,21 +81,43 @@ def fail_if_broken(record: Record) -> Record:
 
 
 def flag_truncated(records: Sequence[Record]) -> list[Record]:
-    """Add `ENDS_EARLY` to the few videos that are much shorter than is usual for both their model and their prompt."""
+    """Add `ENDS_EARLY` to the few videos that are much shorter than is usual for both their model and their prompt.
+
+    Only the models whose other videos are about as long say what is usual for a prompt.
+    """
     finished = [record for record in records if record.status == "ok" and record.fps]
-    seconds = {record.key: record.num_frames / record.fps for record in finished}
-    by_prompt = group_by(finished, lambda record: record.prompt_key)
+    by_method = group_by(finished, lambda record: record.method)
+    by_prompt = {method: group_by(own, lambda record: record.prompt_key) for method, own in by_method.items()}
     truncated = set()
-    for method, own in group_by(finished, lambda record: record.method).items():
-        limit = MIN_DURATION_RATIO * median_high(seconds[video.key] for video in own)
+    for method, own in by_method.items():
+        limit = MIN_DURATION_RATIO * median_high(map(_get_seconds, own))
+        candidates = [video for video in own if _get_seconds(video) < limit]
+        if not candidates:
+            continue
+        usual = [video for video in own if _get_seconds(video) >= limit]
+        peers = [videos for other, videos in by_prompt.items() if other != method and _is_as_long(usual, videos)]
         short = []
-        for video in (video for video in own if seconds[video.key] < limit):
-            rivals = [seconds[other.key] for other in by_prompt[video.prompt_key] if other.method != method]
-            if rivals and seconds[video.key] < MIN_DURATION_RATIO * median_high(rivals):
+        for video in candidates:
+            rivals = [_get_seconds(other) for videos in peers for other in videos.get(video.prompt_key, ())]
+            if rivals and _get_seconds(video) < MIN_DURATION_RATIO * median_high(rivals):
                 short.append(video)
         if len(short) <= max(1, MAX_TRUNCATED_FRACTION * len(own)):
             truncated |= {video.key for video in short if ENDS_EARLY not in video.flags}
     return [replace(video, flags=(*video.flags, ENDS_EARLY)) if video.key in truncated else video for video in records]
+
+
+def _get_seconds(record: Record) -> float:
+    return record.num_frames / record.fps
+
+
+def _is_as_long(videos: Sequence[Record], others: Mapping[str, Sequence[Record]]) -> bool:
+    """Return whether at least half of another model's videos, given by prompt, have about the length of these."""
+    matches = []
+    for video in videos:
+        for other in others.get(video.prompt_key, ()):
+            shorter, longer = sorted(map(_get_seconds, (video, other)))
+            matches.append(video.num_frames == other.num_frames or round(shorter / longer, 9) >= MIN_DURATION_RATIO)
+    return 2 * sum(matches) >= len(matches)
 
 
 def has_own_error(record: Record) -> bool:
@@ -100,9 +126,11 @@ def has_own_error(record: Record) -> bool:
     return failure is not None and failure.stage != "first chunk" and failure.cause not in MACHINE_CAUSES
 
 
-def find_lost_videos(records: Sequence[Record]) -> list[int]:
-    """Return the indices of the truncated videos, and of the errors on prompts that another model has finished."""
-    finished = group_by((record for record in records if record.status == "ok"), lambda record: record.prompt_key)
+def find_lost_videos(records: Sequence[Record], exclusions: Sequence[Exclusion] = ()) -> list[int]:
+    """Return the indices of the truncated videos, and of the errors on prompts that a compared model has finished."""
+    uncompared = find_excluded(exclusions, Level.NOT_COMPARED)
+    compared = (record for record in records if record.status == "ok" and record.method not in uncompared)
+    finished = group_by(compared, lambda record: record.prompt_key)
     lost = []
     for index, record in enumerate(records):
         rivals = (other for other in finished.get(record.prompt_key, ()) if other.method != record.method)
@@ -112,21 +140,23 @@ def find_lost_videos(records: Sequence[Record]) -> list[int]:
 
 
 def read_table_stability(
-    records: Sequence[Record], *, degradation_only: bool = False
+    records: Sequence[Record], exclusions: Sequence[Exclusion], *, degradation_only: bool = False
 ) -> dict[str, StabilityStatistics]:
     """Return the stability of each model that has one. A lost video lasts no longer than the worst intact video."""
     by_method = group_by(records, lambda record: record.method).items()
     found = {method: read_model_stability(own, degradation_only=degradation_only) for method, own in by_method}
     models = {method: model for method, model in found.items() if model is not None}
-    lost = {records[index].key: records[index] for index in find_lost_videos(records)}
+    lost = {records[index].key: records[index] for index in find_lost_videos(records, exclusions)}
+    outsiders = find_outsiders(exclusions, STABLE_TIME if degradation_only else TIME_TO_FAILURE.name)
     intact = [
-        video
-        for model in models.values()
+        (method, video)
+        for method, model in models.items()
         for key, video in model.videos.items()
         if key not in lost and not video.broken
     ]
-    worst = min(intact, key=lambda video: (video.stable_seconds, video.onset is None), default=None)
     for key, record in lost.items():
+        candidates = (video for method, video in intact if method == record.method or method not in outsiders)
+        worst = min(candidates, key=lambda video: (video.stable_seconds, video.onset is None), default=None)
         if worst is not None and (model := models.get(record.method)):
             own = model.videos.get(key)
             if own is None or own.onset is None or own.onset > worst.stable_seconds:
@@ -141,34 +171,49 @@ def is_undefined(record: Record, metric: str) -> bool:
     return score is not None and score.status == "ok" and score.value is None and "imported" not in score.settings
 
 
-def penalize_lost(scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> pd.DataFrame:
-    """Return the `scores` DataFrame in which no lost video is better than the worst intact video.
+def penalize_lost(
+    scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo], exclusions: Sequence[Exclusion]
+) -> pd.DataFrame:
+    """Return the `scores` DataFrame with the values that every mean, test and curve counts.
 
-    An undefined score is replaced too, so that a lost video cannot drop out of its model's mean. The column
-    `measured` keeps the values from before, for outputs that show single videos.
+    No lost video is better than the worst intact video. An undefined score is replaced too, so that a lost video cannot
+    drop out of its model's mean. The column `measured` keeps the values from before, for outputs that show single
+    videos, and `lost` marks the rows of lost videos.
     """
-    scores = scores.assign(measured=scores["value"])
     videos = scores["video"].to_numpy()
     is_lost_video = np.array([bool(record.broken) for record in records], dtype=bool)
     lacks_value = np.zeros(len(scores), dtype=bool)
-    is_lost_video[find_lost_videos(records)] = True
+    is_lost_video[find_lost_videos(records, exclusions)] = True
     for metric in metrics:
         if undefined := [index for index, record in enumerate(records) if is_undefined(record, metric.name)]:
             lacks_value |= (scores["metric"] == metric.name).to_numpy() & np.isin(videos, undefined)
     is_lost = is_lost_video[videos]
+    scores = scores.assign(measured=scores["value"], lost=is_lost)
     if not is_lost.any() and not lacks_value.any():
         return scores
     signs = _loss_signs(scores, metrics)
     losses = scores["value"] * signs
+    shared_losses = losses.mask(_select_outsiders(scores, exclusions))
     window = [scores[name] for name in ("metric", "reading", "window")]
 
-    def count_values(*columns: str) -> pd.Series[int]:
-        return losses.groupby([*window, *(scores[name] for name in columns)], observed=True).transform("count")
+    def aggregate(values: pd.Series[float], how: str, *columns: str) -> pd.Series[float]:
+        return values.groupby([*window, *(scores[name] for name in columns)], observed=True).transform(how)
 
-    worst = losses.mask(is_lost).groupby(window, observed=True).transform("max")
-    has_rival = count_values("prompt") > count_values("prompt", "method")
-    is_penalized = (is_lost | (lacks_value & losses.isna() & has_rival)) & (count_values("method") > 0) & (signs != 0)
-    return scores.assign(value=scores["value"].mask(is_penalized, np.fmax(losses, worst) * signs))
+    worst = np.fmax(aggregate(shared_losses.mask(is_lost), "max"), aggregate(losses.mask(is_lost), "max", "method"))
+    has_rival = aggregate(shared_losses, "count", "prompt") > aggregate(shared_losses, "count", "prompt", "method")
+    counts_as_lost = is_lost | (lacks_value & losses.isna() & has_rival)
+    is_penalized = counts_as_lost & (aggregate(losses, "count", "method") > 0) & (signs != 0)
+    values = scores["value"].mask(is_penalized, np.fmax(losses, worst) * signs)
+    return scores.assign(value=values, lost=is_lost | is_penalized)
+
+
+def _select_outsiders(scores: pd.DataFrame, exclusions: Sequence[Exclusion]) -> NDArray[np.bool_]:
+    """Return for each row whether it must not change another model's mean."""
+    is_outsider = np.zeros(len(scores), dtype=bool)
+    methods = scores["method"]
+    for (metric, reading), rows in scores.groupby(["metric", "reading"], observed=True).indices.items():
+        is_outsider[rows] = methods.iloc[rows].isin(find_outsiders(exclusions, column_name(metric, reading)))
+    return is_outsider
 
 
 def _loss_signs(scores: pd.DataFrame, metrics: Sequence[MetricInfo]) -> pd.Series[float]:
@@ -197,9 +242,9 @@ def describe_broken_videos(records: Sequence[Record]) -> Iterator[str]:
         yield OUTDATED_VERDICTS
 
 
-def describe_lost_videos(records: Sequence[Record]) -> Iterator[str]:
+def describe_lost_videos(records: Sequence[Record], exclusions: Sequence[Exclusion]) -> Iterator[str]:
     """Yield a sentence per model that names the videos of `find_lost_videos`, and then one on how they count."""
-    lost = [records[index] for index in find_lost_videos(records)]
+    lost = [records[index] for index in find_lost_videos(records, exclusions)]
     for title, videos in group_by(lost, lambda video: video.title).items():
         names = [f"{name_video(video)} ({'truncated' if video.status == 'ok' else 'error'})" for video in videos]
         yield f"{without_backticks(title)} lost {join_words(names, most=MAX_NAMED_VIDEOS)}."

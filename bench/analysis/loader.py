@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
+from bench.analysis.exclusions import Exclusion
 from bench.analysis.records.common_duration import CommonDuration, keep_common_duration, keep_pair_durations
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
 from bench.analysis.records.plugins import load_report_catalog
@@ -26,6 +27,7 @@ from bench.analysis.results import Results
 from bench.config.catalog import Catalog
 from bench.store.records import Record
 from bench.store.store import Store
+from generators.api import MethodInfo
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -110,8 +112,20 @@ class LoadedResults:
 
     def tabulate(self, sources: Sources) -> Results:
         """Return the DataFrames of one of the steps, including scores over time. This imports the plugins."""
-        method_infos = {name: plugin.info for name, plugin in self.catalog.methods.items()}
-        return Results(sources, self._load_metric_classes(), method_infos)
+        uncut = {record.key: record for record in self.uncut or self.stored.records}
+        classes = self._load_metric_classes()
+        return Results(sources, classes, self._method_infos, exclusions=self.exclusions, uncut=uncut)
+
+    @cached_property
+    def exclusions(self) -> tuple[Exclusion, ...]:
+        """The table's exclusions. They are decided once, on the common duration, and hold for all steps."""
+        info = self.stored.info
+        is_described = info.method_infos.keys() >= set(info.methods)  # Otherwise, this has to import the plugins.
+        return Results(self.common.sources, method_infos={} if is_described else self._method_infos).exclusions
+
+    @property
+    def _method_infos(self) -> dict[str, MethodInfo]:
+        return {name: plugin.info for name, plugin in self.catalog.methods.items()}
 
     @property
     def catalog(self) -> Catalog:

@@ -16,6 +16,9 @@ EXPOSURE = "exposure"
 PROMPT_TRUNCATED_KEY = "prompt_truncated"
 """The score detail that is true if the prompt exceeded the token limit of the metric's model."""
 
+WHOLE_VIDEO_MOVES = "whole_video_moves"
+"""The detail of a shortened `STILLNESS` score that is true if the whole video is neither a moving still nor a loop."""
+
 STABILITY_METRICS = (TIME_TO_FAILURE.name, *metrics_with_trait("stability"))
 """The metrics that measure how long a model's videos stay stable, in the order in which tables show them."""
 

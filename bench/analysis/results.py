@@ -3,6 +3,7 @@
 Each DataFrame is built on first access. See `bench.analysis.dataframes` for their columns.
 """
 
+from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from functools import cached_property
@@ -18,6 +19,9 @@ from bench.analysis.dataframes.breaks import build_breaks_table
 from bench.analysis.dataframes.scores import build_scores_table
 from bench.analysis.dataframes.summary import build_summary_table
 from bench.analysis.dataframes.videos import build_videos_table
+from bench.analysis.exclusions import Exclusion, Output
+from bench.analysis.ranking.contest import Contest
+from bench.analysis.ranking.rules import find_exclusions
 from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
 from bench.analysis.records.sources import Sources
 from bench.analysis.stats.intervals import Array
@@ -37,6 +41,9 @@ class Results:
         sources: The videos, from one of the steps of `bench.analysis.loader`.
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         method_infos: The installed methods. They supply the descriptions and notes that run.json lacks.
+        output: The kind of comparison, whose rules give `exclusions`.
+        exclusions: The exclusions, if they are already known.
+        uncut: The records before they were shortened, by key. `breaks` are found in these, as failures are.
 
     Attributes:
         records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with
@@ -49,7 +56,14 @@ class Results:
         sources: Sources,
         classes: Mapping[str, type[Any]] = MappingProxyType({}),
         method_infos: Mapping[str, MethodInfo] = MappingProxyType({}),
+        *,
+        output: Output = Output.TABLE,
+        exclusions: tuple[Exclusion, ...] | None = None,
+        uncut: Mapping[str, Record] = MappingProxyType({}),
     ) -> None:
+        self._output = output
+        self._known_exclusions = exclusions
+        self._uncut = uncut
         self.sources = sources
         self.info = sources.info
         self.classes = dict(classes)
@@ -61,6 +75,20 @@ class Results:
         self.records, self._seed_notes = with_paired_seeds(flag_truncated(records))
         self._scores_and_notes: dict[frozenset[str], tuple[pd.DataFrame, tuple[str, ...]]] = {}
         self._summaries: dict[frozenset[str], pd.DataFrame] = {}
+
+    @cached_property
+    def exclusions(self) -> tuple[Exclusion, ...]:
+        """The models that are not compared, are not ranked or cannot win, with the reasons."""
+        return self.find_exclusions(self._output) if self._known_exclusions is None else self._known_exclusions
+
+    def find_exclusions(self, output: Output) -> tuple[Exclusion, ...]:
+        """Apply the rules of one kind of output. The gate looks only at the videos that both versions have."""
+        records = self.records
+        if output is Output.GATE:
+            counts = Counter((record.prompt_key, record.seed) for record in records)
+            records = tuple(record for record in records if counts[record.prompt_key, record.seed] > 1)
+        pending = {method: self.count_pending(method) for method in self.info.methods}
+        return find_exclusions(Contest(records, self.sources, self.method_infos, pending), output)
 
     @cached_property
     def videos(self) -> pd.DataFrame:
@@ -88,20 +116,31 @@ class Results:
         """Return a part of `summary` that includes some readings. See `scores_with`."""
         needed = WINDOW_READINGS.intersection(readings)
         if needed not in self._summaries:
-            self._summaries[needed] = build_summary_table(self.scores_with(needed), self.records, self.info.metrics)
+            scores = self.scores_with(needed)
+            self._summaries[needed] = build_summary_table(scores, self.records, self.info.metrics, self.exclusions)
         return self._summaries[needed]
 
     def _build_scores(self, readings: frozenset[str]) -> tuple[pd.DataFrame, tuple[str, ...]]:
         if readings not in self._scores_and_notes:
             self._scores_and_notes[readings] = build_scores_table(
-                self.records, self.info.metrics, self.classes, self.shared_frames, readings
+                self.records, self.info.metrics, self.classes, self.shared_frames, readings, self.exclusions
             )
         return self._scores_and_notes[readings]
 
     @cached_property
     def breaks(self) -> pd.DataFrame:
         """One row per break of a video."""
-        return build_breaks_table(self.records, self.shared_frames, self.info.metrics)
+        whole = [self._restore_scores(record) for record in self.records]
+        breaks = build_breaks_table(whole, self.shared_frames, self.info.metrics)
+        lengths = np.array([record.num_frames for record in self.records], dtype=int)
+        return breaks[breaks["frame"] < lengths[breaks["video"]]].reset_index(drop=True)
+
+    def _restore_scores(self, record: Record) -> Record:
+        """Return a shortened record with the scores of its whole video. A fault near the cut shows only in these."""
+        whole = self._uncut.get(record.key, record)
+        if whole.num_frames == record.num_frames:
+            return record
+        return replace(record, scores=whole.scores, num_frames=whole.num_frames, seams=whole.seams)
 
     @property
     def notes(self) -> tuple[str, ...]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from bench.analysis.exclusions import Cause, Exclusion, Level
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.rows import TableRow
 from bench.store.records import StoredScore
@@ -59,3 +60,13 @@ def with_other_settings(**changes: object) -> Report:
             frames = {name: value for name, value in changes.items() if name != "size"}
             records[number] = replace(r, scores={**r.scores, "mawe": other}, **frames)  # type: ignore[arg-type]
     return make_report(info, records, sort="mawe")
+
+
+def exclude(method, cause=Cause.OTHER_SETTINGS, level=Level.NOT_COMPARED, columns=None, reason=""):
+    """Return the value of `TableRow.exclusions` for one exclusion."""
+    return (Exclusion(cause, level, frozenset([method]), reason, columns and frozenset(columns)),)
+
+
+def list_uncompared(row):
+    """Return the columns of a row in which it is not compared."""
+    return {column for column in row.scores if not row.is_compared_on(column)}

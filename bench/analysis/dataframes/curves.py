@@ -12,6 +12,7 @@ import pandas as pd
 from bench._system.containers import group_by
 from bench.analysis.broken import fail_if_broken, flag_truncated, penalize_lost
 from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
+from bench.analysis.exclusions import Exclusion
 from bench.analysis.records.plugins import load_usable_plugins
 from bench.analysis.records.reviews import REVIEWED_METRIC
 from bench.analysis.temporal.derived_scores import add_script_mawe
@@ -41,12 +42,14 @@ def tabulate_curves(rows: pd.DataFrame, stores: Sequence[Store]) -> pd.DataFrame
     return table[[*VIDEO_COLUMNS, "frame", "seconds", "value"]]
 
 
-def plot_model_curves(rows: pd.DataFrame, stores: Sequence[Store], ax: Axes | None) -> Axes:
+def plot_model_curves(
+    rows: pd.DataFrame, stores: Sequence[Store], exclusions: Sequence[Exclusion], ax: Axes | None
+) -> Axes:
     """Plot the mean curve of each model in the rows of one metric, with the report's titles and penalties."""
     metric_class = _find_metric_class(rows, stores)
     records = flag_truncated(_read_records(rows))
     curves = _compute_curves(rows, records, metric_class)
-    values = _penalize_curves(curves, records, metric_class.info)
+    values = _penalize_curves(curves, records, metric_class.info, exclusions)
     by_title = {}
     for title, videos in group_by(range(len(records)), lambda video: records[video].title).items():
         if own := [curves[video] for video in videos if video in curves]:
@@ -55,13 +58,15 @@ def plot_model_curves(rows: pd.DataFrame, stores: Sequence[Store], ax: Axes | No
     return plot_curves(by_title, metric_class.info, ax)
 
 
-def _penalize_curves(curves: Mapping[int, pd.DataFrame], records: Sequence[Record], metric: MetricInfo) -> pd.DataFrame:
+def _penalize_curves(
+    curves: Mapping[int, pd.DataFrame], records: Sequence[Record], metric: MetricInfo, exclusions: Sequence[Exclusion]
+) -> pd.DataFrame:
     """Return each video's values by second, in a column with the index of its record. Lost videos are penalized."""
     videos = range(len(records))
     values = align_curves(list(curves.values())).set_axis(list(curves), axis=1).reindex(columns=videos)
     windows = [Window(number, 0, 0) for number in range(len(values))]
     block = ScoreBlock(metric.name, "segment", videos, windows, values.to_numpy())
-    scores = penalize_lost(join_blocks([block], records, [metric.name]), records, [metric])
+    scores = penalize_lost(join_blocks([block], records, [metric.name]), records, [metric], exclusions)
     return pd.DataFrame(scores["value"].to_numpy().reshape(values.shape), index=values.index)
 
 

@@ -17,6 +17,7 @@ Columns:
 - window, start, stop: the index of the window within the reading, and its frame range. All are 0 for a whole video.
 - value: the score, or NaN if it is undefined. Lost videos are penalized; see `bench.analysis.broken`.
 - measured: the score without this penalty.
+- lost: whether the video is lost, or its undefined score was replaced.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -29,6 +30,7 @@ from bench._system.containers import group_by
 from bench.analysis.broken import find_lost_videos, is_undefined, penalize_lost
 from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
 from bench.analysis.dataframes.window_scores import describe_unreadable_series, score_time_windows, score_windows
+from bench.analysis.exclusions import Exclusion
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.temporal.windows import VBENCH, VIDEO, WINDOW_READINGS, Window
 from bench.analysis.titles import display_title
@@ -47,6 +49,7 @@ def build_scores_table(
     classes: Mapping[str, type[Any]],
     count_shared_frames: Callable[[Record], int],
     readings: Collection[str] = WINDOW_READINGS,
+    exclusions: Sequence[Exclusion] = (),
 ) -> tuple[pd.DataFrame, tuple[str, ...]]:
     """Return the `scores` DataFrame, and notes on metrics whose stored series cannot be read.
 
@@ -56,6 +59,7 @@ def build_scores_table(
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         count_shared_frames: A function that returns the length of a video's shared first chunk.
         readings: The readings to compute from the series. The stored values are always included.
+        exclusions: The exclusions of the table, which limit the penalty for lost videos.
     """
     names = [metric.name for metric in metrics]
     blocks = [_score_whole_videos(records, name, VIDEO, lambda _metric, score: score.value) for name in names]
@@ -76,13 +80,17 @@ def build_scores_table(
         except PluginError as error:
             notes.append(f"No scores over time for {without_backticks(display_title(metric_class.info))}: {error}.")
 
-    blocks += _fill_in_lost(blocks, records)
+    blocks += _fill_in_lost(blocks, records, exclusions)
     scores = join_blocks(blocks, records, [*names, SEAMS])
-    return penalize_lost(scores, records, metrics), tuple(notes)
+    return penalize_lost(scores, records, metrics, exclusions), tuple(notes)
 
 
 def build_curve_scores_table(
-    records: Sequence[Record], metric: MetricInfo, metric_class: type[Any], windows: Mapping[int, Sequence[Window]]
+    records: Sequence[Record],
+    metric: MetricInfo,
+    metric_class: type[Any],
+    windows: Mapping[int, Sequence[Window]],
+    exclusions: Sequence[Exclusion],
 ) -> pd.DataFrame:
     """Return the whole-video rows of the `scores` DataFrame for one metric, restricted to consecutive time windows.
 
@@ -93,6 +101,7 @@ def build_curve_scores_table(
         metric: The metric.
         metric_class: Its class.
         windows: The windows of each finished video, by the index of its record. Equal numbers mean the same time.
+        exclusions: The exclusions of the table.
 
     Raises:
         PluginError: The metric fails on its own series.
@@ -102,13 +111,15 @@ def build_curve_scores_table(
         for video, video_windows in windows.items():
             values = score_time_windows(records[video].scores.get(metric.name), metric_class, video_windows)
             blocks.append(ScoreBlock(metric.name, "segment", [video], video_windows, values))
-    blocks += _fill_in_lost(blocks, records)
-    return penalize_lost(join_blocks(blocks, records, [metric.name]), records, [metric])
+    blocks += _fill_in_lost(blocks, records, exclusions)
+    return penalize_lost(join_blocks(blocks, records, [metric.name]), records, [metric], exclusions)
 
 
-def _fill_in_lost(blocks: Sequence[ScoreBlock], records: Sequence[Record]) -> list[ScoreBlock]:
+def _fill_in_lost(
+    blocks: Sequence[ScoreBlock], records: Sequence[Record], exclusions: Sequence[Exclusion]
+) -> list[ScoreBlock]:
     """Return blocks without values for the windows that a lost video lacks, and that its model's longest video has."""
-    lost = set(find_lost_videos(records))
+    lost = set(find_lost_videos(records, exclusions))
     filled = []
     for metric, metric_blocks in group_by(blocks, lambda block: block.metric).items():
         videos = [video for video, record in enumerate(records) if video in lost or is_undefined(record, metric)]

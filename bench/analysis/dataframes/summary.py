@@ -19,6 +19,7 @@ from numpy.typing import NDArray
 
 from bench.analysis.broken import fail_if_broken, flag_truncated, read_table_stability
 from bench.analysis.dataframes.scores import build_scores_table
+from bench.analysis.exclusions import Exclusion
 from bench.analysis.metric_names import is_survival_time
 from bench.analysis.stats.intervals import DECIBELS, Array, Summary, summarize_decibels, summarize_rows
 from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
@@ -38,18 +39,24 @@ WITHOUT_INTERVALS = ("sliding", "second")
 
 
 def build_summary_table(
-    scores: pd.DataFrame, records: Sequence[Record], metrics: Sequence[MetricInfo], *, intervals: bool = True
+    scores: pd.DataFrame,
+    records: Sequence[Record],
+    metrics: Sequence[MetricInfo],
+    exclusions: Sequence[Exclusion],
+    *,
+    intervals: bool = True,
 ) -> pd.DataFrame:
     """Return the `summary` DataFrame: the result of `summarize_scores`, with survival times from the survival curves.
 
-    `records` are the videos of `scores`, after `fail_if_broken`.
+    `records` are the videos of the table, after `fail_if_broken`. `scores` may have only some of them.
     """
     summary = summarize_scores(scores, metrics, intervals=intervals)
+    keys = {records[video].key for video in scores["video"].unique()}
     for metric in filter(is_survival_time, metrics):
         times = summary[(summary["metric"] == metric.name) & (summary["reading"] == VIDEO)]
-        models = read_table_stability(records, degradation_only=metric.name == STABLE_TIME)
+        models = read_table_stability(records, exclusions, degradation_only=metric.name == STABLE_TIME)
         for row, method, count in times[["method", "n"]].itertuples():
-            model = models.get(method)
+            model = models[method].select(keys) if method in models else None
             if model is None:
                 continue
             plain_mean = summary.at[row, "mean"]
@@ -73,11 +80,13 @@ def _correct_survival_time(model: StabilityStatistics, plain_mean: float | None)
     return {}
 
 
-def summarize_records(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> dict[tuple[str, str], Summary]:
+def summarize_records(
+    records: Sequence[Record], metrics: Sequence[MetricInfo], exclusions: Sequence[Exclusion] = ()
+) -> dict[tuple[str, str], Summary]:
     """Return each model's summary of whole videos by (metric, method), as in a report, but without most intervals."""
     records = flag_truncated([fail_if_broken(record) for record in records])
-    scores, _ = build_scores_table(records, metrics, {}, lambda record: 0)
-    summaries = index_summaries(build_summary_table(scores, records, metrics, intervals=False), [VIDEO])
+    scores, _ = build_scores_table(records, metrics, {}, lambda record: 0, exclusions=exclusions)
+    summaries = index_summaries(build_summary_table(scores, records, metrics, exclusions, intervals=False), [VIDEO])
     return {(metric, method): summary for (metric, method, _), summary in summaries.items()}
 
 

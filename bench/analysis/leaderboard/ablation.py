@@ -20,6 +20,7 @@ from bench.analysis.dataframes.comparisons import (
     pair_values,
     prompt_codes,
 )
+from bench.analysis.exclusions import Cause, Level
 from bench.analysis.leaderboard.ablation_content import Ablation, AblationColumn
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
@@ -27,7 +28,6 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.protocol.table import ProtocolTable
 from bench.analysis.leaderboard.protocol.values import expand_column
 from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
-from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import TableRow, has_any_mean
 from bench.analysis.records.selection import find_shown_model, list_selected_names
 from bench.analysis.results import Results
@@ -151,4 +151,4 @@ def _list_comparable(column: MetricInfo, baseline: TableRow, variants: Sequence[
 
 def _is_testable(row: TableRow, column: MetricInfo) -> bool:
     """Return whether a row's mean describes one finished model. A frozen or broken one can be shown to be worse."""
-    return row.is_compared_on(column.name) and not any(map(row.has_flag, (FlagKind.UNFINISHED, FlagKind.MIXED)))
+    return not row.find_exclusion(Level.NOT_TESTED, column.name) and not row.is_excluded_for(Cause.UNFINISHED)

@@ -41,7 +41,7 @@ ANSWERS = {
 }
 """The answer for a single leader, by the result of `survives_resampling`."""
 
-UNCHECKED_ANSWER = "No clear winner. {leader} has the best mean rank {places}, but was not checked for moving stills."
+DOUBTED_ANSWER = "No clear winner. {leader} has the best mean rank {places}, but {doubt}."
 
 
 def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Ranking], results: Results) -> str:
@@ -56,7 +56,7 @@ def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Ranking], resul
         fact = f"is nothing to compare {competitors[0].title} with" if competitors else "are no models to compare"
         return f"No best model: there {fact}{_format_uncounted(map(_name_excluded_group, models))}."
 
-    columns = [own if own.barred.isdisjoint(own.best) else replace(own, best=()) for own in columns]
+    columns = [own if own.can_win(*own.best) else replace(own, best=()) for own in columns]
     scored = [ranking for ranking in columns if any(model.scores[ranking.column.name].n for model in competitors)]
     counted = [ranking for ranking in scored if ranking.places]
     contenders = [model for model in competitors if not _list_gaps(model, scored)]
@@ -78,9 +78,10 @@ def write_answer(rows: Sequence[ScorecardRow], columns: Sequence[Ranking], resul
         (leader,) = leaders
         own_places = ", ".join(_format_place(ranking, leader.method) for ranking in counted)
         template = ANSWERS[_test_lead(leader, competitors, counted, results)]
-        if template == ANSWERS[True] and any(leader.method in own.unchecked for own in counted):
-            template = UNCHECKED_ANSWER
-        answer = template.format(leader=leader.title, places=f"({own_places}){exceptions}")
+        doubt = next((own.exclusions[leader.method].reason for own in counted if leader.method in own.exclusions), "")
+        if template == ANSWERS[True] and doubt:
+            template = DOUBTED_ANSWER
+        answer = template.format(leader=leader.title, places=f"({own_places}){exceptions}", doubt=doubt)
     else:
         answer = f"No clear winner. {_describe_tie(leaders, counted, best_rank)}{exceptions}."
     caveats = [*qualify_leaders(leaders, contenders, rows, results), *_describe_gaps(competitors, scored)]

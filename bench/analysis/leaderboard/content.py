@@ -28,7 +28,7 @@ from bench.analysis.metric_names import (
 )
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
 from bench.analysis.model_events.videos import collect_videos
-from bench.analysis.ranking.marks import Ranking
+from bench.analysis.ranking.marks import Ranking, withhold_tests
 from bench.analysis.ranking.rows import BLOCKS, TableRow, has_any_mean, ranked_methods
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.records.imported_lengths import mention_imports
@@ -327,4 +327,5 @@ class Report:
         names = {metric.name for metric in self.info.metrics}
         metrics = [metric for metric in self.by_name.values() if metric.name in names]
         drifts = [replace(metric, name=column_name(metric.name, drift)) for metric in metrics for drift in DRIFTS]
-        return compare_pairs(ranked_methods(self.rows, drifts), drifts, self.results.scores, over_metrics=False)
+        tests = compare_pairs(ranked_methods(self.rows, drifts), drifts, self.results.scores, over_metrics=False)
+        return withhold_tests(tests, self.rows)

@@ -94,9 +94,8 @@ def build_short_report(
     table_1_columns = find_table_1_columns(results, columns)
     if any(has_any_mean(rows, column) for column in table_1_columns):
         rows = _set_variants_apart(rows, variants)
-    models = summarize_stability(results, rows)
-    rankings = rank_columns(rows, columns, comparisons, models, as_printed=table_1_columns)
-    stability = models if reading == VIDEO and _shows_stability(results) else ()
+    rankings = rank_columns(rows, columns, comparisons, as_printed=table_1_columns)
+    stability = summarize_stability(results, rows) if reading == VIDEO and _shows_stability(results) else ()
     if sort in (TIME_TO_FAILURE.name, STABLE_TIME):  # A model that never fails comes first, however short it is.
         flawless = {model.row.method for model in stability if _never_fails(model, sort)}
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))

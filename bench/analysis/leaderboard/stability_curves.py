@@ -152,7 +152,9 @@ def score_in_windows(results: Results, metric: MetricInfo, edges: Mapping[str, S
     for video, record in enumerate(results.records):
         if record.status == "ok" and record.fps:
             windows[video] = _list_windows(record, edges[record.method])
-    scores = build_curve_scores_table(results.records, metric, results.classes[metric.name], windows)
+    scores = build_curve_scores_table(
+        results.records, metric, results.classes[metric.name], windows, results.exclusions
+    )
     return ScoredWindows(metric, edges, _drop_windows_of_broken_videos(scores, results.records))
 
 

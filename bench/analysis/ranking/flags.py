@@ -1,24 +1,17 @@
-"""Flags: warnings about a model's videos, some of which exclude the model from comparisons or from the ranking."""
+"""Flags: the labels and warnings on a model's videos. They decide nothing; see `bench.analysis.ranking.rules`."""
 
-import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
-from statistics import fmean
-from types import MappingProxyType
 
 import numpy as np
 
 from bench._system.console import join_words, pluralize
 from bench.analysis.broken import has_own_error
-from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS
-from bench.analysis.ranking.coverage import MAX_MISSING_FRACTION, Shortfall
-from bench.analysis.ranking.mismatches import find_mismatched_models, find_other_framing
-from bench.analysis.records.clip_counts import is_stray
+from bench.analysis.exclusions import Cause, Exclusion
+from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS, WHOLE_VIDEO_MOVES
 from bench.analysis.records.first_frames import list_rates
-from bench.analysis.result_files.imports import PARTLY_REPLACED, RENAMED_DIMENSIONS, is_imported
-from bench.identity.mixtures import describe_mixed_videos
 from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
 from bench.store.records import OUTDATED_DEFAULTS, Record
 from bench.store.run_info import EXTERNAL
@@ -36,16 +29,14 @@ APPEARANCE_SERIES = ("luma", "saturation", "contrast")
 FROZEN_TOLERANCE = 1e-5
 """Largest change of `APPEARANCE_SERIES` between identical frames. Any motion changes one of them by more."""
 
-MIN_FROZEN_FLICKERING = 0.999
-"""VBench's Flickering if adjacent frames differ by a quarter of a gray level, the limit of `stillness`."""
-
 MIN_STATIC_FRACTION = 0.5
-"""Fraction of frozen, looping or broken videos at which a model is no longer ranked, so that it cannot win by them."""
+"""A video is static if at least this fraction of it is frozen, or a moving still."""
 
 
 class FlagKind(Enum):
     """The subject of a flag. Code tests the kind of a flag, never its wording."""
 
+    FROZEN_RESULTS = auto()
     BROKEN = auto()
     STATIC = auto()
     NO_SHARED_PROMPTS = auto()
@@ -82,18 +73,18 @@ class Flag:
     Attributes:
         word: Short label for tables. It is also stored in the `flags` column of `table1.csv`.
         sentence: The explanation, without the model's name.
-        unranked: A clause that explains why the model is excluded from rankings and tests. Empty if it is not.
-        compared: False if the model's scores cannot be compared with the others at all. Such a model is not ranked.
         kind: The subject of the flag.
         precise_word: A label for people that replaces `word`, or empty.
+        clause: For broken, static or lost videos, a clause that counts them.
+        fraction: Their fraction of the model's videos.
     """
 
     word: str
     sentence: str
-    unranked: str = ""
-    compared: bool = True
     kind: FlagKind = FlagKind.REMARK
     precise_word: str = ""
+    clause: str = ""
+    fraction: float = 0.0
 
     @property
     def label(self) -> str:
@@ -102,20 +93,13 @@ class Flag:
 
 
 FLAGS: Mapping[FlagKind, Flag] = {
-    FlagKind.BROKEN: Flag("{what} {count}", "{clause} from the start.", "{why}"),
-    FlagKind.STATIC: Flag("{what} {count}", "{clause}.", "{why}"),
-    FlagKind.NO_SHARED_PROMPTS: Flag(
-        "other prompts", "shares no prompt and seed with another model.", "no shared prompts", compared=False
-    ),
-    FlagKind.PENDING: Flag(
-        "pending", "the videos for a comparison with another model are still pending.", "videos are pending"
-    ),
-    FlagKind.OTHER_START: Flag(
-        "other start", "continues a different first chunk than the other models.", "another first chunk", compared=False
-    ),
-    FlagKind.OTHER_LENGTH: Flag(
-        "other length", "its videos differ in length from the other models'.", "different video length", compared=False
-    ),
+    FlagKind.FROZEN_RESULTS: Flag("frozen videos", "{reason}."),
+    FlagKind.BROKEN: Flag("{what} {count}", "{clause} from the start."),
+    FlagKind.STATIC: Flag("{what} {count}", "{clause}."),
+    FlagKind.NO_SHARED_PROMPTS: Flag("other prompts", "shares no prompt and seed with another model."),
+    FlagKind.PENDING: Flag("pending", "the videos for a comparison with another model are still pending."),
+    FlagKind.OTHER_START: Flag("other start", "continues a different first chunk than the other models."),
+    FlagKind.OTHER_LENGTH: Flag("other length", "its videos differ in length from the other models'."),
     FlagKind.OTHER_RESOLUTION: Flag(
         "other size", "its resolution is {sizes}, so it is not compared on metrics that use optical flow."
     ),
@@ -128,9 +112,9 @@ FLAGS: Mapping[FlagKind, Flag] = {
     FlagKind.OTHER_FRAMING: Flag(
         "other framing", "differs in bars or judder, so it is not compared on metrics that use adjacent frames."
     ),
-    FlagKind.UNFINISHED: Flag("unfinished", "has only {count} prompts.", "it has only {count} prompts"),
-    FlagKind.MIXED: Flag("mixed", "{why}.", "{why}"),
-    FlagKind.ERRORS: Flag("{what} {count}", "{clause}.", "{why}"),
+    FlagKind.UNFINISHED: Flag("unfinished", "{reason}."),
+    FlagKind.MIXED: Flag("mixed", "{reason}."),
+    FlagKind.ERRORS: Flag("{what} {count}", "{clause}."),
     FlagKind.MIXED_LENGTHS: Flag("mixed lengths", "its videos have {lengths} frames."),
     FlagKind.CONVERTED: Flag("{detail}", "{videos} were converted to {detail} while decoding."),
     FlagKind.TRUNCATED: Flag("{detail}", "only the {detail} of {videos} were scored."),
@@ -164,21 +148,25 @@ FLAGS: Mapping[FlagKind, Flag] = {
         "first text only",
         "cannot switch prompts: its videos use only the first prompt of each sequence. A method that can switch "
         "must declare `follows_prompts=True`.",
-        "{why}",
     ),
     FlagKind.REMARK: Flag("{note}", "{note}."),
 }
 """Text templates of every flag, in the order in which tables list them."""
 
-MISMATCH_FLAGS: Mapping[str, FlagKind] = {
-    "start": FlagKind.OTHER_START,
-    "length": FlagKind.OTHER_LENGTH,
-    "clips": FlagKind.OTHER_LENGTH,
-    "size": FlagKind.OTHER_RESOLUTION,
-    "rate": FlagKind.OTHER_FRAME_RATE,
-    "coding": FlagKind.OTHER_COMPRESSION,
+EXCLUSION_FLAGS: Mapping[Cause, FlagKind] = {
+    Cause.FROZEN_RESULTS: FlagKind.FROZEN_RESULTS,
+    Cause.NO_SHARED_PROMPTS: FlagKind.NO_SHARED_PROMPTS,
+    Cause.PENDING: FlagKind.PENDING,
+    Cause.OTHER_START: FlagKind.OTHER_START,
+    Cause.OTHER_LENGTH: FlagKind.OTHER_LENGTH,
+    Cause.OTHER_SIZE: FlagKind.OTHER_RESOLUTION,
+    Cause.OTHER_RATE: FlagKind.OTHER_FRAME_RATE,
+    Cause.OTHER_COMPRESSION: FlagKind.OTHER_COMPRESSION,
+    Cause.OTHER_FRAMING: FlagKind.OTHER_FRAMING,
+    Cause.UNFINISHED: FlagKind.UNFINISHED,
+    Cause.MIXED: FlagKind.MIXED,
 }
-"""The flag of a model whose videos differ from most others, by key of `VIDEO_PROPERTIES`.
+"""The flags that only label an exclusion.
 
 Another duration has no flag of its own, because it comes with another length or another frame rate.
 """
@@ -216,77 +204,41 @@ DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
 
 
 def collect_flags(
-    methods: Sequence[str],
-    records: Sequence[Record],
-    infos: Mapping[str, MethodInfo],
-    *,
-    has_pending: bool = False,
-    shortfalls: Mapping[str, Shortfall] = MappingProxyType({}),
-) -> dict[str, tuple[Flag, ...]]:
-    """Return the flags of every model, by method name. `infos` describes the methods that are known."""
-    mismatched = [(kind, find_mismatched_models(records, name)) for name, kind in MISMATCH_FLAGS.items()]
-    mismatched.append((FlagKind.OTHER_FRAMING, find_other_framing(records)))
-    records_by_method: dict[str, list[Record]] = {method: [] for method in methods}
-    for record in records:
-        records_by_method.setdefault(record.method, []).append(record)
-    has_follower = any(
-        infos[name].follows_prompts and infos[name].group not in ("floor", "ceiling")
-        for name in methods
-        if name in infos
-    )
-    isolated = _find_isolated_models(records)
-
-    flags = {}
-    for method, model_records in records_by_method.items():
-        finished = [record for record in model_records if record.status == "ok"]
-        has_prompt_changes = any(record.prompt.changes for record in model_records)
-        found = [*_video_flags(finished), *_method_flags(infos.get(method), has_prompt_changes, has_follower)]
-        if method in isolated:
-            found.append(_fill_flag(FlagKind.PENDING if has_pending else FlagKind.NO_SHARED_PROMPTS))
-        if shortfall := shortfalls.get(method):
-            found.append(_fill_flag(FlagKind.UNFINISHED, count=f"{shortfall.present} of {shortfall.usual}"))
-        if why := explain_mixture(model_records):
-            found.append(_fill_flag(FlagKind.MIXED, why=why))
-        errors = sum(map(has_own_error, model_records))
-        lost, attempted = errors + sum(bool(record.broken) for record in finished), errors + len(finished)
-        if finished and errors and lost >= MIN_STATIC_FRACTION * attempted:
-            found.append(
-                _flag_failed_videos(FlagKind.ERRORS, "lost", lost, attempted, pluralize(lost, "is lost", "are lost"))
-            )
-        found += [_fill_format_flag(kind, finished) for kind, others in mismatched if method in others]
-        flags[method] = tuple(sorted(found, key=lambda flag: list(FLAGS).index(flag.kind)))
-    return flags
+    records: Sequence[Record], info: MethodInfo | None = None, exclusions: Sequence[Exclusion] = ()
+) -> tuple[Flag, ...]:
+    """Return the flags of one model, given its records, its description if that is known, and its exclusions."""
+    finished = [record for record in records if record.status == "ok"]
+    found = list(_video_flags(finished))
+    if info is not None and ignores_changes(info, records):
+        found.append(_fill_flag(FlagKind.FIRST_PROMPT_ONLY))
+    if info is not None and info.note:
+        found.append(_fill_flag(FlagKind.REMARK, note=info.note))
+    for exclusion in exclusions:
+        if exclusion.cause is Cause.ERRORS:
+            found += filter(None, [find_lost_flag(records)])
+        elif exclusion.cause in EXCLUSION_FLAGS:
+            found.append(_flag_exclusion(exclusion, finished))
+    return tuple(sorted(found, key=lambda flag: list(FLAGS).index(flag.kind)))
 
 
 def _fill_flag(kind: FlagKind, **fields: object) -> Flag:
     template = FLAGS[kind]
-    return Flag(
-        word=template.word.format(**fields),
-        sentence=template.sentence.format(**fields),
-        unranked=template.unranked.format(**fields),
-        compared=template.compared,
-        kind=kind,
-    )
+    return Flag(template.word.format(**fields), template.sentence.format(**fields), kind)
 
 
-def _fill_format_flag(kind: FlagKind, finished: Sequence[Record]) -> Flag:
-    """Return one of `MISMATCH_FLAGS`, with the resolutions and frame rates of a model's videos."""
+def _flag_exclusion(exclusion: Exclusion, finished: Sequence[Record]) -> Flag:
+    """Return one of `EXCLUSION_FLAGS`, with its reason, or the resolutions and frame rates of a model's videos."""
     shapes = sorted({(record.height, record.width) for record in finished})
     sizes = " and ".join(f"{height} x {width}" for height, width in shapes)
     rates = " and ".join(f"{rate:g}" for rate in list_rates(finished))
-    return _fill_flag(kind, sizes=sizes, rates=rates)
+    reason = "; ".join([exclusion.reason, *exclusion.advice])
+    return _fill_flag(EXCLUSION_FLAGS[exclusion.cause], reason=reason, sizes=sizes, rates=rates)
 
 
 def _video_flags(finished: Sequence[Record]) -> Iterator[Flag]:
     """Yield the flags that follow from a model's finished videos alone."""
     total = len(finished)
-    broken = sum(bool(record.broken) for record in finished)
-    if broken:
-        yield _flag_failed_videos(
-            FlagKind.BROKEN, "broken", broken, total, pluralize(broken, "is broken", "are broken")
-        )
-    if static_flag := find_static_flag(finished):
-        yield static_flag
+    yield from filter(None, (find_broken_flag(finished), find_static_flag(finished)))
 
     lengths = sorted({record.num_frames for record in finished})
     if len(lengths) > 1:
@@ -331,7 +283,9 @@ def detect_static(record: Record) -> str | None:
 
 
 def is_too_short_to_check(record: Record) -> bool:
-    """Return whether a video is too short for the check for moving stills and loops."""
+    """Return whether a video is too short for the check for moving stills and loops, and has not passed it uncut."""
+    if STILLNESS in record.scores and record.scores[STILLNESS].parts.get(WHOLE_VIDEO_MOVES):
+        return False
     return bool(record.fps) and record.num_frames < count_required_frames(record.fps)
 
 
@@ -379,65 +333,42 @@ def find_static_flag(finished: Sequence[Record]) -> Flag | None:
     return replace(flag, precise_word=f"{what} {static}/{checked}")
 
 
-def flag_frozen_results(means: Mapping[str, float], finished: Sequence[Record]) -> tuple[Flag, ...]:
-    """Return a flag if a model's imported results show frozen videos: no clip is dynamic, and no frame changes.
+def find_broken_flag(finished: Sequence[Record]) -> Flag | None:
+    """Return the flag for a model's finished videos if any of them is broken."""
+    broken = sum(bool(record.broken) for record in finished)
+    if not broken:
+        return None
+    predicate = pluralize(broken, "is broken", "are broken")
+    return _flag_failed_videos(FlagKind.BROKEN, "broken", broken, len(finished), predicate)
 
-    A calm model has few dynamic clips too, but a lower Flickering. `means` are those that its result files state, by
-    dimension. A bundle has only the scores of the videos.
-    """
 
-    def read_mean(dimension: str) -> float:
-        scores = [record.scores.get(RENAMED_DIMENSIONS.get(dimension, dimension)) for record in finished]
-        values = [score.value or 0.0 for score in scores if score is not None and is_imported(score)]
-        return means.get(dimension, fmean(values) if values else math.nan)
-
-    if not (read_mean("dynamic_degree") == 0 and read_mean("temporal_flickering") >= MIN_FROZEN_FLICKERING):
-        return ()
-    clause = "its videos are frozen, because no clip is dynamic and Flickering is nearly perfect"
-    return (Flag("frozen videos", f"{clause}.", clause, kind=FlagKind.STATIC),)
+def find_lost_flag(records: Sequence[Record]) -> Flag | None:
+    """Return the flag for a model's errors and broken videos, if it has errors beside some finished videos."""
+    finished = [record for record in records if record.status == "ok"]
+    errors = sum(map(has_own_error, records))
+    if not finished or not errors:
+        return None
+    lost = errors + sum(bool(record.broken) for record in finished)
+    predicate = pluralize(lost, "is lost", "are lost")
+    return _flag_failed_videos(FlagKind.ERRORS, "lost", lost, errors + len(finished), predicate)
 
 
 def _flag_failed_videos(kind: FlagKind, what: str, number: int, videos: int, predicate: str) -> Flag:
-    """Return a flag that excludes a model from the ranking if it applies to many videos."""
+    """Return a flag that counts some of a model's videos."""
     if number < videos:
         clause = f"{number} of {videos} videos {predicate}"
     elif videos == 1:
         clause = f"its video {predicate}"
     else:
         clause = f"all {videos} videos {predicate}"
-    is_unranked = number >= MIN_STATIC_FRACTION * videos
-    return _fill_flag(kind, what=what, count=f"{number}/{videos}", clause=clause, why=clause if is_unranked else "")
+    flag = _fill_flag(kind, what=what, count=f"{number}/{videos}", clause=clause)
+    return replace(flag, clause=clause, fraction=number / videos)
 
 
-def _find_isolated_models(records: Sequence[Record]) -> set[str]:
-    """Return the models that share no prompt and seed with any of the others."""
-    videos = {(record.method, record.prompt_key, record.seed) for record in records if record.status == "ok"}
-    num_models = Counter((prompt, seed) for _, prompt, seed in videos)
-    methods = {method for method, _, _ in videos}
-    paired = {method for method, prompt, seed in videos if num_models[prompt, seed] > 1}
-    return methods - paired if len(methods) > 1 else set()
+def ignores_changes(info: MethodInfo, records: Sequence[Record]) -> bool:
+    """Return whether a method's videos ignore the changes of their prompts.
 
-
-def explain_mixture(records: Sequence[Record]) -> str:
-    """Return a clause if a model's means do not describe one version of it, and otherwise ""."""
-    if describe_mixed_videos(records):
-        return "its videos come from several versions"
-    if any(PARTLY_REPLACED in score.parts for record in records for score in record.scores.values()):
-        return "its result files are not one evaluation of this model"
-    if sum(map(is_stray, records)) > MAX_MISSING_FRACTION * len(records):
-        return "its result files include stray videos"
-    return ""
-
-
-def _method_flags(info: MethodInfo | None, has_prompt_changes: bool, has_follower: bool) -> Iterator[Flag]:
-    """Yield flags for a model that ignores prompt changes, or that declares a note.
-
-    Trivial baselines use no prompt, and it is unknown how external videos were generated. Neither is flagged for
-    ignoring prompt changes. A model that ignores them has an easier task, so it is not ranked beside one that follows.
+    Trivial baselines use no prompt, and it is unknown how external videos were generated. Neither counts.
     """
-    if info is None:
-        return
-    if has_prompt_changes and not info.follows_prompts and info.group not in ("floor", EXTERNAL):
-        yield _fill_flag(FlagKind.FIRST_PROMPT_ONLY, why="it ignores prompt changes" if has_follower else "")
-    if info.note:
-        yield _fill_flag(FlagKind.REMARK, note=info.note)
+    has_prompt_changes = any(record.prompt.changes for record in records)
+    return has_prompt_changes and not info.follows_prompts and info.group not in ("floor", EXTERNAL)

@@ -10,10 +10,10 @@ from typing import Literal
 import pandas as pd
 
 from bench.analysis.dataframes.comparisons import count_fewest_prompts, significant_pairs
-from bench.analysis.metric_names import GUARD_METRICS, HEADLINE_METRICS, MAWE, MAWE_SCRIPT, is_survival_time
+from bench.analysis.exclusions import Exclusion, Level, find_obstacle
+from bench.analysis.metric_names import is_survival_time
 from bench.analysis.ranking.precision import is_same_mean, round_value, widen_decimals
 from bench.analysis.ranking.rows import BLOCKS, TableRow
-from bench.analysis.ranking.stability import ModelStability
 from metrics.api import MetricInfo
 
 
@@ -28,8 +28,8 @@ class Ranking:
             must share enough prompts with every other model, and be at least as good on them.
         beats: For each method, the methods that it beats significantly on their shared prompts.
         left_out: The models that have videos, but are not in `order`. No sentence may claim a win over them.
-        barred: The methods that cannot win. If one of them has the best mean, no model is marked or leads.
-        unchecked: The methods whose score a moving still could explain. They keep their marks, but cannot lead.
+        exclusions: For each ranked method that cannot win or lead, its highest exclusion. If a method with the best
+            mean cannot win, no model is marked.
     """
 
     column: MetricInfo
@@ -37,8 +37,7 @@ class Ranking:
     best: Sequence[str] = ()
     beats: Mapping[str, Sequence[str]] = field(default_factory=dict)
     left_out: Sequence[str] = ()
-    barred: frozenset[str] = frozenset()
-    unchecked: frozenset[str] = frozenset()
+    exclusions: Mapping[str, Exclusion] = field(default_factory=dict)
 
     @property
     def methods(self) -> list[str]:
@@ -54,10 +53,14 @@ class Ranking:
             for method, mean in zip(self.methods, means, strict=False)
         }
 
+    def can_win(self, *methods: str) -> bool:
+        """Return whether each of some methods may be marked."""
+        return all(self.exclusions[own].level < Level.CANNOT_WIN for own in methods if own in self.exclusions)
+
     def get_mark(self, method: str) -> Literal["best", "second", ""]:
         """Return whether a model has the best or the second-best mean, significant or not. The last place has none."""
         place = self.places.get(method)
-        if place == max(self.places.values(), default=0) or not self.barred.isdisjoint(self.best):
+        if place == max(self.places.values(), default=0) or not self.can_win(method, *self.best):
             return ""
         return "best" if place == 1 else "second" if place == 2 else ""
 
@@ -70,7 +73,7 @@ class Ranking:
     @property
     def leaders(self) -> list[str]:
         """The methods that share the lead. Empty unless the best method is significantly better than another one."""
-        excluded = self.barred | self.unchecked
+        excluded = self.exclusions.keys()
         if not self.best or len(self.top) == len(self.order) or not excluded.isdisjoint(self.best):
             return []
         return [method for method in self.top if method not in excluded]
@@ -81,7 +84,8 @@ class Ranking:
 
     def is_tied(self, method: str) -> bool:
         """Return whether a model is not significantly worse than a marked best one, even if nobody leads."""
-        return method in self.top and method not in self.best and any(map(self.get_mark, self.best))
+        is_close = method in self.top and method not in self.best
+        return is_close and self.can_win(method) and any(map(self.get_mark, self.best))
 
     def differ(self, first: str, second: str) -> bool:
         """Return whether the difference between two methods is significant."""
@@ -95,7 +99,6 @@ def rank_columns(
     rows: Sequence[TableRow],
     columns: Sequence[MetricInfo],
     comparisons: pd.DataFrame,
-    stability: Sequence[ModelStability],
     as_printed: Collection[MetricInfo] = (),
 ) -> dict[str, Ranking]:
     """Return the ranking of each column, by name. The variants below the rule of Table 1 do not compete.
@@ -104,23 +107,10 @@ def rank_columns(
         rows: The rows of the table.
         columns: Its columns.
         comparisons: The paired tests.
-        stability: How long each model lasts. One that cannot win on that is barred from `HEADLINE_METRICS`.
         as_printed: The columns in which means that look equal share their place. The others need `separate_marks`.
     """
     competitors = [round_as_printed(row, as_printed) for row in rows if not row.is_variant_below_rule]
-    barred = dict.fromkeys(HEADLINE_METRICS, frozenset(model.row.method for model in stability if not model.can_win))
-    # A moving still wins MAWE, because it has motion but almost no warp error.
-    barred |= dict.fromkeys((MAWE, MAWE_SCRIPT), frozenset(row.method for row in rows if row.has_short_files))
-    barred |= dict.fromkeys(GUARD_METRICS, frozenset(row.method for row in rows))
-    unchecked = dict.fromkeys((MAWE, MAWE_SCRIPT), frozenset(row.method for row in rows if row.may_be_moving_still))
-    return {
-        column.name: replace(
-            rank_models(competitors, column, comparisons),
-            barred=barred.get(column.name, frozenset()),
-            unchecked=unchecked.get(column.name, frozenset()),
-        )
-        for column in columns
-    }
+    return {column.name: rank_models(competitors, column, comparisons) for column in columns}
 
 
 def rank_models(
@@ -133,7 +123,7 @@ def rank_models(
     order = []
     for row in rows:
         mean = row.scores[column.name].mean
-        if mean is not None and row.ranked and row.is_comparable(column.name):
+        if mean is not None and row.is_ranked_on(column.name):
             order.append((row.method, mean))
     order.sort(key=lambda pair: pair[1], reverse=column.better == "higher")
 
@@ -148,7 +138,32 @@ def rank_models(
     if len(order) < 2 or not (by_means or _leads_on_shared_prompts(best, others, column, tests)):
         best = []
     left_out = [row.method for row in rows if row.is_model and row.ok and row.method not in dict(order)]
-    return Ranking(column, order, best, _list_wins(column, tests), left_out)
+    exclusions = _find_highest_exclusions(rows, column, dict(order))
+    return Ranking(column, order, best, _list_wins(column, tests), left_out, exclusions)
+
+
+def _find_highest_exclusions(
+    rows: Sequence[TableRow], column: MetricInfo, ranked: Collection[str]
+) -> dict[str, Exclusion]:
+    """Return `Ranking.exclusions`. An exclusion beside certain rivals counts only if one of them is ranked."""
+    highest = {}
+    for row in rows:
+        in_column = [own for own in row.exclusions if own.covers(column.name)]
+        relevant = [own for own in in_column if not own.rivals or not own.rivals.isdisjoint(ranked)]
+        if relevant and row.method in ranked:
+            highest[row.method] = max(relevant, key=lambda exclusion: exclusion.level)
+    return highest
+
+
+def withhold_tests(comparisons: pd.DataFrame, rows: Sequence[TableRow]) -> pd.DataFrame:
+    """Remove the p-values and intervals of the pairs that an exclusion separates. The other tests stay as they are."""
+    exclusions = [exclusion for row in rows for exclusion in row.exclusions if exclusion.rivals]
+    tests = zip(comparisons["first"], comparisons["second"], comparisons["metric"], strict=True)
+    is_withheld = [bool(find_obstacle(exclusions, (first, second), name)) for first, second, name in tests]
+    if any(is_withheld):
+        comparisons = comparisons.copy()
+        comparisons.loc[is_withheld, ["low", "high", "p", "p_holm", "p_adjusted"]] = math.nan
+    return comparisons
 
 
 def round_as_printed(row: TableRow, columns: Collection[MetricInfo]) -> TableRow:

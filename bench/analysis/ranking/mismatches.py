@@ -110,12 +110,22 @@ def find_mismatched_models(records: Sequence[Record], property_name: str) -> fro
     return _find_minority(list(values_by_video.values()), is_equal)
 
 
+def find_isolated_models(records: Sequence[Record]) -> set[str]:
+    """Return the models that share no prompt and seed with any of the others."""
+    videos = {(record.method, record.prompt_key, record.seed) for record in records if record.status == "ok"}
+    num_models = Counter((prompt, seed) for _, prompt, seed in videos)
+    methods = {method for method, _, _ in videos}
+    paired = {method for method, prompt, seed in videos if num_models[prompt, seed] > 1}
+    return methods - paired if len(methods) > 1 else set()
+
+
 def has_bars(record: Record) -> bool:
     """Return whether a stability metric has found bars at the border of an intact video."""
     return not record.broken and NOTES["bars"] in describe_detector_notes(record.scores, STABILITY_METRICS)
 
 
-def _has_judder(record: Record) -> bool:
+def has_judder(record: Record) -> bool:
+    """Return whether a video was resampled in irregular steps."""
     return any(flag.startswith(IRREGULAR_STEPS) for flag in record.flags)
 
 
@@ -123,7 +133,7 @@ def find_other_framing(records: Sequence[Record]) -> frozenset[str]:
     """Return the models that differ from the majority in having bars, or judder, in most of their videos."""
     by_method = group_by((record for record in records if record.status == "ok"), lambda record: record.method)
     found: frozenset[str] = frozenset()
-    for has_trait in (has_bars, _has_judder):
+    for has_trait in (has_bars, has_judder):
         traits = {method: 2 * sum(map(has_trait, own)) > len(own) for method, own in by_method.items()}
         found |= _find_minority([dict(sorted(traits.items(), key=lambda item: item[1]))], eq)
     return found
@@ -247,20 +257,3 @@ def _find_other_labels(labels_by_method: Mapping[str, Set[str]]) -> frozenset[st
         else:
             (single_labels[method],) = labels
     return _find_minority([single_labels], eq) | mixed
-
-
-def find_incomparable_metrics(records: Sequence[Record], metrics: Sequence[str]) -> dict[str, set[str]]:
-    """Return, for each model, the metrics on which it cannot be compared with the other models."""
-    incomparable: dict[str, set[str]] = {record.method: set() for record in records}
-    other_format = find_mismatched_models(records, "size") | find_mismatched_models(records, "coding")
-    other_rate = find_mismatched_models(records, "rate") | find_other_framing(records)
-    for metric in metrics:
-        excluded = find_other_settings(records, metric)
-        settings = list_score_settings(records, metric)
-        if uses_optical_flow(settings):
-            excluded |= other_format
-        if depends_on_rate(metric, settings):
-            excluded |= other_rate
-        for method in excluded:
-            incomparable[method].add(metric)
-    return incomparable

@@ -7,7 +7,8 @@ from functools import partial
 import pandas as pd
 
 from bench.analysis.dataframes.comparisons import compare_pairs, pair_scores
-from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
+from bench.analysis.exclusions import Level, Output, find_excluded
+from bench.analysis.ranking.marks import withhold_tests
 from bench.analysis.ranking.rows import TableRow, ranked_methods
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.results import Results
@@ -21,13 +22,14 @@ def compare_models(results: Results, rows: Sequence[TableRow], columns: Sequence
     has_plain_scores = all(column_reading(column.name) == VIDEO for column in columns)
     methods = ranked_methods(rows, columns)
     scores = results.scores_with({column_reading(column.name) for column in columns})
-    return compare_pairs(
+    comparisons = compare_pairs(
         methods,
         columns,
         scores,
         durations=results.durations,
         derive_scores=partial(_derive_scores, results) if has_plain_scores else None,
     )
+    return withhold_tests(comparisons, rows)
 
 
 def _derive_scores(results: Results, methods: Sequence[str]) -> list[PairedScores]:
@@ -38,13 +40,11 @@ def _derive_scores(results: Results, methods: Sequence[str]) -> list[PairedScore
     metrics = [metric for metric in pair.info.metrics if metric not in sources.info.metrics]
     if not metrics:
         return []
-    incomparable = find_incomparable_metrics(pair.records, [metric.name for metric in metrics])
-    metrics = [metric for metric in metrics if not any(metric.name in names for names in incomparable.values())]
-    if find_mismatched_models(pair.records, "duration"):
-        metrics = [metric for metric in metrics if not depends_on_duration(metric.name)]
+    exclusions = Results(pair, output=Output.GATE).exclusions
+    metrics = [metric for metric in metrics if not find_excluded(exclusions, Level.NOT_COMPARED, metric.name)]
 
     # The other models stay in the table, so that its prompts and seeds keep their indices.
     extended = iter(pair.records)
     all_records = tuple(next(extended) if record.method in methods else record for record in sources.records)
-    derived = Results(replace(pair, records=all_records))
+    derived = Results(replace(pair, records=all_records), exclusions=results.exclusions)
     return [pair_scores(derived.scores, metric, methods, derived.durations) for metric in metrics]

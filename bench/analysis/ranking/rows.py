@@ -9,22 +9,18 @@ from bench._system.console import count_noun
 from bench.analysis.dataframes.breaks import are_most_cuts_from_encoding
 from bench.analysis.dataframes.costs import summarize_costs
 from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
+from bench.analysis.exclusions import Cause, Exclusion, Level, select_exclusions
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_mawe
 from bench.analysis.protocols.table_1 import find_published_row
-from bench.analysis.ranking.coverage import measure_coverage
 from bench.analysis.ranking.flags import (
     Flag,
     FlagKind,
     collect_flags,
-    flag_frozen_results,
-    is_checked_for_stills,
-    is_too_short_to_check,
 )
-from bench.analysis.ranking.mismatches import depends_on_duration, find_incomparable_metrics, find_mismatched_models
 from bench.analysis.ranking.precision import choose_decimals, get_usual_decimals
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary, has_heavy_tail
-from bench.analysis.temporal.windows import VIDEO, column_metric, column_reading
+from bench.analysis.temporal.windows import VIDEO, column_reading
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, settings_of_runs
 from generators.api import MethodInfo
@@ -54,7 +50,7 @@ class TableRow:
         block: The section of the table.
         own_start: True if the model generates its own first frames while others continue the shared first chunk.
         scores: The summary of each column.
-        incomparable: Metrics on which the model is not compared, because its settings or video format differ.
+        exclusions: The exclusions of the model. See `bench.analysis.ranking.rules`.
         cost: Costs by key of `COSTS`. None if not measured.
         planned: Number of videos in the grid.
         ok: Number of finished videos.
@@ -68,7 +64,6 @@ class TableRow:
         is_toy: True if its videos come from our toy weights instead of the pretrained ones.
         broken: The kind of each broken video. See `metrics.content.KINDS`.
         lower_bounds: Columns whose mean is only a lower bound, because some videos end before they fail.
-        has_other_duration: True if its videos last longer or shorter than most models' videos of the same prompt.
         usual_count: The median number of finished videos among the models that have any.
         largest_count: The largest number of finished videos of any model.
         decimals: The fewest decimals to print, by column and by metric. See `bench.analysis.ranking.precision`.
@@ -76,9 +71,6 @@ class TableRow:
         has_encoding_cuts: True if most of the cuts that SCuts counts are keyframes or repeated frames.
         has_heavy_tailed_mawe: True if its MAWE varies so much between prompts that its interval is too narrow.
         has_toy_videos: True for a toy model, and for any other method that was run in the toy benchmark.
-        unfinished_metrics: Metrics on which it is not compared, because too many of its videos have no score yet.
-        has_short_files: True if most of its videos are external, and too short to rule out moving stills.
-        may_be_moving_still: True if at least half of its videos lack `stillness`, or are too short for its check.
     """
 
     method: str
@@ -87,7 +79,7 @@ class TableRow:
     block: Block
     own_start: bool
     scores: Mapping[str, Summary]
-    incomparable: frozenset[str]
+    exclusions: tuple[Exclusion, ...]
     cost: Mapping[str, float | None]
     planned: int
     ok: int
@@ -101,7 +93,6 @@ class TableRow:
     is_toy: bool
     broken: tuple[str, ...] = ()
     lower_bounds: frozenset[str] = frozenset()
-    has_other_duration: bool = False
     usual_count: int = 0
     largest_count: int = 0
     decimals: Mapping[str, int] = field(default_factory=dict)
@@ -109,26 +100,38 @@ class TableRow:
     has_encoding_cuts: bool = False
     has_heavy_tailed_mawe: bool = False
     has_toy_videos: bool = False
-    unfinished_metrics: frozenset[str] = frozenset()
-    has_short_files: bool = False
-    may_be_moving_still: bool = False
 
     @property
     def is_model(self) -> bool:
         """False for a trivial baseline and for the ground truth."""
         return self.block == "systems"
 
+    def find_exclusion(self, level: Level, column: str | None = None) -> Exclusion | None:
+        """Return the first exclusion at a level or above, in a column or for the whole row."""
+        return next((own for own in self.exclusions if own.level >= level and own.covers(column)), None)
+
+    def is_excluded_for(self, *causes: Cause) -> bool:
+        """Return whether one of some rules applies to the model, in any column."""
+        return any(exclusion.cause in causes for exclusion in self.exclusions)
+
+    def without_exclusions(self, *causes: Cause) -> "TableRow":
+        """Return the row as if some rules did not apply."""
+        return replace(self, exclusions=tuple(own for own in self.exclusions if own.cause not in causes))
+
     @property
     def ranked(self) -> bool:
         """True if the model takes part in rankings and tests."""
-        return self.block == "systems" and not any(flag.unranked for flag in self.flags)
+        return self.is_ranked_on(None)
+
+    def is_ranked_on(self, column: str | None) -> bool:
+        """Return whether the model takes part in the ranking and the tests of a column."""
+        return self.is_model and self.find_exclusion(Level.NOT_RANKED, column) is None
 
     @property
     def unranked(self) -> str:
-        """A clause that explains why the model is not ranked. Empty for ranked models and for baselines."""
-        if not self.is_model:
-            return ""
-        return next((flag.unranked for flag in self.flags if flag.unranked), "")
+        """A few words on why the model is not ranked. Empty for ranked models and for baselines."""
+        exclusion = self.find_exclusion(Level.NOT_RANKED) if self.is_model else None
+        return "" if exclusion is None else exclusion.label or exclusion.reason
 
     @property
     def is_below_rule(self) -> bool:
@@ -142,28 +145,13 @@ class TableRow:
             return ""
         return next((flag.word for flag in self.flags if flag.kind is FlagKind.REMARK), "")
 
-    @property
-    def is_incomparable(self) -> bool:
-        """True if none of the model's scores can be compared with those of other models."""
-        return not all(flag.compared for flag in self.flags)
-
-    def is_comparable(self, column: str) -> bool:
-        """Return whether a column was scored under the same conditions as for the other models."""
-        if self.has_other_duration and depends_on_duration(column):
-            return False
-        return column_metric(column) not in self.incomparable | self.unfinished_metrics
-
     def is_inflated_by_encoding(self, column: str) -> bool:
         """Return whether the model's mean in a column mostly counts cuts that come from the encoding."""
         return self.has_encoding_cuts and column == "scuts"
 
-    def has_flag(self, kind: FlagKind) -> bool:
-        """Return whether the model has a flag of this kind."""
-        return any(flag.kind is kind for flag in self.flags)
-
-    def is_compared_on(self, column: str) -> bool:
-        """Return whether the model's mean in a column can be compared with the others, even if it is unranked."""
-        return self.is_comparable(column) and not self.is_incomparable
+    def is_compared_on(self, column: str | None) -> bool:
+        """Return whether the model's mean in a column, or given None any mean, can be compared with the others."""
+        return self.find_exclusion(Level.NOT_COMPARED, column) is None
 
     @property
     def pending(self) -> int:
@@ -197,21 +185,8 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     """Return one row per model: those of StreamingT2V's Table 1 in its order, other models, then the baselines."""
     info = results.info
     records = results.records
-    incomparable = find_incomparable_metrics(records, [metric.name for metric in info.metrics])
-    has_pending = any(map(results.count_pending, info.methods))
-    coverage = measure_coverage(
-        [video for video in records if find_block(results.method_infos.get(video.method)) == "systems"]
-    )
-    flags = collect_flags(
-        info.methods, records, results.method_infos, has_pending=has_pending, shortfalls=coverage.rows
-    )
-    imported_means = results.sources.imported.means if results.sources.imported else {}
-    for name in info.methods:
-        if not any(flag.kind is FlagKind.STATIC and flag.unranked for flag in flags[name]):
-            flags[name] = (*flag_frozen_results(imported_means.get(name, {}), results.finished(name)), *flags[name])
     readings = {column_reading(column.name) for column in columns}
     means = index_summaries(results.summary_with(readings), readings) if columns else {}
-    other_duration = find_mismatched_models(records, "duration")
     heavy_tailed = _find_heavy_tailed_models(results, columns)
     has_shared_start = any(record.start for record in records)
     rows = []
@@ -226,7 +201,8 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
         method_title = method.title if method else name
         hardware, cost = summarize_costs(finished, finished_records)
         is_generated = any(not record.source for record in finished_records)
-        num_short_files = sum(bool(video.source) and is_too_short_to_check(video) for video in finished_records)
+        exclusions = select_exclusions(results.exclusions, name)
+        own_records = [records[index] for index in results.indices_by_method.get(name, ())]
         rows.append(
             TableRow(
                 method=name,
@@ -235,23 +211,19 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
                 block=block,
                 own_start=has_shared_start and method is not None and not method.continues_start,
                 scores={column.name: means.get((column.name, name, 0), NO_SUMMARY) for column in columns},
-                incomparable=frozenset(incomparable.get(name, ())),
+                exclusions=exclusions,
                 cost=cost,
                 planned=len(videos) + results.count_pending(name),
                 ok=len(finished),
                 failed=statuses.count("failed"),
                 skipped=statuses.count("skipped"),
-                flags=flags[name],
+                flags=collect_flags(own_records, method, exclusions),
                 published=paper.values,
                 profile=_scoring_profiles(finished_records),
                 hardware=hardware,
                 with_loading=len(finished) > 0 and bool(finished["with_loading"].all()),
                 is_toy=block == "systems" and _uses_toy_weights(info, name),
                 broken=tuple(record.broken for record in finished_records if record.broken),
-                unfinished_metrics=coverage.metrics.get(name, frozenset()),
-                has_short_files=2 * num_short_files > len(finished),
-                may_be_moving_still=2 * sum(map(is_checked_for_stills, finished_records)) <= len(finished),
-                has_other_duration=name in other_duration,
                 has_encoding_cuts=are_most_cuts_from_encoding(finished_records),
                 has_heavy_tailed_mawe=name in heavy_tailed,
                 has_toy_videos=_uses_toy_weights(info, name) or (is_generated and _has_toy_first_chunk(info)),
@@ -296,11 +268,7 @@ def has_any_mean(rows: Iterable[TableRow], column: MetricInfo) -> bool:
 
 def ranked_methods(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> dict[str, list[str]]:
     """Return the methods that are tested against each other, by column."""
-    ranked = [row for row in rows if row.ranked]
-    methods = {}
-    for column in columns:
-        methods[column.name] = [row.method for row in ranked if row.is_comparable(column.name)]
-    return methods
+    return {column.name: [row.method for row in rows if row.is_ranked_on(column.name)] for column in columns}
 
 
 def _scoring_profiles(finished: Sequence[Record]) -> str:

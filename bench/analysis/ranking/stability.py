@@ -1,16 +1,12 @@
-"""Order the models of a table by how long their videos last, and decide which of them may win on that.
-
-Two questions are kept apart. `TableRow.ranked` and `TableRow.is_comparable` say whether a model takes part in the
-tests. `ModelStability.can_win` says whether a long time to failure is to the model's credit.
-"""
+"""Order the models of a table by how long their videos last."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import IntEnum, auto
 
 from bench.analysis.broken import read_table_stability
+from bench.analysis.exclusions import DOUBTFUL_STABILITY, OTHER_FORMATS, STATIC_ROWS, Cause
 from bench.analysis.metric_names import HEADLINE_METRICS
-from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import BLOCKS, TableRow
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY
@@ -27,47 +23,29 @@ class ModelStability(StabilityStatistics):
 
     Attributes:
         row: The model's row.
-        moving_rivals: The titles of the models that move on prompts on which this one mostly stagnates. If there are
-            any, the model cannot win, because a video in which nothing happens rarely fails.
     """
 
     row: TableRow
-    moving_rivals: tuple[str, ...] = ()
-
-    @property
-    def can_win(self) -> bool:
-        """False if the model may last only because it does not move, or because it was not checked for degradation."""
-        if self.is_static or self.moving_rivals:
-            return False
-        return all(video.has_degradation_score for video in self.videos.values())
 
     @property
     def holds_up(self) -> bool:
-        """True if no video fails, and not for lack of motion."""
-        return not self.onsets and not self.row.broken and self.can_win
-
-    @property
-    def is_static(self) -> bool:
-        """True if the model is not ranked because its videos are frozen or loop."""
-        return any(flag.kind is FlagKind.STATIC and flag.unranked for flag in self.row.flags)
+        """True if no video fails, and not for lack of motion or of a check."""
+        return not self.onsets and not self.row.broken and not self.row.is_excluded_for(*DOUBTFUL_STABILITY)
 
     @property
     def has_other_detector(self) -> bool:
         """True if the model was scored with another version or other settings than the models beside it."""
-        return not self.row.incomparable.isdisjoint(HEADLINE_METRICS)
+        exclusions = [own for own in self.row.exclusions if own.cause in (Cause.OTHER_SETTINGS, *OTHER_FORMATS)]
+        return any(exclusion.covers(metric) for exclusion in exclusions for metric in HEADLINE_METRICS)
 
 
 def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[ModelStability, ...]:
     """Return the stability of every model whose videos were checked for failures, the best first within each block."""
     models = []
-    by_method = read_table_stability(results.records)
+    by_method = read_table_stability(results.records, results.exclusions)
     for row in rows:
         if statistics := by_method.get(row.method):
             models.append(ModelStability(statistics.videos, row, stand_ins=statistics.stand_ins))
-    rivals = [model for model in models if model.row.is_model and not model.is_static]
-    for index, model in enumerate(models):
-        titles = tuple(rival.row.title for rival in rivals if model.stagnates_more_than(rival))
-        models[index] = replace(model, moving_rivals=titles)
 
     # Each sort keeps the order of the previous one among equal models, so the most important criterion comes last.
     models.sort(key=_break_tie)
@@ -87,7 +65,7 @@ class _Standing(IntEnum):
 
 
 def _classify(model: ModelStability) -> _Standing:
-    if model.is_static:
+    if model.row.is_excluded_for(*STATIC_ROWS):
         return _Standing.STATIC
     if model.has_other_detector:
         return _Standing.OTHER_DETECTOR
@@ -98,7 +76,7 @@ def _classify(model: ModelStability) -> _Standing:
 
 def _break_tie(model: ModelStability) -> tuple[bool, bool, float, float, float]:
     """Order models that last equally long: first the one that is ranked, moves, follows switches, degrades least."""
-    stagnates = bool(model.moving_rivals)
+    stagnates = model.row.is_excluded_for(Cause.STAGNANT)
     requested_cuts = model.row.scores.get(CUTS_MADE.name, NO_SUMMARY).mean or 0.0
     switch_response = model.row.scores.get(RESPONSE.name, NO_SUMMARY).mean or 0.0
     return not model.row.ranked, stagnates, -requested_cuts, -switch_response, model.mean_severity

@@ -5,15 +5,19 @@ and so loses no score by it: a metric whose series cannot be cut keeps its score
 hide a failure: failures are found on the whole videos, and only their times are capped.
 """
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from bench._system.console import join_words, log_message, pluralize
+from bench._system.containers import group_by
 from bench.analysis.broken import ENDS_EARLY, MIN_DURATION_RATIO, flag_truncated, name_video
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.ranking.mismatches import find_isolated_models, find_mismatched_models
 from bench.analysis.records.first_frames import MIN_FRAMES, count_frames, list_rates, shorten_sources
 from bench.analysis.records.imported_lengths import mention_imports
+from bench.analysis.records.seeds import with_paired_seeds
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import cap_time_to_failure
 from bench.analysis.titles import display_title
@@ -22,6 +26,7 @@ from bench.formats.common_format import nearly_equal
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
+from metrics.stability import ONSET_METRICS, STABLE_TIME
 
 ClassLoader = Callable[[], Mapping[str, type[Any]]]
 """Returns the metric classes by name. Importing them takes longer than loading a small table."""
@@ -45,6 +50,8 @@ class CommonDuration:
 def keep_common_duration(sources: Sources, load_classes: ClassLoader) -> CommonDuration:
     """Cut the videos of several models to the shortest one, if their durations differ only slightly.
 
+    If the prompts differ in length, each prompt's videos are cut separately. A model of another length stays whole.
+
     Args:
         sources: The runs, with the time to failure of their whole videos.
         load_classes: Called only if a video is cut.
@@ -53,17 +60,52 @@ def keep_common_duration(sources: Sources, load_classes: ClassLoader) -> CommonD
     if not limits:
         return CommonDuration(sources)
     sources = replace(sources, records=tuple(flag_truncated(sources.records)))
-    compared = [record for record in sources.records if record.key in limits]
-    note = mention_imports(_describe_cut(compared), sources.records)
+    note = mention_imports(_describe_cut(sources.records, limits), sources.records)
     return _cut_videos(sources, limits, load_classes(), note)
 
 
 def find_common_lengths(records: Sequence[Record]) -> dict[str, int]:
     """Return the number of frames on which a table compares its videos, by record key. Empty if none is cut."""
-    finished = [record for record in flag_truncated(_list_finished(records)) if ENDS_EARLY not in record.flags]
-    if len({record.method for record in finished}) < 2:
+    finished = _list_intact(flag_truncated(records))
+    compared = _select_comparable(with_paired_seeds(finished)[0])
+    if len({record.method for record in compared}) < 2:
         return {}
-    return _find_limits(finished)
+    if _are_close(_measure_lengths(compared)[0]):
+        return _find_limits(compared)
+    # The prompts differ in length.
+    return {key: frames for videos in _pair_videos(compared) for key, frames in _find_limits(videos).items()}
+
+
+def _pair_videos(videos: Sequence[Record]) -> list[list[Record]]:
+    """Return the videos of each prompt and seed that several models have."""
+    return [group for group in group_by(videos, lambda video: (video.prompt_key, video.seed)).values() if group[1:]]
+
+
+def _select_comparable(videos: Sequence[Record]) -> list[Record]:
+    """Drop the models that no cut makes comparable, so that they do not shorten the others."""
+    apart = {*find_isolated_models(videos), *find_mismatched_models(videos, "start")}
+    videos = [video for video in videos if video.method not in apart]
+    counts = Counter(video.method for video in videos)
+    for group in _pair_videos(videos):
+        apart |= {video.method for video in group} - _find_usual_models(group, counts)
+    return [video for video in videos if video.method not in apart]
+
+
+def _find_usual_models(group: Sequence[Record], counts: Mapping[str, int]) -> set[str]:
+    """Return the most models whose videos of one prompt are about equally long.
+
+    A tie goes to the models with more videos in `counts`, and then to the first model.
+    """
+    lengths = dict(zip((video.method for video in group), _measure_lengths(group)[0], strict=True))
+    candidates = [
+        {method for method, length in lengths.items() if length >= shortest and _are_close([shortest, length])}
+        for shortest in lengths.values()
+    ]
+
+    def weigh(methods: set[str]) -> tuple[int, int, list[bool]]:
+        return len(methods), sum(counts[method] for method in methods), [method in methods for method in counts]
+
+    return max(candidates, key=weigh)
 
 
 def with_capped_times(records: Sequence[Record]) -> list[Record]:
@@ -99,6 +141,10 @@ def _list_finished(records: Sequence[Record]) -> list[Record]:
     return [record for record in records if record.status == "ok"]
 
 
+def _list_intact(records: Sequence[Record]) -> list[Record]:
+    return [record for record in _list_finished(records) if ENDS_EARLY not in record.flags]
+
+
 def _cut_videos(
     sources: Sources, limits: Mapping[str, int], classes: Mapping[str, type[Any]], note: str
 ) -> CommonDuration:
@@ -113,7 +159,7 @@ def _cut_videos(
         if cut.num_frames == whole.num_frames:
             records.append(whole)
             continue
-        scores = {**cut.scores, **cap_time_to_failure(whole, cut.num_frames)}
+        scores = {**cut.scores, **_restore_onsets(whole, cut), **cap_time_to_failure(whole, cut.num_frames)}
         lost_scores = {name: whole.scores[name] for name in _list_lost_metrics(whole, scores)}
         uncut_metrics.update(lost_scores)
         # The note replaces a flag on every model. A generated video needs the flag for the name of its preview.
@@ -122,6 +168,19 @@ def _cut_videos(
 
     uncut = tuple(metric for metric in sources.info.metrics if metric.name in uncut_metrics)
     return CommonDuration(replace(sources, records=tuple(records)), note, uncut)
+
+
+def _restore_onsets(whole: Record, cut: Record) -> dict[str, StoredScore]:
+    """Return the scores of `ONSET_METRICS` with an onset before the cut, which only the later frames may confirm."""
+    scores = {}
+    for name in set(ONSET_METRICS) & whole.scores.keys() & cut.scores.keys():
+        score, shortened = whole.scores[name], cut.scores[name]
+        onset = score.parts.get("onset_frame")
+        if isinstance(onset, int | float) and onset < cut.num_frames and shortened.value is not None:
+            parts = {key: score.parts[key] for key in ("onset_frame", "onset_seconds", "kinds") if key in score.parts}
+            value = score.value if name == STABLE_TIME else shortened.value
+            scores[name] = replace(shortened, value=value, parts={**shortened.parts, **parts})
+    return scores
 
 
 def describe_uncut(metrics: Sequence[MetricInfo]) -> str:
@@ -165,9 +224,16 @@ def _measure_lengths(videos: Sequence[Record]) -> tuple[list[float], str]:
     return [record.num_frames for record in videos], "frames"
 
 
-def _describe_cut(finished: Sequence[Record]) -> str:
-    lengths, unit = _measure_lengths(finished)
-    return f"The videos differ in length, so all models are compared on the first {min(lengths):.4g} {unit}."
+def _describe_cut(records: Sequence[Record], limits: Mapping[str, int]) -> str:
+    compared = [record for record in records if record.key in limits]
+    lengths, unit = _measure_lengths(compared)
+    methods = {record.method for record in compared}
+    has_all = methods == {record.method for record in _list_finished(records)}
+    models = "all models" if has_all else "the models of about equal length"
+    num_videos = sum(record.method in methods for record in _list_intact(records))
+    if _are_close(lengths) and len(compared) == num_videos:
+        return f"The videos differ in length, so {models} are compared on the first {min(lengths):.4g} {unit}."
+    return f"The videos differ in length, so {models} are compared on the length of each prompt's shortest video."
 
 
 def _describe_short_videos(pairs: Sequence[Sequence[Record]]) -> str:

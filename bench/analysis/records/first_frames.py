@@ -12,7 +12,7 @@ from typing import Any
 
 from bench._system.console import join_words, log_message
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY
+from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY, STILLNESS, WHOLE_VIDEO_MOVES
 from bench.analysis.records.imported_lengths import is_nearly_whole, mention_imports, omit_imports
 from bench.analysis.records.sources import Sources
 from bench.analysis.result_files.imports import ImportedResults, is_imported
@@ -28,6 +28,7 @@ from bench.store.records import Record, StoredScore
 from bench.store.score_validation import validate_score
 from metrics.aggregation.drift import window_value
 from metrics.api import AssumedFps, Metric, Part, Prefix, Score, Series, SupportsPrefix, onset_parts
+from metrics.motion.moving_stills import count_required_frames
 from metrics.per_frame import WindowedMetric
 
 POSITION_SERIES = ("frame", "cuts", "seam", "clip_start")
@@ -201,6 +202,8 @@ def _shorten_record(record: Record, frames: int, classes: Mapping[str, type[Any]
             scores[name] = _shorten_score(score, classes.get(name), record, frames)
         except PluginError as error:
             errors.append(error)
+    if STILLNESS in scores and _has_passed_stillness(record) and frames < count_required_frames(record.fps):
+        scores[STILLNESS] = replace(scores[STILLNESS], parts={**scores[STILLNESS].parts, WHOLE_VIDEO_MOVES: True})
     flags = [flag for flag in record.flags if flag != truncation_flag(record.num_frames)]
     return replace(
         record,
@@ -210,6 +213,14 @@ def _shorten_record(record: Record, frames: int, classes: Mapping[str, type[Any]
         has_unscored_frames=True,
         scores=scores,
     )
+
+
+def _has_passed_stillness(record: Record) -> bool:
+    """Return whether a video was long enough for the check for moving stills and loops, and showed neither."""
+    parts = record.scores[STILLNESS].parts
+    is_long_enough = bool(record.fps) and record.num_frames >= count_required_frames(record.fps)
+    is_checked = is_long_enough or bool(parts.get(WHOLE_VIDEO_MOVES))
+    return is_checked and not parts.get("moving_still_share") and parts.get("flag") != "loop"
 
 
 def _shorten_score(score: StoredScore, cls: type[Any] | None, record: Record, frames: int) -> StoredScore:

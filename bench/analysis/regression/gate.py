@@ -18,10 +18,11 @@ import pandas as pd
 from bench._system.console import join_words, pluralize, split_commas
 from bench.analysis.broken import describe_broken_videos, describe_lost_videos, describe_suspect_videos
 from bench.analysis.dataframes.comparisons import pair_scores, paired_durations
+from bench.analysis.exclusions import Level, Output, find_obstacle, select_exclusions
 from bench.analysis.loader import LoadedResults
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_survival_time, is_time_to_failure
 from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
-from bench.analysis.ranking.flags import find_static_flag
+from bench.analysis.ranking.rules import get_rule
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import describe_unchecked_videos
@@ -200,7 +201,8 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
         ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
     common = LoadedResults(versions, list_pairs=runs.pair_videos).common
-    results = Results(add_derived_metrics(replace(common.sources, notes=(common.note, *common.sources.notes))))
+    sources = add_derived_metrics(replace(common.sources, notes=(common.note, *common.sources.notes)))
+    results = Results(sources, output=Output.GATE)
     options = options.resolve_titles(list_compared_titles(results))
     totals = find_totals(results)
     selected = choose_metrics(results, options, totals.columns)
@@ -267,7 +269,7 @@ def _describe_videos(results: Results, options: CompareOptions) -> Iterator[str]
     yield from describe_broken_videos([video for pair in runs.pair_finished_videos(results) for video in pair])
     if find_broken_pairs(results, runs.SIDES):
         yield HOW_BROKEN_PAIRS_COUNT
-    yield from describe_lost_videos(results.records)
+    yield from describe_lost_videos(results.records, results.exclusions)
     yield from describe_suspect_videos(results.records)
 
 
@@ -281,8 +283,7 @@ def _compare_metrics(
     """Compare the scores that both versions have, describe the others, and apply the user's options."""
     if not metrics:
         return []
-    old_videos, new_videos = zip(*runs.pair_videos(results), strict=True)
-    obstacles = [runs.why_incomparable([*old_videos, *new_videos], metric.name) for metric in metrics]
+    obstacles = [runs.explain_obstacle(results, metric.name) for metric in metrics]
     broken_pairs = find_broken_pairs(results, runs.SIDES)
     scores = []
     for metric, obstacle in zip(metrics, obstacles, strict=True):
@@ -304,8 +305,17 @@ def _compare_metrics(
             lower_bounds=_find_bounds(results, paired),
             cause=describe_causes(results) if is_time_to_failure(paired.metric) and paired.num_pairs else "",
         )
-        comparisons.append(_apply_options(described, can_fail=options.decides(name), allow_missing=allow_missing))
+        can_fail = options.decides(name) and not _is_waived(results, name, options)
+        comparisons.append(_apply_options(described, can_fail=can_fail, allow_missing=allow_missing))
     return comparisons
+
+
+def _is_waived(results: Results, metric: str, options: CompareOptions) -> bool:
+    """Return whether a metric that is not tested lets the gate pass. The new version must still show its margin."""
+    exclusion = find_obstacle(results.exclusions, runs.SIDES, metric)
+    if exclusion is None or get_rule(exclusion).fails_gate:
+        return False
+    return NEW not in exclusion.methods or metric not in options.margins
 
 
 def _compare_failures(results: Results, options: CompareOptions) -> list[MetricComparison]:
@@ -415,12 +425,9 @@ def _to_named_tuples(table: pd.DataFrame) -> list[Any]:
 
 
 def _explain_no_gain(results: Results) -> str:
-    """Return a note if so many paired new videos are broken or static that no improvement counts, or else ""."""
-    videos = [new for _, new in runs.pair_finished_videos(results)]
-    new = runs.version_title(results, NEW)
-    if videos and 2 * sum(bool(video.broken) for video in videos) >= len(videos):
-        return f"No improvement counts, because at least half of the videos of {new} are broken."
-    flag = find_static_flag(videos)
-    if flag is None or not flag.unranked:
-        return ""
-    return f"{new}: {flag.unranked}. No improvement counts, because such videos score well on most metrics."
+    """Return a note if the new version's paired videos are such that no improvement counts, or else ""."""
+    for exclusion in select_exclusions(results.exclusions, NEW):
+        if exclusion.level is Level.NOT_RANKED:
+            new = runs.version_title(results, NEW)
+            return f"{new}: {exclusion.reason}. No improvement counts, because such a model is not ranked."
+    return ""

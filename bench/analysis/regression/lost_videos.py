@@ -20,7 +20,7 @@ from bench.analysis.stats.joint_test import PairedScores
 
 def find_lost_pairs(results: Results, metrics: Collection[str], sides: Collection[str] = SIDES) -> list[int]:
     """Return the pairs with a stand-in on one of these sides and metrics, as indices into a `PairedScores`."""
-    videos = find_lost_videos(results.records)
+    videos = find_lost_videos(results.records, results.exclusions)
     for index, video in enumerate(results.records):
         if not video.broken and any(is_undefined(video, metric) for metric in metrics):
             videos.append(index)

@@ -4,19 +4,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from bench.analysis.ranking.comparable import OUTDATED_FRAMES
 from bench.store.external_videos import is_animated_image, is_resampled, may_be_outdated, outdated_reason, stated_rate
 from bench.store.records import Record
 from metrics.decoding.rates import same_rate
 from metrics.decoding.revisions import READER_REVISION
 from metrics.decoding.sources import IRREGULAR_STEPS
-
-OUTDATED_FRAMES = "outdated frames"
-"""Flag of a record that may have been scored on frames that the current reader decodes differently. Never stored."""
-
-OUTDATED_OBSTACLE = (
-    "an earlier release read some of the videos differently (it did not expand held frames of GIF, WebP and APNG, or "
-    "select the nearest frames for --rate); run the `score` command of the older results again"
-)
 
 
 def flag_outdated(records: Sequence[Record]) -> tuple[Record, ...]:

@@ -71,14 +71,13 @@ def compare_totals(
     if protocol is None or not names:
         return []
     values = [read_model_values(protocol, results, side) for side in runs.SIDES]
-    videos = [video for pair in runs.pair_videos(results) for video in pair]
     prompts = prompt_codes(results.scores)
     comparisons = []
     for name in names:
         total = expand_column(protocol, name)
         metrics = dict.fromkeys(side[column].metric for side in values for column in total.columns if column in side)
         obstacles = [explain_untestable(protocol, total, side) for side in values]
-        obstacles += [runs.why_incomparable(videos, metric) for metric in metrics]
+        obstacles += [runs.explain_obstacle(results, metric) for metric in metrics]
         obstacle = next(filter(None, obstacles), "")
 
         aligned = align_values(results, values, total.columns)

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from bench._system.console import count_noun
+from bench.analysis.exclusions import STATIC_ROWS, Cause
 from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import TableRow
@@ -93,7 +94,7 @@ def list_findings(
         events: Its events that recur under different prompts.
         motion: Its motion as a multiple of the other models', or None if that is unknown.
     """
-    moving_model = None if model is None or model.is_static else model
+    moving_model = None if model is None or row.is_excluded_for(*STATIC_ROWS) else model
     event = max(events, key=lambda event: len(event.frames) * event.videos / event.total, default=None)
     findings = list(_find_exclusions(row, model))
     faults = _find_main_faults(moving_model, event)
@@ -208,12 +209,14 @@ def _find_exclusions(row: TableRow, model: ModelStability | None) -> Iterator[Fi
         kind, _ = Counter(row.broken).most_common(1)[0]
         yield _count_lack(f"{len(row.broken)} broken ({content.KINDS[kind]})")
     for flag in row.flags:
+        is_static = flag.kind is FlagKind.STATIC
+        is_widespread = flag.kind is FlagKind.FROZEN_RESULTS or (is_static and row.is_excluded_for(Cause.STATIC))
         # If the videos were checked for failures, a few static ones are among the failed videos.
-        if flag.kind is FlagKind.STATIC and (flag.unranked or model is None):
+        if is_widespread or (is_static and model is None):
             word, _, _ = flag.label.rpartition(" ")
             meaning = f"{word.capitalize()}: {STATIC_MEANINGS.get(word, 'videos that are mostly static or repeat')}."
-            yield Finding(flag.label, flag.label, meaning, is_widespread=bool(flag.unranked))
-    if row.is_incomparable or (model is not None and model.has_other_detector):
+            yield Finding(flag.label, flag.label, meaning, is_widespread=is_widespread)
+    if not row.is_compared_on(None) or (model is not None and model.has_other_detector):
         yield Finding("not comparable", "not comparable")
     elif row.unranked:
         yield Finding(NOT_RANKED, NOT_RANKED)

@@ -11,9 +11,10 @@ import pandas as pd
 from bench._system.console import count_noun, pluralize
 from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.dataframes.summary import index_summaries
-from bench.analysis.ranking.marks import Ranking, rank_columns
+from bench.analysis.exclusions import OTHER_FORMATS, Cause
+from bench.analysis.ranking.marks import Ranking, rank_columns, withhold_tests
 from bench.analysis.ranking.rows import TableRow, ranked_methods
-from bench.analysis.ranking.stability import ModelStability, summarize_stability
+from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.records.reviews import (
     REVIEWED_METRIC,
     ReviewedVideo,
@@ -164,12 +165,12 @@ def summarize_review(results: Results, table: Sequence[TableRow]) -> ReviewSumma
     if not reviews.videos:
         return ReviewSummary(reviews) if reviews.num_unfinished or reviews.num_partial else None
     reviewed_results = Results(build_reviewed_sources(results.sources, reviews.videos))
-    models = _summarize_models(reviewed_results, summarize_stability(results, table), table)
+    models = _summarize_models(reviewed_results, table)
     comparisons = _compare_models(models, reviewed_results)
     reviewed_rows = {model.row.method: _build_scorecard_row(model.row, model) for model in models}
     # The claim must not extend to a model that has none of the finished prompts.
     rows = [*reviewed_rows.values(), *_build_unreviewed_rows(table, reviewed_rows.keys())]
-    (ranking,) = rank_columns([row.model for row in rows], [TIME_TO_FAILURE], comparisons, models).values()
+    (ranking,) = rank_columns([row.model for row in rows], [TIME_TO_FAILURE], comparisons).values()
     return ReviewSummary(
         reviews,
         rows=reviewed_rows,
@@ -182,8 +183,10 @@ def summarize_review(results: Results, table: Sequence[TableRow]) -> ReviewSumma
 
 def _compare_models(models: Sequence[ModelStability], reviewed: Results) -> pd.DataFrame:
     """Return the paired tests on the reviewed time to failure."""
-    methods = ranked_methods([model.row for model in models], [TIME_TO_FAILURE])
-    return compare_pairs(methods, [TIME_TO_FAILURE], reviewed.scores_with([VIDEO]), durations=reviewed.durations)
+    rows = [model.row for model in models]
+    methods = ranked_methods(rows, [TIME_TO_FAILURE])
+    tests = compare_pairs(methods, [TIME_TO_FAILURE], reviewed.scores_with([VIDEO]), durations=reviewed.durations)
+    return withhold_tests(tests, rows)
 
 
 def _build_unreviewed_rows(table: Sequence[TableRow], reviewed_methods: Collection[str]) -> list[ScorecardRow]:
@@ -196,12 +199,9 @@ def _build_scorecard_row(row: TableRow, stability: ModelStability | None) -> Sco
     return ScorecardRow(row, stability, motion=None, findings=())
 
 
-def _summarize_models(
-    reviewed: Results, automatic: Sequence[ModelStability], table: Sequence[TableRow]
-) -> list[ModelStability]:
+def _summarize_models(reviewed: Results, table: Sequence[TableRow]) -> list[ModelStability]:
     """Return the reviewed videos of each model that has some. A model that hardly moves still cannot win."""
     means = index_summaries(reviewed.summary_with([VIDEO]), [VIDEO])
-    moving_rivals = {model.row.method: model.moving_rivals for model in automatic}
     models = []
     for row in table:
         statistics = read_model_stability(reviewed.finished(row.method))
@@ -210,8 +210,8 @@ def _summarize_models(
         # Reviewers look for every kind of failure, whichever metrics and settings a model was scored with.
         videos = {key: replace(video, has_degradation_score=True) for key, video in statistics.videos.items()}
         scores = {TIME_TO_FAILURE.name: means[TIME_TO_FAILURE.name, row.method, 0]}
-        reviewed_row = replace(row, scores=scores, incomparable=frozenset())
-        models.append(ModelStability(videos, reviewed_row, moving_rivals.get(row.method, ())))
+        reviewed_row = row.without_exclusions(Cause.OTHER_SETTINGS, Cause.NO_DEGRADATION_SCORE, *OTHER_FORMATS)
+        models.append(ModelStability(videos, replace(reviewed_row, scores=scores)))
     return models
 
 

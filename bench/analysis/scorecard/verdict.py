@@ -6,6 +6,7 @@ import pandas as pd
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import has_too_few_prompts
+from bench.analysis.exclusions import STATIC_ROWS, Cause
 from bench.analysis.metric_names import GUARD_METRICS
 from bench.analysis.ranking.marks import Ranking
 from bench.analysis.ranking.rows import TableRow
@@ -44,7 +45,7 @@ def write_verdict(
     only_model = models[0].stability if len(models) == 1 else None
     if only_model is not None and only_model.row.ok == 1:
         (video,) = only_model.videos.values()
-        if only_model.onsets or not only_model.is_static:  # The sentence below says that a video is static.
+        if only_model.onsets or not only_model.row.is_excluded_for(*STATIC_ROWS):  # Else, a sentence below says so.
             return describe_video(video, only_model.row.title)
     has_no_failure_scores = all(row.stability is None for row in models)
     if has_no_failure_scores or (rankings and only_model is None):
@@ -75,7 +76,7 @@ def judge_failures(
     if len(top) == 1 and ranking.leaders:
         return _describe_winner(ranking, {row.model.method: row.model.title for row in models})
     if len(top) == 1:
-        return f"No clear winner: {_explain_lost_lead(top[0], among)}"
+        return f"No clear winner: {_explain_lost_lead(top[0].model, ranking, among)}"
     is_ranked_pair = comparisons["first"].isin(ranking.methods) & comparisons["second"].isin(ranking.methods)
     tests = comparisons[is_ranked_pair & (comparisons["metric"] == TIME_TO_FAILURE.name)]
     favorites = _find_favorites(top, ranking)
@@ -105,7 +106,7 @@ def _find_favorites(tied: Sequence[ScorecardRow], ranking: Ranking) -> list[str]
     """Return the titles of the tied models that last longest, unless that is due to stagnation or longer videos."""
     best = [row for row in tied if row.model.method in ranking.best]
     others = [row for row in tied if row.model.method not in ranking.best]
-    can_win = all(row.stability is not None and row.stability.can_win for row in best)
+    can_win = all(row.stability is not None for row in best) and ranking.can_win(*ranking.best)
     others_fail = bool(others) and all(_count_failed([row]) for row in others)
     return [row.model.title for row in best] if can_win and others_fail else []
 
@@ -124,7 +125,7 @@ def _describe_winner(ranking: Ranking, titles: Mapping[str, str]) -> str:
 
 def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
     """Describe the only model that can be ranked, or else count the failures of all models."""
-    usable = [row for row in models if row.model.ranked or row.model.is_incomparable] or models
+    usable = [row for row in models if row.model.ranked or not row.model.is_compared_on(None)] or models
     if len(usable) > 1:
         return f"{_describe_failed(models)}; the models cannot be ranked"
     (row,) = usable
@@ -141,17 +142,18 @@ def _describe_without_ranking(models: Sequence[ScorecardRow]) -> str:
 def _name_main_finding(row: ScorecardRow) -> str:
     """Return the first finding. A cause of failure is only counted, like "freeze 6/6", as the table has its time."""
     model = row.stability
-    if model is None or not model.main_cause or model.is_static or row.model.broken:
+    if model is None or not model.main_cause or row.model.is_excluded_for(*STATIC_ROWS) or row.model.broken:
         return row.findings[0]
     return describe_main_cause(model)
 
 
-def _explain_lost_lead(row: ScorecardRow, among: str) -> str:
+def _explain_lost_lead(row: TableRow, ranking: Ranking, among: str) -> str:
     """Say why a model is not the winner, although it is significantly better than the other models."""
-    if row.stability is not None and row.stability.moving_rivals:
-        return f"{row.model.title} lasts longest{among}, but is stagnant"
-    if row.stability is not None and not row.stability.can_win:
-        return f"not all failures of {row.model.title} are counted"
+    exclusion = ranking.exclusions.get(row.method)
+    if exclusion is not None and exclusion.cause is Cause.NO_DEGRADATION_SCORE:
+        return f"not all failures of {row.title} are counted"
+    if exclusion is not None:
+        return f"{row.title} lasts longest{among}, but {exclusion.reason}"
     return "the models differ in their prompts or durations"
 
 
@@ -176,7 +178,7 @@ def _describe_failed(models: Sequence[ScorecardRow], owner: str = "") -> str:
 
 def _describe_motion(tied: Sequence[ScorecardRow], results: Results) -> str:
     """Return a clause on the one of some tied models that moves clearly more than the others, or that stagnates."""
-    stagnant = [row.model.title for row in tied if row.stability is not None and row.stability.moving_rivals]
+    stagnant = [row.model.title for row in tied if row.model.is_excluded_for(Cause.STAGNANT)]
     if stagnant:
         return f"{format_model_list(stagnant)} {pluralize(len(stagnant), 'is', 'are')} stagnant"
     fastest, *others = sorted(tied, key=lambda row: row.motion or 0.0, reverse=True)
@@ -216,8 +218,11 @@ def _judge_metrics(models: Sequence[TableRow], rankings: Sequence[Ranking], comp
         claim = f"No clear winner on {format_metric_list(contests, 'or')}"
         best = [row for row in models if all(own.get_mark(row.method) == "best" for own in rankings)]
         is_significant = all(len(own.top) == 1 for own in rankings)
-        doubt = "was not checked for moving stills" if is_significant else "not significantly"
-        return f"{claim}: {best[0].title} looks best, but {doubt}" if len(best) == 1 else claim
+        if len(best) != 1:
+            return claim
+        doubts = [own.exclusions[best[0].method].reason for own in rankings if best[0].method in own.exclusions]
+        doubt = doubts[0] if is_significant and doubts else "not significantly"
+        return f"{claim}: {best[0].title} looks best, but {doubt}"
     if len(won_columns) > MAX_NAMED_WINNERS:
         return "No model wins on every metric"
     (winner, won), *others = won_columns.items()

@@ -1,10 +1,10 @@
 """The warnings above the results table, without which its numbers would be misread."""
 
-import math
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from bench._system.console import count_noun, join_words
+from bench._system.containers import group_by
 from bench.analysis.broken import (
     HOW_BROKEN_VIDEOS_COUNT,
     HOW_LOST_VIDEOS_COUNT,
@@ -12,33 +12,28 @@ from bench.analysis.broken import (
     describe_lost_videos,
     describe_suspect_videos,
 )
+from bench.analysis.exclusions import OTHER_FORMATS, Cause, Exclusion, Level
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import GUARD_METRICS, MAWE, MAWE_SCRIPT, STILLNESS
-from bench.analysis.ranking.flags import FlagKind, detect_static, is_too_short_to_check
+from bench.analysis.ranking.comparable import describe_other_formats
+from bench.analysis.ranking.flags import detect_static, is_too_short_to_check
 from bench.analysis.ranking.mismatches import (
     FLOW,
-    depends_on_duration,
-    depends_on_rate,
-    find_mismatched_models,
-    find_other_settings,
     list_score_settings,
-    uses_optical_flow,
 )
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.first_frames import list_rates
+from bench.analysis.ranking.winners import MAWE_COLUMNS
 from bench.analysis.result_files.imports import is_measured
-from bench.analysis.sentences.names import MAX_NAMED_MODELS, format_metric_list, format_model_list, format_range
+from bench.analysis.sentences.names import format_metric_list, format_model_list
 from bench.analysis.sentences.notes import Note, make_warnings, pair_warnings
 from bench.analysis.sentences.scope import uses_toy_network
 from bench.analysis.temporal.windows import column_metric
 from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt
 from bench.config.sections import Settings
-from bench.formats.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.formats.conversions import describe_converted_videos, describe_stretched_videos
 from bench.identity.mixtures import describe_mixed_videos
 from bench.inputs.toy_vocabulary import find_unknown_words
-from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
@@ -49,23 +44,11 @@ from metrics.motion.moving_stills import count_required_frames
 WON_BY_FROZEN_VIDEOS = frozenset(metrics_with_trait("won_by_frozen"))
 """Metrics on which a frozen video scores well, on any scale."""
 
-
-MAWE_COLUMNS = (MAWE, MAWE_SCRIPT)
-"""A moving still wins these columns, because it has motion but almost no warp error."""
-
 RAFT = "raft_large"
 """The optical flow model behind published scores."""
 
 RAFT_METRICS = metrics_with_trait("published_with_raft")
 """The metrics that papers compute with `RAFT`."""
-
-FORMAT_FLAGS = {
-    FlagKind.OTHER_RESOLUTION: "resolution",
-    FlagKind.OTHER_FRAME_RATE: "frame rate",
-    FlagKind.OTHER_COMPRESSION: "compression",
-    FlagKind.OTHER_FRAMING: "bars or judder",
-}
-"""Flags that exclude a model from metrics of adjacent frames, with the property in which its videos differ."""
 
 
 class _Obstacle(NamedTuple):
@@ -114,16 +97,15 @@ def warn_about_scores(
 
     if broken := " ".join(describe_broken_videos(records)):
         yield Note(broken, is_warning=True, caption=HOW_BROKEN_VIDEOS_COUNT)
-    if lost := " ".join(describe_lost_videos(records)):
+    if lost := " ".join(describe_lost_videos(records, list_exclusions(rows))):
         yield Note(lost, is_warning=True, caption=HOW_LOST_VIDEOS_COUNT)
     yield from make_warnings(" ".join(describe_suspect_videos(records)))
 
     if len(models) > 1:
         obstacles = [
-            *_describe_incomparable_models(models, finished),
-            *_describe_other_durations(models, columns, finished),
-            *_describe_incomparable_metrics(models, columns, finished),
-            *_describe_other_settings(models, columns, records),
+            *_describe_uncompared_rows(models),
+            *_describe_excluded_columns(models, columns, finished),
+            *_describe_separated_pairs(models, columns),
         ]
         yield from _format_obstacles(obstacles)
     yield from _warn_of_skipped_checks(models, columns, finished)
@@ -164,6 +146,10 @@ def _warn_of_skipped_checks(
         owners = _name_owners(models, {record.method for record in short})
         warning = f"Videos{owners} under {seconds:.2g} s are too short to rule out moving stills and loops."
         yield from make_warnings(warning, in_caption=True)
+
+    if ranks_mawe and (methods := {row.method for row in models if row.is_excluded_for(Cause.UNCHECKED_CUTS)}):
+        warning = f"Videos{_name_owners(models, methods)} were not checked for cuts, which can lower MAWE."
+        yield Note(f"{warning} Add `scuts` to `--metrics`.", is_warning=True, caption=warning)
 
     won_by_frozen = [column for column in contests if column.name in WON_BY_FROZEN_VIDEOS]
     if won_by_frozen and any(detect_static(record) is None for record in finished):
@@ -213,170 +199,72 @@ def _name_flow(flow: str) -> str:
     return f"the optical flow method {flow}"
 
 
-def _describe_incomparable_models(models: Sequence[TableRow], finished: Sequence[Record]) -> Iterator[_Obstacle]:
+def _describe_uncompared_rows(models: Sequence[TableRow]) -> Iterator[_Obstacle]:
     """Yield which models cannot be compared at all and why, with advice. If fewer than two remain, all are named."""
-    excluded = [row for row in models if row.is_incomparable]
+    excluded = [row for row in models if not row.is_compared_on(None)]
     if not excluded:
         return
+    exclusions = [own for own in list_exclusions(excluded) if own.level is Level.NOT_COMPARED and own.covers(None)]
     reasons = []
-    advice = []
-    without_shared_prompts = [row for row in excluded if row.has_flag(FlagKind.NO_SHARED_PROMPTS)]
-    if without_shared_prompts:
-        who = "they" if len(without_shared_prompts) == len(excluded) else "some of them"
-        reasons.append(f"{who} share no prompts")
-        advice.append("use the same prompts for all models")
-    if any(row.has_flag(FlagKind.OTHER_START) for row in excluded):
-        reasons.append("they continue different first chunks")
-    differences = _describe_format_differences(models, finished)
-    if differences:
-        reasons.append(f"the videos have {differences}")
-
-    shortcut = _suggest_seconds(finished)
-    commands = [shortcut] if shortcut else _suggest_commands(finished)
-
+    for exclusion in exclusions:
+        is_about_all = exclusion.methods >= {row.method for row in excluded}
+        reasons.append(exclusion.reason if is_about_all else exclusion.reason.replace("they ", "some of them ", 1))
     if len(models) - len(excluded) < 2:
         titles = [row.title for row in models]
         verdict = "cannot be compared"
     else:
         titles = [row.title for row in excluded]
         verdict = "cannot be compared with the other models"
-    yield _Obstacle(f"{format_model_list(titles)} {verdict}: {', and '.join(reasons)}", [*advice, *commands])
+    yield _Obstacle(f"{format_model_list(titles)} {verdict}: {', and '.join(reasons)}", _list_advice(exclusions))
 
 
-def _describe_other_durations(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
+def _describe_excluded_columns(
+    models: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
 ) -> Iterator[_Obstacle]:
-    """Yield which models are not compared on metrics that depend on time, with advice."""
-    excluded = [row for row in rows if row.has_other_duration and not row.is_incomparable]
-    candidates = _select_ranked_columns(columns, excluded, finished)
-    affected = [column for column in candidates if depends_on_duration(column.name)]
-    if not affected:
-        return
-    models = format_model_list([row.title for row in excluded])
-    reason = "at different frame rates, the same number of frames covers different durations"
-    shortcut = _suggest_seconds(finished)
-    advice = [shortcut] if shortcut else []
-    yield _Obstacle(f"{models} cannot be compared on {format_metric_list(affected)}: {reason}", advice)
-
-
-def _select_ranked_columns(
-    columns: Sequence[MetricInfo], rows: Sequence[TableRow], finished: Sequence[Record]
-) -> list[MetricInfo]:
-    """Return the columns that rank models, and in which one of these rows has a score."""
-    methods = {row.method for row in rows}
-    videos = [record for record in finished if record.method in methods]
-    return [column for column in columns if column.better != "neither" and _select_scored(videos, column)]
-
-
-def _describe_incomparable_metrics(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], finished: Sequence[Record]
-) -> Iterator[_Obstacle]:
-    """Yield which models are not compared on metrics that depend on the video format, with advice."""
-    excluded = []
-    kinds: set[FlagKind] = set()
-    for row in rows:
-        row_kinds = {kind for kind in FORMAT_FLAGS if row.has_flag(kind)}
-        if row_kinds and not row.is_incomparable:
-            excluded.append(row)
-            kinds |= row_kinds
-
-    has_other_rate = not kinds.isdisjoint((FlagKind.OTHER_FRAME_RATE, FlagKind.OTHER_FRAMING))
-    affected = []
-    for column in _select_ranked_columns(columns, excluded, finished):
-        settings = list_score_settings(finished, column_metric(column.name))
-        if uses_optical_flow(settings) or (has_other_rate and depends_on_rate(column_metric(column.name), settings)):
-            affected.append(column)
-    if not affected:
-        return
-    models = join_words([row.title for row in excluded])
-    properties = join_words([name for kind, name in FORMAT_FLAGS.items() if kind in kinds])
-    finding = f"{models} cannot be compared on {format_metric_list(affected)}: the videos differ in {properties}"
-    only_compression = kinds == {FlagKind.OTHER_COMPRESSION}  # No option of `score` changes the compression.
-    only_guards = all(column.name in GUARD_METRICS for column in affected)  # These never decide on a winner.
-    if only_compression or only_guards:
-        yield _Obstacle(finding, [])
-    else:
-        yield _Obstacle(finding, _suggest_commands(finished))
-
-
-def _describe_other_settings(
-    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
-) -> Iterator[_Obstacle]:
-    """Yield which models are not compared on which metrics because they were scored differently, with advice."""
-    columns_by_models: dict[str, list[MetricInfo]] = {}
-    for column in columns:
-        if column.better == "neither":
+    """Yield which models are not compared or tested in which columns, with advice. Formats share one sentence."""
+    rows = [row for row in models if row.is_compared_on(None)]
+    partial = [own for own in list_exclusions(rows) if own.level >= Level.NOT_TESTED and own.columns is not None]
+    groups = group_by(partial, lambda own: OTHER_FORMATS if own.cause in OTHER_FORMATS else (own.cause, own.methods))
+    for group in groups.values():
+        methods = {row.method for row in rows} & {method for exclusion in group for method in exclusion.methods}
+        videos = [record for record in finished if record.method in methods]
+        ranked = [column for column in columns if column.better != "neither" and _select_scored(videos, column)]
+        affected = [column for column in ranked if any(exclusion.covers(column.name) for exclusion in group)]
+        if not affected:
             continue
-        excluded = find_other_settings(records, column_metric(column.name))
-        titles = [row.title for row in rows if row.method in excluded]
-        if titles:
-            columns_by_models.setdefault(format_model_list(titles), []).append(column)
-    reason = "the scores come from different metric versions, settings or weights"
-    for models, affected in columns_by_models.items():
-        finding = f"{models} cannot be compared on {format_metric_list(affected)}: {reason}"
-        yield _Obstacle(finding, ["score all models in one command"])
+        reason, advice = group[0].reason, _list_advice(group)
+        if group[0].cause in OTHER_FORMATS:
+            reason = describe_other_formats([exclusion.label for exclusion in group])
+            if all(column.name in GUARD_METRICS for column in affected):  # These never decide on a winner.
+                advice = []
+        titles = format_model_list([row.title for row in rows if row.method in methods])
+        yield _Obstacle(f"{titles} cannot be compared on {format_metric_list(affected)}: {reason}", advice)
 
 
-def _format_frame_range(records: Sequence[Record]) -> str:
-    frames = [record.num_frames for record in records]
-    return f"{format_range(str(min(frames)), str(max(frames)))} frames"
+def _describe_separated_pairs(models: Sequence[TableRow], columns: Sequence[MetricInfo]) -> Iterator[_Obstacle]:
+    """Yield which models are not tested against certain others, in all columns or in some."""
+    for exclusion in list_exclusions(models):
+        affected = [column for column in columns if exclusion.covers(column.name)]
+        if affected and any(row.method in exclusion.rivals for row in models):
+            titles = {row.method: row.title for row in models}
+            yield _Obstacle(describe_separation(exclusion, titles, affected), list(exclusion.advice))
 
 
-def _describe_lengths(models: Sequence[TableRow], finished: Sequence[Record]) -> str:
-    """Describe which models have how many frames. With many different lengths, give only their range."""
-    titles_by_range: dict[str, list[str]] = {}
-    for row in models:
-        records = [record for record in finished if record.method == row.method]
-        if records:
-            titles_by_range.setdefault(_format_frame_range(records), []).append(row.title)
-    if not 1 < len(titles_by_range) <= MAX_NAMED_MODELS:
-        return _format_frame_range(finished)
-    return " or ".join(f"{frames} ({format_model_list(titles)})" for frames, titles in titles_by_range.items())
+def describe_separation(exclusion: Exclusion, titles: Mapping[str, str], columns: Sequence[MetricInfo]) -> str:
+    """Return a clause on an exclusion that has rivals, given the titles by method and the affected columns."""
+    subject, rivals = (
+        format_model_list([without_backticks(title) for method, title in titles.items() if method in methods])
+        for methods in (exclusion.methods, exclusion.rivals)
+    )
+    where = "" if exclusion.columns is None else f" in {format_metric_list(columns)}"
+    return f"{subject} {exclusion.reason}, and so is not tested against {rivals}{where}"
 
 
-def _describe_format_differences(models: Sequence[TableRow], finished: Sequence[Record]) -> str:
-    """Describe how the videos differ, such as "16 to 58 frames, 3 resolutions and 8 to 24 fps"."""
-    differences = []
-    lengths = {record.num_frames for record in finished}
-    if len(lengths) > 1:
-        differences.append(_describe_lengths(models, finished))
-    sizes = {(record.width, record.height) for record in finished}
-    if len(sizes) > 1:
-        differences.append(f"{len(sizes)} resolutions")
-    rates = list_rates(finished)
-    if rates and not nearly_equal(min(rates), max(rates)):
-        differences.append(f"{min(rates):.3g} to {max(rates):.3g} fps")
-    return join_words(differences)
+def list_exclusions(rows: Sequence[TableRow]) -> list[Exclusion]:
+    """Return the distinct exclusions of some rows, in the order of their rules."""
+    exclusions = dict.fromkeys(exclusion for row in rows for exclusion in row.exclusions)
+    return sorted(exclusions, key=lambda exclusion: exclusion.cause.value)
 
 
-def _suggest_commands(finished: Sequence[Record]) -> list[str]:
-    """Return the commands that would give all videos the same resolution, frame rate and length.
-
-    Generated videos set the target format, because `score` can convert only external videos.
-    """
-    if not finished:
-        return []
-    external = [VideoSpec.of(record) for record in finished if record.source]
-    generated = [VideoSpec.of(record) for record in finished if not record.source]
-    frames = common_spec(external, generated).frames
-    only_lengths_differ = suggest_format_options([*external, *generated]) == f"--frames {frames}"
-    if only_lengths_differ:
-        return [f"pass --frames {frames} to `report` to compare their first frames"]
-    commands = []
-    options = suggest_format_options(external, generated)
-    if options:
-        commands.append(f"score them with {options}")
-    if any(spec.frames != frames for spec in generated):
-        commands.append(f"run with --frames {frames}")
-    return commands
-
-
-def _suggest_seconds(finished: Sequence[Record]) -> str:
-    """Return the advice to compare equal durations if frame rates and durations both differ, and otherwise ""."""
-    if not all(map(stated_rate, finished)):
-        return ""
-    rates = list_rates(finished)
-    if not find_mismatched_models(finished, "duration") or nearly_equal(rates[0], rates[-1]):
-        return ""
-    shortest = min(record.num_frames / stated_rate(record) for record in finished)
-    return f"pass --seconds {math.floor(100 * shortest) / 100:g} to `report` to compare equal durations"
+def _list_advice(exclusions: Sequence[Exclusion]) -> list[str]:
+    return list(dict.fromkeys(advice for exclusion in exclusions for advice in exclusion.advice))

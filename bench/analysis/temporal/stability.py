@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from statistics import fmean
@@ -170,6 +170,12 @@ class StabilityStatistics:
 
     videos: Mapping[str, VideoStability]
     stand_ins: Mapping[str, VideoStability] = field(default_factory=dict, kw_only=True)
+
+    def select(self, keys: Collection[str]) -> StabilityStatistics | None:
+        """Return the statistics of some of the videos, or None if none of these has a score."""
+        videos = {key: video for key, video in self.videos.items() if key in keys}
+        stand_ins = {key: video for key, video in self.stand_ins.items() if key in keys}
+        return StabilityStatistics(videos, stand_ins=stand_ins) if videos else None
 
     @cached_property
     def survival(self) -> tuple[SurvivalStep, ...]:

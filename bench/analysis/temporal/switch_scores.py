@@ -151,13 +151,15 @@ JUMP = MetricInfo(
     resolution=0.1,
 )
 
+MAWE_WITHIN_SHOTS = _define_within_shots(Mawe)
+
 COLUMNS = (
     SwitchColumn(RESPONSE, "clip", _read_response, needs_cuts=False),
     SwitchColumn(CUTS_MADE, "scuts", _percent_cuts_made),
     SwitchColumn(JUMP, "stillness", _measure_jump, needs_cuts=False),
     _define_unrequested_cuts("scuts", "SCuts"),
     _define_unrequested_cuts("tcuts", "TCuts"),
-    _define_within_shots(Mawe),
+    MAWE_WITHIN_SHOTS,
     _define_within_shots(Seams),
 )
 """The derived columns, in table order."""

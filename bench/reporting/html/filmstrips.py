@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from bench.analysis.exclusions import DOUBTFUL_STABILITY
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.stability import ModelStability
@@ -74,7 +75,7 @@ class Filmstrip:
             return False
         if self.stability.blank_onset is not None:
             return False
-        return self.model.can_win or self.stagnation is None
+        return not self.model.row.is_excluded_for(*DOUBTFUL_STABILITY) or self.stagnation is None
 
     @property
     def is_borderline(self) -> bool:

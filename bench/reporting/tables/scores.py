@@ -40,7 +40,7 @@ def tabulate_means(
     """
     rows = report.ordered_rows
     shared_flags = find_shared_flags(rows)
-    omitted = {FlagKind.UNFINISHED, FlagKind.STATIC} if is_table_1 else {FlagKind.UNFINISHED}
+    omitted = {FlagKind.UNFINISHED, FlagKind.STATIC, FlagKind.FROZEN_RESULTS} if is_table_1 else {FlagKind.UNFINISHED}
     cells = []
     for row in rows:
         name = format_name(row)

@@ -3,10 +3,10 @@
 from collections.abc import Collection
 from dataclasses import replace
 
+from bench.analysis.exclusions import STATIC_ROWS
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds
 from bench.analysis.leaderboard.table_1 import Table1Analysis
-from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.scorecard.verdict import describe_scope
 from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.notes import make_remarks, order_notes
@@ -73,7 +73,7 @@ def _add_findings(table: Table, report: Report, linked: Collection[str]) -> Tabl
         method = row.model.method
         cells[method] = Cell(row.table_1_finding_text, link=f"#failures-{method}" if method in linked else "")
     table = table.add_column(replace(FINDING_COLUMN, legend=legend), cells)
-    reasons = {flag.kind for row in report.rows if row.unranked for flag in row.flags if flag.unranked}
-    if rows and reasons == {FlagKind.STATIC}:  # The findings already give these reasons.
+    is_only_static = all(row.without_exclusions(*STATIC_ROWS).ranked for row in report.rows if row.unranked)
+    if rows and is_only_static:  # The findings already give these reasons.
         table = replace(table, signs={**table.signs, UNRANKED_SIGN: LEGEND[UNRANKED_SIGN]})
     return replace(table, notes=order_notes([*table.notes, *meanings]))

@@ -13,11 +13,14 @@ from typing import Any
 
 from bench._system.console import join_words
 from bench._system.containers import group_by
-from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken
+from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken, flag_truncated
 from bench.analysis.dataframes.summary import summarize_records
 from bench.analysis.metric_names import is_survival_time, is_time_to_failure
+from bench.analysis.ranking.contest import Contest
 from bench.analysis.ranking.precision import choose_decimals, format_significant, format_value, is_identical
-from bench.analysis.records.common_duration import with_capped_times
+from bench.analysis.ranking.rules import find_exclusions
+from bench.analysis.records.common_duration import find_common_lengths, with_capped_times
+from bench.analysis.records.seeds import with_paired_seeds
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.time_to_failure import read_table_checks
 from bench.analysis.sentences.outcomes import name_first_failure
@@ -123,11 +126,19 @@ def describe_earliest_failure(records: Sequence[Record]) -> str:
     return f"Earliest failure: {name} at {onsets[name]:.1f} s"
 
 
+def _pair_on_common_lengths(records: Sequence[Record]) -> Sequence[Record]:
+    """Return the records as the rules of a table see them, but with the scores of the whole videos."""
+    limits = find_common_lengths(records)
+    cut = [replace(video, num_frames=limits.get(video.key, video.num_frames)) for video in flag_truncated(records)]
+    return with_paired_seeds(cut)[0]
+
+
 def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:
     """Return the `rows` of `score --json`: each model's video counts, means and numbers of undefined scores."""
-    summaries = summarize_records(records, metrics)
+    exclusions = find_exclusions(Contest(_pair_on_common_lengths(records)))
+    summaries = summarize_records(records, metrics, exclusions)
     if derived := list(filter(is_time_to_failure, metrics)):
-        summaries |= summarize_records(with_capped_times(records), derived)
+        summaries |= summarize_records(with_capped_times(records), derived, exclusions)
     names = [metric.name for metric in metrics]
     stored_names = [metric.name for metric in metrics if metric not in derived]
     entries = []

@@ -165,4 +165,4 @@ def test_non_square_pixels_are_scored_as_stored_with_a_warning(capsys):
     assert {file.stem for file in Path("ours").iterdir() if file.name in warning} == {"narrow", "wide"}
     records = stores.Store("out").records()
     assert len({record.scores["flickering"].value for record in records}) == 1
-    assert "distorted 2/4" in [flag.word for flag in collect_flags(["ours"], records, {})["ours"]]
+    assert "distorted 2/4" in [flag.word for flag in collect_flags(records)]

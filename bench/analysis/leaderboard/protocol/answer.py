@@ -10,12 +10,12 @@ import pandas as pd
 
 from bench._system.console import count_noun, join_words
 from bench.analysis.dataframes.comparisons import has_too_few_prompts
+from bench.analysis.exclusions import Cause
 from bench.analysis.leaderboard.answer import qualify_leaders
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.protocol.ranking import ProtocolRanking
 from bench.analysis.leaderboard.protocol.suites import correct_title
 from bench.analysis.leaderboard.protocol.values import expand_column
-from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.marks import Ranking
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.names import describe_p_value, format_model_list
@@ -82,7 +82,7 @@ def _select_imported_prompts(report: Report) -> set[str]:
 
 def _shares_no_prompt(report: Report) -> bool:
     has_prompts = all(record.prompt.text for record in report.results.records)
-    return has_prompts and all(row.has_flag(FlagKind.NO_SHARED_PROMPTS) for row in report.rows)
+    return has_prompts and all(row.is_excluded_for(Cause.NO_SHARED_PROMPTS) for row in report.rows)
 
 
 def _has_unscored_videos(report: Report) -> bool:
@@ -119,6 +119,7 @@ def _describe_outcome(report: Report) -> str:
             continue
         order = ranking.columns[total.name]
         tests = tests[tests["first"].isin(order.methods) & tests["second"].isin(order.methods)]
+        tests = tests.dropna(subset="p_adjusted")
         if not len(tests):
             return f"No overall winner: the models cannot be compared in {total.title}."
         answer = _describe_test(ranking, order, tests)

@@ -13,8 +13,10 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import compare_values, prompt_codes
+from bench.analysis.exclusions import Cause, Exclusion, Level
 from bench.analysis.leaderboard.protocol.values import (
     ColumnSum,
+    ColumnValues,
     Direction,
     ModelValues,
     align_values,
@@ -22,14 +24,14 @@ from bench.analysis.leaderboard.protocol.values import (
     expand_column,
     explain_untestable,
 )
-from bench.analysis.ranking.marks import Ranking, rank_models, sort_rows
-from bench.analysis.ranking.mismatches import find_incomparable_metrics
+from bench.analysis.ranking.marks import Ranking, rank_models, sort_rows, withhold_tests
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.sentences.clip_to_clip import find_clip_gaps
 from bench.analysis.sentences.names import format_model_list
 from bench.analysis.stats.intervals import NO_SUMMARY, Array, Summary, summarize
 from bench.analysis.stats.totals import WeightedSum, split_for_paired_test, split_total
+from bench.analysis.temporal.windows import READINGS, VIDEO, column_name
 from bench.config.protocol import Column, Protocol
 from metrics.api import MetricInfo
 
@@ -39,7 +41,7 @@ class ProtocolRanking:
     """The marks and the tests of the measured models.
 
     Attributes:
-        rows: The models by method. Their scores and incomparable metrics are those of the protocol's columns.
+        rows: The models by method. Their scores and exclusions are those of the protocol's columns.
         columns: The ranking of each column in which a model has a value.
         totals: The totals that some model has, with the main one first.
         comparisons: The paired tests of these totals. See `bench.analysis.dataframes.comparisons`.
@@ -90,7 +92,7 @@ def rank_protocol(
     sums = {name: expand_column(protocol, name) for name in columns if any(name in row for row in means.values())}
     infos = {name: describe_column(name, columns[name], better.get(name, "neither")) for name in sums}
     totals = [infos[name] for name in sort_totals(protocol, sums)]
-    rows = _flag_incomparable(protocol, results, rows, sums, values)
+    rows = _translate_exclusions(protocol, rows, sums, values)
     prompts = prompt_codes(results.scores_with(()))
 
     summaries: dict[str, dict[str, Summary]] = {row.method: {} for row in rows}
@@ -111,15 +113,16 @@ def rank_protocol(
                 summary = _summarize_total(column_sum.formula, by_method[method], prompts)
             by_column[name] = replace(summary, mean=means[method].get(name))
         terms[name] = _align_models(results, testable, tested.videos, column_sum)
-        competitors = {row.method: terms[name][row.method] for row in testable if _competes(row, name)}
+        competitors = {row.method: terms[name][row.method] for row in testable if row.is_ranked_on(name)}
         pairs[name] = _split_pairs(column_sum, competitors, prompts)
-    comparisons = compare_values(pairs, prompts)
+    comparisons = withhold_tests(compare_values(pairs, prompts), rows)
 
     decimals = {name: columns[name].decimals for name in sums}
     rows = [replace(row, scores=summaries[row.method], decimals=decimals) for row in rows]
     # This follows the tests, so the data files keep them.
     unequal = [gap for gap in find_clip_gaps(results.sources, protocol) if gap.is_unequal]
-    rows = [_exclude(row, {gap.dimension for gap in unequal if gap.method == row.method}, sums) for row in rows]
+    gaps = {row.method: {gap.dimension for gap in unequal if gap.method == row.method} for row in rows}
+    rows = [_exclude(row, gaps[row.method], sums, "a part of the score is missing") for row in rows]
     rankings = {name: _rank_column(rows, info, comparisons, obstacles[name]) for name, info in infos.items()}
     metric_names = {metric.name for metric in results.info.metrics}
     notes = _explain_untested(rows, totals, obstacles)
@@ -154,10 +157,18 @@ def _with_means(row: TableRow, means: Mapping[str, float]) -> TableRow:
     return replace(row, scores={name: replace(summary, mean=means.get(name)) for name, summary in row.scores.items()})
 
 
-def _exclude(row: TableRow, columns: Collection[str], sums: Mapping[str, ColumnSum]) -> TableRow:
+def _exclude(row: TableRow, columns: Collection[str], sums: Mapping[str, ColumnSum], reason: str) -> TableRow:
     """Return a row that is also not compared in some columns, nor in their totals."""
-    affected = {name for name, column_sum in sums.items() if any(term in columns for term in column_sum.columns)}
-    return replace(row, incomparable=row.incomparable | affected)
+    if not columns:
+        return row
+    exclusion = Exclusion(
+        Cause.OTHER_CONDITIONS, Level.NOT_COMPARED, frozenset([row.method]), reason, _add_totals(columns, sums)
+    )
+    return replace(row, exclusions=(*row.exclusions, exclusion))
+
+
+def _add_totals(columns: Collection[str], sums: Mapping[str, ColumnSum]) -> frozenset[str]:
+    return frozenset(name for name, column_sum in sums.items() if any(term in columns for term in column_sum.columns))
 
 
 def sort_totals(protocol: Protocol, columns: Mapping[str, object]) -> list[str]:
@@ -167,33 +178,33 @@ def sort_totals(protocol: Protocol, columns: Mapping[str, object]) -> list[str]:
     return sorted((name for name in columns if name in formulas), key=lambda name: name in terms)
 
 
-def _flag_incomparable(
-    protocol: Protocol,
-    results: Results,
-    rows: Sequence[TableRow],
-    sums: Mapping[str, ColumnSum],
-    values: Mapping[str, ModelValues],
+def _translate_exclusions(
+    protocol: Protocol, rows: Sequence[TableRow], sums: Mapping[str, ColumnSum], values: Mapping[str, ModelValues]
 ) -> list[TableRow]:
-    """Return the rows with the columns in which they are not compared. A total is compared only if its terms are."""
-    metrics = {column.metric for model in values.values() for column in model.values()}
-    incomparable_metrics = find_incomparable_metrics(results.records, sorted(metrics - {""}))
+    """Return the rows with their exclusions in terms of the protocol's columns. A total has those of its terms.
+
+    Measured speeds are compared only on one kind of hardware.
+    """
     has_one_hardware = len({row.hardware for row in rows if row.ranked}) == 1
-    flagged = []
+    translated = []
     for row in rows:
-        by_metric = replace(row, incomparable=frozenset(incomparable_metrics[row.method]))
-        excluded = set()
-        for name, column in values[row.method].items():
-            is_measured_speed = bool(protocol.columns[name].speed) and not column.is_imported
-            has_other_hardware = is_measured_speed and not has_one_hardware
-            if not by_metric.is_comparable(column.metric) or has_other_hardware or column.is_partly_replaced:
-                excluded.add(name)
-        by_column = replace(row, incomparable=frozenset(), unfinished_metrics=frozenset(), has_other_duration=False)
-        flagged.append(_exclude(by_column, excluded, sums))
-    return flagged
+        own = values[row.method]
+        exclusions = []
+        for exclusion in row.exclusions:
+            columns = [name for name in own if exclusion.covers(_name_table_column(protocol.columns[name], own[name]))]
+            is_whole_row = exclusion.columns is None
+            exclusions.append(exclusion if is_whole_row else replace(exclusion, columns=_add_totals(columns, sums)))
+        speeds = [name for name in own if protocol.columns[name].speed and not own[name].is_imported]
+        replaced = [name for name in own if own[name].is_partly_replaced]
+        in_columns = replace(row, exclusions=tuple(exclusions))
+        in_columns = _exclude(in_columns, [] if has_one_hardware else speeds, sums, "the hardware differs")
+        translated.append(_exclude(in_columns, replaced, sums, "the result files mix two folders of videos"))
+    return translated
 
 
-def _competes(row: TableRow, column: str) -> bool:
-    return row.ranked and row.is_comparable(column)
+def _name_table_column(column: Column, values: ColumnValues) -> str:
+    """Return the column of the results table that has the scores behind a protocol's column."""
+    return column_name(values.metric, column.reading if column.reading in READINGS else VIDEO)
 
 
 def _summarize_total(total: WeightedSum, values: Array, prompts: Sequence[int]) -> Summary:
@@ -225,7 +236,7 @@ def _rank_column(
     printed = []
     for row in sort_rows(rows, column):  # Values that print alike keep the order of their means.
         summary = row.scores[column.name]
-        if summary.mean is not None and _competes(row, column.name):
+        if summary.mean is not None and row.is_ranked_on(column.name):
             mean = round(summary.mean, row.decimals[column.name])
             printed.append(replace(row, scores={column.name: replace(summary, mean=mean)}))
     return rank_models(printed, column, comparisons, by_means=any(obstacles[row.method] for row in printed))

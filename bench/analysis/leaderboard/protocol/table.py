@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from msgspec import structs
 
 from bench._system.console import count_noun
+from bench.analysis.exclusions import Cause
 from bench.analysis.leaderboard.protocol.coverage import VideoCount, count_file_names, count_videos
 from bench.analysis.leaderboard.protocol.ranking import ProtocolRanking, RankedValues, rank_protocol
 from bench.analysis.leaderboard.protocol.suites import describe_other_suite
@@ -26,7 +27,6 @@ from bench.analysis.leaderboard.protocol.values import (
 )
 from bench.analysis.protocols.deviations import find_deviations
 from bench.analysis.protocols.table_1 import is_table_1
-from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import Sources
 from bench.analysis.result_files.imports import ImportedResults
@@ -164,8 +164,10 @@ def protocol_table(
     """
     has_videos = results.sources.has_videos
     finished_rows = [row for row in rows if row.ok]
-    if not has_videos and all(row.has_flag(FlagKind.NO_SHARED_PROMPTS) for row in finished_rows):
-        finished_rows = [_without_flag(row, FlagKind.NO_SHARED_PROMPTS) for row in finished_rows]  # The answer says it.
+    if not has_videos and all(row.is_excluded_for(Cause.NO_SHARED_PROMPTS) for row in finished_rows):
+        finished_rows = [
+            row.without_exclusions(Cause.NO_SHARED_PROMPTS) for row in finished_rows
+        ]  # The answer says it.
     measured = tuple(protocol_row(protocol, results, row) for row in finished_rows)
     models = [own.columns for row, own in zip(finished_rows, measured, strict=True) if row.is_model]
     measured = tuple(
@@ -196,10 +198,6 @@ def protocol_table(
         ranking = rank_protocol(protocol, results, finished_rows, columns, better, shown, compared)
     table = ProtocolTable(protocol, columns, better, measured, tuple(deviations), ranking)
     return replace(table, has_chosen_columns=bool(column_titles), has_videos=has_videos)
-
-
-def _without_flag(row: TableRow, kind: FlagKind) -> TableRow:
-    return replace(row, flags=tuple(flag for flag in row.flags if flag.kind is not kind))
 
 
 def _keep_counts(protocol: Protocol, records: Sequence[Record]) -> Protocol:

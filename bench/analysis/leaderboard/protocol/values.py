@@ -231,7 +231,7 @@ def _replace_with_part(scores: pd.DataFrame, results: Results, column: Column) -
         score = results.records[index].scores.get(column.metric)
         part = None if score is None else score.parts.get(column.part)
         values.append(float(part) if isinstance(part, int | float) else math.nan)
-    return penalize_lost(scores.assign(value=values), results.records, results.info.metrics)
+    return penalize_lost(scores.assign(value=values), results.records, results.info.metrics, results.exclusions)
 
 
 def _read_imported_videos(

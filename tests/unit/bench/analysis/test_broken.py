@@ -207,7 +207,7 @@ LOSSES = {
 def test_a_lost_video_counts_as_the_worst_intact_one(loss):
     table = lose_hard_video(LOSSES[loss])
     assert table.rankings["mawe"].order == [("a", 2.0), ("b", 2.0)]
-    assert (f"B lost p7 ({loss})" in " ".join(describe_lost_videos(table.results.records))) == (loss != "undefined")
+    assert (f"B lost p7 ({loss})" in " ".join(describe_lost_videos(table.results.records, ()))) == (loss != "undefined")
     replaced = "An undefined score counts as the worst intact video's: MAWE of B (1 video)."
     assert (replaced in read_warnings(table)) == (loss == "undefined")
 

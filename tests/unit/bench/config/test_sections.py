@@ -222,7 +222,7 @@ def test_model_is_flagged_for_ignoring_prompt_changes_and_for_its_note() -> None
 
     def words(info: MethodInfo, prompt: Prompt) -> list[str]:
         video = Record("k", "m", "M", prompt, 0, "ok", num_frames=4, fps=8.0)
-        return [flag.word for flag in collect_flags(["m"], [video], {"m": info})["m"]]
+        return [flag.word for flag in collect_flags([video], info)]
 
     stamp = MethodInfo("m", "M", "", "", continues_start=True, note="not run here")
     assert words(stamp, changing) == ["first text only", "not run here"]

@@ -8,10 +8,11 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from bench.analysis.ranking.flags import Flag, FlagKind
+from bench.analysis.exclusions import Cause, Level
 from bench.analysis.ranking.marks import rank_columns
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.stats.mean_rank import average_ranks, survives_resampling
+from tests.support.rankings import exclude
 from tests.support.stable_runs import stability_scores
 from tests.support.table_1 import (
     STEADY,
@@ -40,7 +41,7 @@ WORSE = [value + 10 for value in STEADY]
 
 def change_row(report, method, **changes):
     rows = tuple(replace(row, **changes) if row.method == method else row for row in report.rows)
-    return replace(report, rows=rows, rankings=rank_columns(rows, report.columns, report.comparisons, ()))
+    return replace(report, rows=rows, rankings=rank_columns(rows, report.columns, report.comparisons))
 
 
 @pytest.mark.slow
@@ -122,8 +123,8 @@ def test_pending_videos_are_no_caveat_on_the_leader_if_no_model_has_more():
 
 
 def test_an_unranked_model_neither_wins_nor_beats_another():
-    frozen = Flag("frozen 12/12", "", unranked="all 12 videos are frozen", kind=FlagKind.STATIC)
-    report = change_row(build_from_values({"frozen": [0.1] * 12, "a": STEADY, "b": WORSE}), "frozen", flags=(frozen,))
+    frozen = exclude("frozen", Cause.STATIC, Level.NOT_RANKED, reason="all 12 videos are frozen")
+    report = change_row(build_from_values({"frozen": [0.1] * 12, "a": STEADY, "b": WORSE}), "frozen", exclusions=frozen)
     assert report.table_1.answer == f"{A_LEADS}, not counting unranked models, {SURVIVES}."
 
 

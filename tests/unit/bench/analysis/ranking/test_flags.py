@@ -26,7 +26,7 @@ from bench.store.records import Record, StoredScore
 from generators.api import TextChange
 from metrics.api import MetricInfo
 from metrics.decoding.sources import IRREGULAR_STEPS
-from tests.support.rankings import find_row, with_other_settings
+from tests.support.rankings import find_row, list_uncompared, with_other_settings
 from tests.support.reports import make_report, report_from_scores
 from tests.support.sample_run import PROMPTS, record, row, run_info
 from tests.support.tables import (
@@ -154,7 +154,7 @@ def test_a_model_with_mixed_settings_is_not_compared() -> None:
         for i, r in enumerate(data.results.records)
     ]
     mixed = make_report(data.info, records)
-    assert all(r.incomparable == {"mawe"} and not read_marks(mixed, r.method) for r in mixed.rows)
+    assert all(list_uncompared(r) == {"mawe"} and not read_marks(mixed, r.method) for r in mixed.rows)
     assert mixed.comparisons.empty
 
 

@@ -7,13 +7,14 @@ import pandas as pd
 import pytest
 
 from bench.analysis.metric_names import GUARD_METRICS
-from bench.analysis.ranking.marks import is_better_mean, rank_columns, rank_models, sort_rows
+from bench.analysis.ranking.marks import is_better_mean, rank_models, sort_rows
 from bench.analysis.ranking.precision import is_same_mean
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.stats.significance import fewest_prompts
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
 from tests.support.curve_runs import build_report as build_curves_report
 from tests.support.curve_runs import make_video
+from tests.support.rankings import exclude
 from tests.support.reports import CLIP, MAWE, report_from_scores
 
 SIGNIFICANT, INSIGNIFICANT = 0.001, 0.5
@@ -25,7 +26,12 @@ def make_blank_row():
 
 
 def make_row(method, mean, column=MAWE, **changes):
-    return replace(make_blank_row(), method=method, scores={column.name: replace(NO_SUMMARY, mean=mean)}, **changes)
+    return replace(
+        make_blank_row(),
+        **{"exclusions": (), **changes},
+        method=method,
+        scores={column.name: replace(NO_SUMMARY, mean=mean)},
+    )
 
 
 def make_rows(column=MAWE, **means):
@@ -84,9 +90,9 @@ def test_a_single_model_is_not_the_best():
 
 
 def test_a_metric_that_only_exposes_failures_has_no_leader():
-    guard, means = replace(MAWE, name=min(GUARD_METRICS)), {"a": 1, "b": 2}
-    tests = compare_means(means, guard, significant=("ab",))
-    (ranking,) = rank_columns(make_rows(guard, **means), [guard], tests, ()).values()
+    guard = replace(MAWE, name=min(GUARD_METRICS))
+    ranking = report_from_scores({"a": [1.0] * 8, "b": [2.0] * 8}, column=guard).rankings[guard.name]
+    assert ranking.beats == {"a": ["b"]}
     assert (ranking.get_mark("a"), ranking.leaders) == ("", [])
 
 
@@ -116,7 +122,7 @@ def test_a_model_with_too_few_prompts_for_a_test_is_left_out():
     tests = compare_means(means).assign(prompts=[enough - 1, enough - 1, enough])
     rows = [
         *make_rows(**means, undefined=None),
-        make_row("incomparable", 0, incomparable=frozenset({"mawe"})),
+        make_row("incomparable", 0, exclusions=exclude("incomparable", columns=["mawe"])),
         make_row("pending", None, ok=0),
         make_row("still", 0, block="floors"),
     ]
@@ -141,7 +147,7 @@ def test_means_are_equal_only_up_to_rounding():
 def test_rows_are_sorted_within_their_blocks(column, order):
     rows = [
         make_row("still", 0.2, column, block="floors"),
-        make_row("incomparable", 0.2, column, incomparable=frozenset({column.name})),
+        make_row("incomparable", 0.2, column, exclusions=exclude("incomparable", columns=[column.name])),
         *make_rows(column, b=0.0, a=0.5, c=-0.5),
     ]
     assert [row.method for row in sort_rows(rows, column)] == [*order, "incomparable", "still"]

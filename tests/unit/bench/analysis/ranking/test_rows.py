@@ -123,7 +123,7 @@ def test_the_terminal_shows_a_diagnostic_metric_if_it_is_a_plugin_or_the_only_on
     alone = report_from_scores({"a": [5.0] * 3}, column=MetricInfo(name, "Found", "px", "neither", "1"))
     assert format_summary(alone).splitlines()[0].split() == ["Model", "Found"]
     beside = replace(alone, columns=(CLIP, *alone.columns), rows=tuple(_with_clip(row) for row in alone.rows))
-    beside = replace(beside, rankings=rank_columns(beside.rows, beside.columns, beside.comparisons, ()))
+    beside = replace(beside, rankings=rank_columns(beside.rows, beside.columns, beside.comparisons))
     assert ("Found" in format_summary(beside, Screen(details=False))) is (name == "brightness")
 
 

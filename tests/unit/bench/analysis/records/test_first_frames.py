@@ -152,7 +152,7 @@ def test_equal_frames_of_different_durations_are_not_compared_on_metrics_that_de
 def test_the_suggested_seconds_make_different_lengths_and_rates_comparable():
     run = equal_videos_at((81, 16.0), (241, 24.0))
     assert "pass --seconds 5.06 to `report`" in read_warnings(report_on(*run))[0]
-    assert all(row.ranked and row.is_comparable("degradation") for row in report_on(*run, seconds=5.06).rows)
+    assert all(row.ranked and row.is_compared_on("degradation") for row in report_on(*run, seconds=5.06).rows)
 
 
 def test_nearly_equal_frame_rates_keep_equally_many_frames():

@@ -25,6 +25,7 @@ from bench.store.store import Store
 from generators.api import TextChange
 from metrics.api import MetricInfo
 from metrics.features.cache import content_hash
+from tests.support.rankings import list_uncompared
 from tests.support.reports import make_report
 from tests.support.stores import PROMPTS, WOBBLE, info, record, run, write_flat_video
 from tests.support.tables import read_marks, read_notes, read_warnings
@@ -307,9 +308,9 @@ def test_only_the_metric_with_other_settings_is_excluded(tmp_path: Path) -> None
     data = build_report(store)
     mine = rows_by_title(data)["Mine"]
     assert mine.ranked
-    assert (mine.incomparable, read_marks(data, "mine"), mine.scores["wobble"].mean) == ({"wobble"}, {}, 0.0)
+    assert (list_uncompared(mine), read_marks(data, "mine"), mine.scores["wobble"].mean) == ({"wobble"}, {}, 0.0)
     assert read_marks(data, "pan") == {"wobble": "best"}
-    assert rows_by_title(data)["Svd"].incomparable == frozenset()
+    assert not list_uncompared(rows_by_title(data)["Svd"])
     assert [{c.first, c.second} for c in data.comparisons.itertuples()] == [{"svd", "pan"}]
     assert any("2 different settings" in note for note in read_notes(data))
 

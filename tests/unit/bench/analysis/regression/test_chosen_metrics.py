@@ -2,18 +2,23 @@
 
 import json
 from dataclasses import replace
+from pathlib import Path
 
 import numpy as np
 import pytest
 
 from bench import compare
+from bench.analysis.exclusions import Output
 from bench.analysis.regression.metric_comparison import format_loss
-from bench.analysis.regression.runs import why_incomparable
+from bench.analysis.regression.runs import explain_obstacle
+from bench.analysis.results import Results
 from bench.config.prompt import Prompt
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from tests.support.commands import call
+from tests.support.reports import make_sources
+from tests.support.sample_run import run_info
 from tests.support.stores import info, record
 
 ADDED = ("breaks", "degradation", "stagnation", "stable_time")
@@ -162,6 +167,11 @@ def test_three_prompts_or_more_have_an_interval(tmp_path, capsys, prompts, inter
         assert row["low"] < row["difference"] < row["high"] if interval else row["low"] is None
 
 
+def explain_pair(old, new, metric):
+    sources = make_sources(run_info(("old", "new"), Path()), [old, replace(new, key="new")])
+    return explain_obstacle(Results(sources, output=Output.GATE), metric)
+
+
 @pytest.mark.parametrize(
     ("old_revision", "new_file", "comparable"), [(0, "a.mp4", True), (1, "a.mp4", False), (0, "a.npy", False)]
 )
@@ -171,7 +181,7 @@ def test_lossless_h264_is_comparable_with_a_baseline_that_recorded_it_as_lossy(o
     )
     old = replace(video, source="/old/a.mp4", lossy=True, reader_revision=old_revision)
     new = replace(video, method="new", source=f"/new/{new_file}", lossy=False, reader_revision=1)
-    assert ("different compression" not in why_incomparable([old, new], "mawe")) == comparable
+    assert ("compression" not in explain_pair(old, new, "mawe")) == comparable
 
 
 def test_a_baseline_with_an_earlier_version_of_a_metric_fails_the_gate(tmp_path):
@@ -192,7 +202,7 @@ def test_different_frame_rates_suggest_fps_only_for_equal_frame_counts(frames, m
     old = replace(
         record("old", Prompt("p", "a kite"), 0.0), scores={"stillness": StoredScore(1, settings={"flow": ""})}
     )
-    reason = why_incomparable([old, replace(old, method="new", fps=12.0, num_frames=frames)], "stillness")
+    reason = explain_pair(old, replace(old, method="new", fps=12.0, num_frames=frames), "stillness")
     assert ("--fps" in reason, "--rate" in reason, "optical flow" in reason) == (may_be_mislabeled, True, False)
 
 

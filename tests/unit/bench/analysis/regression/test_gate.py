@@ -332,7 +332,7 @@ def test_scores_with_other_settings_or_lengths_are_not_compared(old: Path, tmp_p
     assert comparison.rows[0].verdict == "not compared"
     assert "scale = 2.0" in comparison.failures["wobble"][0]
     longer = compare(old, write_scored_run(tmp_path / "longer", values, frames=20))
-    assert "different lengths" in longer.failures["wobble"][0]
+    assert "with the same --frames" in longer.failures["wobble"][0]
     assert list_comparison_notes(longer)[-1].endswith("videos from 12 prompts.")  # no p-value is mentioned
 
 

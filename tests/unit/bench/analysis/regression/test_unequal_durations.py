@@ -65,7 +65,7 @@ def test_the_gate_does_not_compare_degradation_over_different_durations():
     versions = combine_versions((sources, "long", "Long"), (sources, "short", "Short"))
     comparison = compare_versions(versions, CompareOptions(metrics=["degradation"]))
     assert comparison.rows[0].verdict == "not compared"
-    assert "it depends on time" in comparison.failures["degradation"][0]
+    assert "covers different durations" in comparison.failures["degradation"][0]
 
 
 def test_the_scorecard_lists_a_model_without_a_frame_rate():

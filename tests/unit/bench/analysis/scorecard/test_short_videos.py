@@ -77,7 +77,7 @@ def test_a_truncated_new_video_is_missing():
 @pytest.mark.parametrize("model", ["old", "new"])
 def test_versions_are_not_compared_if_more_than_a_quarter_of_their_pairs_differ_much_in_length(model):
     shorter = run_gate(make_run("", 0, {(model, index): 120 for index in range(3)}), allow_missing=True)
-    assert "different lengths" in shorter.failures["time_to_failure"][0]
+    assert "with the same --frames" in shorter.failures["time_to_failure"][0]
 
 
 @pytest.mark.parametrize("seed", range(3))

@@ -10,6 +10,7 @@ from bench.analysis.leaderboard.protocol.answer import write_protocol_answer
 from bench.analysis.records.imported_scores import save_imports
 from bench.store.records import StoredScore
 from tests.support.protocol_runs import NAMES, build_report, write_long_files, write_unscored_run
+from tests.support.rankings import list_uncompared
 from tests.support.tables import read_warnings
 
 WITH_UNDERSCORE = [f"{name}_ema" for name in NAMES]
@@ -40,7 +41,7 @@ def test_a_model_without_the_score_is_not_compared(tmp_path, options, cause):
     assert cause in warning
     assert write_protocol_answer(report).startswith("No overall winner")
     ranking = report.protocol.ranking
-    assert ranking.rows["base"].incomparable == {"subject_consistency", "background_consistency", "quality"}
+    assert list_uncompared(ranking.rows["base"]) == {"subject_consistency", "background_consistency", "quality"}
     assert not ranking.columns["quality"].get_mark("ours")
     assert ranking.comparisons["p"].tolist() == [2 / 2**8]
 
