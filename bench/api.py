@@ -320,6 +320,7 @@ def report(
     profile: str | Path = "",
     names: str = "",
     baseline: str = "",
+    prompts: str | Path | Sequence[str] = "",
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -330,6 +331,7 @@ def report(
             results folder.
         methods: The models to show, in order, each as "NAME" or "NAME=TITLE". Defaults to all.
         metrics: The metrics to show, in the same form.
+        prompts: Limit every row to the prompts of a list, as in `run`, or with "shared" to those that all models have.
         drift: Show drift in the results table under one definition, such as "start_end_15".
         scale: "vbench" normalizes the results table as VBench's totals do.
         sort: The metric or total to sort the models by.
@@ -365,6 +367,7 @@ def report(
     options = ReportOptions(
         methods=_join_selection(methods),
         metrics=_join_selection(metrics),
+        prompts=str(prompts) if isinstance(prompts, str | Path) else list(prompts),
         drift=drift,
         scale=scale,
         sort=sort,

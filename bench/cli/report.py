@@ -68,6 +68,12 @@ def _parse_lengths(
     "--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in order, with optional titles. Default: all."
 )
 @click.option(
+    "--prompts",
+    default="",
+    metavar="LIST|shared",
+    help="Limit every row to the prompts of this list or, with 'shared', to those that all models have. Default: all.",
+)
+@click.option(
     "--baseline",
     default="",
     metavar="MODEL",

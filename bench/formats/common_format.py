@@ -30,10 +30,8 @@ MIN_KEPT_AREA = 0.5
 NOTABLE_KEPT_AREA = 0.8
 """The advice mentions cropping if it keeps less than this fraction of some video's picture."""
 
-JUDDER_NOTE = (
-    " (the frame rates have no usable common divisor, so some videos will judder, which raises motion metrics)"
-)
-"""A note appended to the options if `--rate` does not divide every frame rate."""
+NO_RATE_NOTE = " (no usable --rate divides all frame rates, so metrics of adjacent frames cannot be compared)"
+"""A note that replaces `--rate` and `--frames` if resampling would cause judder."""
 
 UNKNOWN_RATE_NOTE = " (some videos have no frame rate; give it in the fps column of a manifest)"
 """A note appended if `--rate` is needed but some frame rates are unknown. `--fps` would override the known ones too."""
@@ -129,17 +127,20 @@ def describe_differences(videos: Sequence[VideoSpec]) -> str:
 
 
 def suggest_format_options(external: Sequence[VideoSpec], generated: Sequence[VideoSpec] = ()) -> str:
-    """Return the options that convert the external videos to the common format, or "" if they already have it."""
+    """Return the options that convert the external videos to the common format, or "" if none would help."""
     if not external:
         return ""
     common = common_spec(external, generated)
     width, height, rate, *_ = common
-    options = " ".join(_find_differences(external, common).values())
+    differences = _find_differences(external, common)
+    options = " ".join(differences.values())
     needs_rate = "--rate" in options
+    if rate and any(spec.rate > rate and frame_stride(spec.rate, rate) is None for spec in external):
+        if "resolution" not in differences:
+            return ""
+        options, needs_rate = differences["resolution"] + NO_RATE_NOTE, False
     if needs_rate and not all(spec.rate for spec in external):
         options += UNKNOWN_RATE_NOTE
-    if rate and any(spec.rate > rate and frame_stride(spec.rate, rate) is None for spec in external):
-        options += JUDDER_NOTE
     if needs_rate and (rates := _find_suspect_rates(external, generated)):
         corrections = " or ".join(f"--fps {rate:.6g}" for rate in rates)
         options += (
@@ -185,7 +186,8 @@ def advise_on_formats(records: Iterable[Record], folder: str, *, is_cut: bool = 
     options = suggest_format_options(external, generated)
     if options and not options.startswith("--frames"):
         return f"The models' videos differ in resolution or frame rate. To compare them, score again with {options}"
-    if is_cut:
+    rates = [spec.rate for spec in (*external, *generated) if spec.rate]
+    if is_cut or (rates and not nearly_equal(min(rates), max(rates))):
         return ""
     frames = common_spec(external, generated).frames
     has_reference = any(score.reference for record in finished for score in record.scores.values())

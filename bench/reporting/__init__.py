@@ -43,6 +43,7 @@ def write_report(
         StoreError: A results folder cannot be read, or the report cannot be written.
     """
     from bench.analysis.leaderboard.options import ReportOptions
+    from bench.analysis.leaderboard.prompt_selection import select_prompts
     from bench.analysis.loader import load_results
     from bench.reporting.export.workbook import require_openpyxl
     from bench.reporting.write import write_report_files
@@ -55,6 +56,7 @@ def write_report(
         raise ConfigError(f"--review-prompts {options.review_prompts}: expected a number of prompts")
     if options.xlsx:
         require_openpyxl()
+    out_arguments = [] if folder is None else ["--out", str(folder)]
     if folder is None:
         stores[0].upload("run.json")  # A converted folder is a temporary copy until its first write.
         folder = stores[0].path / "report"
@@ -68,7 +70,8 @@ def write_report(
         for store in stores:
             if store.is_remote:
                 store.remote_report.fetch(for_update=folder == store.remote_report.path)
-        return write_report_files(loaded, folder, options, progress)
+        arguments = [*(inputs or map(str, stores)), *out_arguments]
+        return write_report_files(select_prompts(loaded, options.prompts), folder, options, progress, arguments)
     except OSError as cause:
         raise StoreError(
             f"{folder}: the report cannot be written ({cause.strerror or cause}). "

@@ -10,8 +10,10 @@ from bench._system.containers import group_by
 from bench.analysis.leaderboard.ablation import build_ablation
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.prompt_selection import advise_on_shared_prompts, select_prompts
 from bench.analysis.leaderboard.protocol.values import get_import_scale
 from bench.analysis.leaderboard.result_file_lengths import build_length_blocks, merge_by_length, select_in_all_lengths
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.result_file_runs import gather_result_files
 from bench.analysis.records.sources import Sources
 from bench.analysis.result_files.arguments import match_paths, parse_import_argument
@@ -36,6 +38,7 @@ SUPPORTED_OPTIONS = (
     "imports",
     "methods",
     "metrics",
+    "prompts",
     "sort",
     "baseline",
     "title",
@@ -88,6 +91,9 @@ def write_result_file_report(
         by_length[length] = gather_result_files(profile, found, methods, names, Path(out), advisor.advise, length)
         _check_columns(protocol, by_length[length])
     by_length = select_in_all_lengths(by_length, options.methods)
+    by_length = {
+        length: select_prompts(LoadedResults(own), options.prompts).stored for length, own in by_length.items()
+    }
     report = build_length_blocks(by_length, options)
     if not report.leads_with_protocol:
         raise ConfigError(
@@ -101,6 +107,9 @@ def write_result_file_report(
     for warning in report.results.sources.import_warnings:
         log_message(f"warning: {warning}")
     progress.show_summary(report)
+    inputs = ["--profile", profile_name, *folders, *(["--names", names] if names else []), "--out", str(out)]
+    if advice := advise_on_shared_prompts(report.rows, inputs, options):
+        log_message(f"note: {advice}")
     texts = _format_files(report, options.title)
     log_rejected_characters(texts)
     with lock_report_folder(Path(out)), ReportFolder(Path(out)) as folder:
@@ -143,6 +152,7 @@ def _list_arguments(
     values.append(("--seconds", ",".join(f"{length:g}" for length in lengths)))
     values += [("--metrics", options.metrics), ("--sort", options.sort), ("--title", options.title)]
     values.append(("--baseline", options.baseline))
+    values.append(("--prompts", options.prompts if isinstance(options.prompts, str) else ""))
     arguments = ["--profile", profile_name, *folders]
     for option, value in values:
         if value:

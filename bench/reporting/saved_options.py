@@ -11,7 +11,7 @@ import msgspec
 import numpy as np
 
 from bench._system.console import log_message
-from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.options import SHARED_PROMPTS, ReportOptions
 from bench.store.report_list import FILE_LIST, read_file_list
 
 FILE_OPTIONS = ("bundle", "compact", "imports", "plugins")
@@ -23,6 +23,8 @@ def encode_options(options: ReportOptions) -> dict[str, object]:
     for name, value in asdict(options).items():
         if name not in FILE_OPTIONS and value is not None:
             fields[name] = value.item() if isinstance(value, np.generic) else value  # JSON has no NumPy scalars.
+    if options.prompts != SHARED_PROMPTS:
+        fields["has_prompt_list"] = bool(fields.pop("prompts"))
     return {**fields, "has_imports": bool(options.imports)}
 
 
@@ -31,6 +33,9 @@ def read_saved_options(folder: Path) -> ReportOptions:
     fields = read_file_list(folder)
     if fields.get("has_imports"):
         log_message("warning: the report is written without its imported scores. Repeat `report --import` to add them.")
+    if fields.get("has_prompt_list") or fields.get("prompts", SHARED_PROMPTS) != SHARED_PROMPTS:
+        log_message("warning: the report is written with all prompts. Repeat `report --prompts` to select them.")
+        fields = {**fields, "prompts": ""}
     try:
         return msgspec.convert({name: fields[name] for name in fields if name not in FILE_OPTIONS}, ReportOptions)
     except msgspec.ValidationError as cause:

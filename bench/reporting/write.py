@@ -18,6 +18,7 @@ from bench.analysis.leaderboard.lengths import add_shorter_lengths
 from bench.analysis.leaderboard.missing_table_1 import explain_missing_table_1
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
+from bench.analysis.leaderboard.prompt_selection import advise_on_shared_prompts
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.loader import LoadedResults
@@ -75,11 +76,12 @@ from bench.store.records import Record
 
 
 def write_report_files(
-    unshortened: LoadedResults, path: Path, options: ReportOptions, progress: ReportProgress
+    unshortened: LoadedResults, path: Path, options: ReportOptions, progress: ReportProgress, arguments: Sequence[str]
 ) -> Path:
     """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`.
 
     `progress.show_summary` prints Table 1 or the scorecard, so that the user sees it before the slow files are written.
+    `arguments` name the inputs and the output in a suggested command.
     """
     # 1. Build the content. This checks all options before the first file is written.
     loaded = select_frames(unshortened, options)
@@ -107,6 +109,8 @@ def write_report_files(
                 log_message(f"note: {table_1_note}")
             for advice in advise_on_finishing(report.rows, report.results):
                 log_message(f"note: {escape_text(advice)}")
+            if advice := advise_on_shared_prompts(report.rows, arguments, options):
+                log_message(f"note: {advice}")
 
             # 3. Write the tables, the figures and the previews.
             progress.show_step("tables")

@@ -7,6 +7,7 @@ the models. The report's other tables keep their rankings.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 import numpy as np
 import pandas as pd
@@ -18,20 +19,24 @@ from bench.analysis.dataframes.comparisons import (
     compare_with_baseline,
     pair_scores,
     pair_values,
+    paired_values,
     prompt_codes,
 )
-from bench.analysis.exclusions import Cause, Level
+from bench.analysis.exclusions import Cause, Exclusion, Output, find_obstacle, select_exclusions
+from bench.analysis.leaderboard.ablation_blocks import build_blocks
 from bench.analysis.leaderboard.ablation_content import Ablation, AblationColumn
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.main_columns import find_table_1_columns
 from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.protocol.ranking import translate_exclusions
 from bench.analysis.leaderboard.protocol.table import ProtocolTable
 from bench.analysis.leaderboard.protocol.values import expand_column
 from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
+from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import TableRow, has_any_mean
 from bench.analysis.records.selection import find_shown_model, list_selected_names
 from bench.analysis.results import Results
-from bench.analysis.stats.totals import split_for_paired_test
+from bench.analysis.stats.totals import split_for_paired_test, split_total
 from bench.analysis.temporal.windows import column_metric, column_reading
 from bench.analysis.titles import list_column_titles
 from bench.errors import ConfigError
@@ -46,7 +51,9 @@ def build_ablation(report: Report, options: ReportOptions) -> Ablation | None:
     """
     if not options.baseline:
         return None
+    exclusions = report.results.find_exclusions(Output.ABLATION)
     baseline, variants = _select_models(report, options)
+    baseline, *variants = (_apply_exclusions(row, exclusions, baseline.method) for row in (baseline, *variants))
     columns = list(_list_columns(report, baseline, variants, options.metrics))
     if not columns:
         raise ConfigError("--baseline needs a metric that ranks models. Score one, or name it in --metrics")
@@ -66,7 +73,19 @@ def build_ablation(report: Report, options: ReportOptions) -> Ablation | None:
         compare_with_baseline(family, baseline.method, prompts),
         compare_values(totals, prompts).assign(is_range=False),
     ]
-    return Ablation(baseline, tuple(variants), tuple(columns), pd.concat(tests, ignore_index=True))
+    blocks = build_blocks(baseline, variants, columns, prompts)
+    return Ablation(baseline, tuple(variants), tuple(columns), pd.concat(tests, ignore_index=True), blocks)
+
+
+def _apply_exclusions(row: TableRow, exclusions: Sequence[Exclusion], baseline: str) -> TableRow:
+    """Return a row with the ablation's exclusions. Of those on pairs, only the pairs with the baseline matter."""
+    own = []
+    for exclusion in select_exclusions(exclusions, row.method):
+        rivals = exclusion.rivals if row.method == baseline else exclusion.rivals & {baseline}
+        if rivals or not exclusion.rivals:
+            own.append(replace(exclusion, rivals=rivals))
+    flags = tuple(flag for flag in row.flags if flag.kind is not FlagKind.UNFINISHED)
+    return replace(row, exclusions=tuple(own), flags=flags)
 
 
 def _select_models(report: Report, options: ReportOptions) -> tuple[TableRow, list[TableRow]]:
@@ -112,7 +131,9 @@ def _list_columns(
             pair = (baseline.method, method)
             paired = pair_scores(table, as_tested(metric), pair, results.durations)
             scores[method] = tie_broken_pairs(paired, find_broken_pairs(results, pair))
-        yield AblationColumn(metric, {row.method: row for row in (baseline, *variants)}, scores)
+        rows = {row.method: row for row in (baseline, *variants)}
+        values = dict(zip(rows, paired_values(table, metric.name, list(rows)), strict=True))
+        yield AblationColumn(metric, rows, scores, values)
 
 
 def _list_protocol_columns(
@@ -121,7 +142,7 @@ def _list_protocol_columns(
     """Yield the columns of a protocol. A total is tested in the table's unit, and other columns in their own."""
     ranking = table.ranking
     assert ranking is not None
-    rows = ranking.tested_rows
+    rows = _select_protocol_rows(table, [baseline, *variants])
     scored = [rows[row.method] for row in variants if row.method in rows]
     own_values = next(row.columns for row in table.rows if row.method == baseline.method)
     prompts = prompt_codes(results.scores_with(()))
@@ -131,6 +152,10 @@ def _list_protocol_columns(
         is_total = info in ranking.totals
         scale = abs(own_values[name].scale) if name in own_values and not is_total else 1.0
         formula = expand_column(table.protocol, name).formula
+        whole = {}
+        if formula is not None:
+            for method, own in terms.items():
+                whole[method] = split_total(formula, own[None])[0] if is_total else own[0] / scale
         scores = {}
         for method in _list_comparable(info, rows[baseline.method], scored):
             if formula is None or not {baseline.method, method} <= terms.keys():
@@ -139,16 +164,29 @@ def _list_protocol_columns(
             values = split_for_paired_test(formula, values, prompts) if is_total else values[:, 0] / scale
             broken_pairs = find_broken_pairs(results, (baseline.method, method))
             scores[method] = tie_broken_pairs(pair_values(info, values), broken_pairs)
-        yield AblationColumn(info, rows, scores, scale, is_from_protocol=True, is_total=is_total)
+        yield AblationColumn(info, rows, scores, whole, scale, is_from_protocol=True, is_total=is_total)
+
+
+def _select_protocol_rows(table: ProtocolTable, models: Sequence[TableRow]) -> dict[str, TableRow]:
+    """Return the protocol's rows of some models, with the exclusions of these models in its columns."""
+    assert table.ranking is not None
+    tested_rows = table.ranking.tested_rows
+    values = {row.method: row.columns for row in table.rows}
+    rows = {}
+    for model in (model for model in models if model.method in tested_rows):
+        row = tested_rows[model.method]
+        exclusions = translate_exclusions(table.protocol, model.exclusions, values[model.method])
+        exclusions += tuple(own for own in row.exclusions if own.cause is Cause.OTHER_CONDITIONS)
+        rows[model.method] = replace(row, exclusions=exclusions)
+    return rows
 
 
 def _list_comparable(column: MetricInfo, baseline: TableRow, variants: Sequence[TableRow]) -> list[str]:
     """Return the methods that can be tested against the baseline. A diagnostic metric has no tests."""
-    if column.better == "neither" or not _is_testable(baseline, column):
+    if column.better == "neither":
         return []
-    return [row.method for row in variants if _is_testable(row, column)]
-
-
-def _is_testable(row: TableRow, column: MetricInfo) -> bool:
-    """Return whether a row's mean describes one finished model. A frozen or broken one can be shown to be worse."""
-    return not row.find_exclusion(Level.NOT_TESTED, column.name) and not row.is_excluded_for(Cause.UNFINISHED)
+    return [
+        row.method
+        for row in variants
+        if not find_obstacle((*baseline.exclusions, *row.exclusions), (baseline.method, row.method), column.name)
+    ]

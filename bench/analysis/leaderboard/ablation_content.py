@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 import pandas as pd
 
 from bench.analysis.ranking.rows import TableRow
+from bench.analysis.stats.intervals import Array
 from bench.analysis.stats.joint_test import PairedScores
 from metrics.api import MetricInfo
 
@@ -18,6 +19,7 @@ class AblationColumn:
         info: Its description.
         rows: The rows that have its means, by method.
         scores: The scores of each model that can be tested against the baseline, by method.
+        values: Each model's scores on all its videos, in the same arrangement, if they are known.
         scale: The factor that converts a tested difference to the unit of the means.
         is_from_protocol: Whether it is a column of the report's protocol.
         is_total: Whether it is a protocol's total.
@@ -26,9 +28,27 @@ class AblationColumn:
     info: MetricInfo
     rows: Mapping[str, TableRow]
     scores: Mapping[str, PairedScores] = field(repr=False)
+    values: Mapping[str, Array] = field(default_factory=dict, repr=False)
     scale: float = 1.0
     is_from_protocol: bool = False
     is_total: bool = False
+
+
+@dataclass(frozen=True)
+class AblationBlock:
+    """The baseline and the variants that are tested on the same videos, or else the rows without a test.
+
+    Attributes:
+        rows: These rows, starting with the baseline.
+        means: The rows that have their means on these videos, by column and method.
+        num_videos: The number of these videos. It is 0 without a test, and each mean then covers all its videos.
+        num_prompts: The number of their prompts.
+    """
+
+    rows: tuple[TableRow, ...]
+    means: Mapping[str, Mapping[str, TableRow]]
+    num_videos: int
+    num_prompts: int
 
 
 @dataclass(frozen=True, eq=False)
@@ -39,3 +59,4 @@ class Ablation:
     variants: tuple[TableRow, ...]
     columns: tuple[AblationColumn, ...]
     comparisons: pd.DataFrame
+    blocks: tuple[AblationBlock, ...]

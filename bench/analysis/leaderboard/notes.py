@@ -3,9 +3,11 @@
 from collections.abc import Iterator, Sequence
 
 from bench.analysis.broken import describe_replaced_scores
+from bench.analysis.exclusions import Cause
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.fidelity import warn_of_uncompared
-from bench.analysis.metric_names import STABILITY_METRICS, is_time_to_failure
+from bench.analysis.metric_names import STABILITY_METRICS, is_mawe, is_time_to_failure
+from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.time_to_failure import describe_unchecked_videos
 from bench.analysis.sentences import footnotes
 from bench.analysis.sentences.caveats import warn_about_scores, warn_of_unknown_words
@@ -24,7 +26,7 @@ def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
     rows, results, records = report.rows, report.results, report.results.records
     metrics = [column_metric(column.name) for column in columns]
     yield from make_warnings(describe_toys(rows, columns, records), in_caption=True)
-    yield from warn_about_scores(rows, columns, records)
+    yield from warn_about_scores([_without_harmless_cuts(row, report) for row in rows], columns, records)
     yield from warn_of_unknown_words(rows, columns, records)
     yield from make_warnings(describe_replaced_scores(results.scores_with(()), records, columns), in_caption=True)
     yield from (note for note in report.notes if not note.metrics or not {*note.metrics}.isdisjoint(metrics))
@@ -47,6 +49,16 @@ def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
         *footnotes.explain_flags(rows),
         *(() if {*STABILITY_METRICS}.isdisjoint(metrics) else report.detector_notes),
     )
+
+
+def _without_harmless_cuts(row: TableRow, report: Report) -> TableRow:
+    """Drop a row's exclusion for cuts if the table has tests, and it costs the row neither a mark nor one of them."""
+    tests = report.comparisons
+    own_tests = tests[((tests["first"] == row.method) | (tests["second"] == row.method)) & (tests["prompts"] > 0)]
+    rankings = [own for own in report.rankings.values() if is_mawe(own.column)]
+    is_near_top = any(ranking.places.get(row.method) in (1, 2) for ranking in rankings)
+    matters = tests.empty or is_near_top or own_tests["p_adjusted"].isna().any()
+    return row if matters else row.without_exclusions(Cause.CUTS)
 
 
 def describe_unscored(report: Report, columns: Sequence[MetricInfo]) -> list[str]:

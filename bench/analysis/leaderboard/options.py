@@ -18,6 +18,9 @@ from metrics.names import find_name
 
 Length = TypeVar("Length", int, float)
 
+SHARED_PROMPTS = "shared"
+"""The value of `--prompts` that selects the prompts that all models have."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class ReportOptions:
@@ -28,6 +31,7 @@ class ReportOptions:
 
     methods: str = ""
     metrics: str = ""
+    prompts: str | Sequence[str] = ""
     drift: str = ""
     scale: str = ""
     sort: str = ""

@@ -55,6 +55,7 @@ from bench.analysis.sentences.joined_clips import describe_joined_clips
 from bench.analysis.sentences.notes import Note, make_remarks, make_warnings, pair_warnings
 from bench.analysis.temporal.windows import VIDEO, column_metric
 from bench.config.training_steps import parse_step_name
+from bench.store.bundles import LISTING_FILE
 from metrics.api import MetricInfo
 from metrics.failures.jumps import CUT_DETECTORS
 from metrics.failures.rules import find_degradation_metric
@@ -170,7 +171,8 @@ def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Seq
     results = all_results
     column_titles: dict[str, str] = {}
     if options.metrics:
-        info, column_titles = select_metrics(all_results.info, protocol, options.metrics)
+        folders = [str(store) for store in sources.stores if not (store.path / LISTING_FILE).exists()]  # No bundles
+        info, column_titles = select_metrics(all_results.info, protocol, options.metrics, folders)
         results = loaded.tabulate(replace(all_results.sources, info=info))
     reading = options.drift or options.scale or VIDEO
     sort_column = find_protocol_column(protocol, all_results.info, options.sort)

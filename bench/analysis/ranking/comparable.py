@@ -14,6 +14,7 @@ from bench.analysis.records.first_frames import list_rates
 from bench.formats.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
+from metrics.decoding.rates import common_rate
 
 OUTDATED_FRAMES = "outdated frames"
 """Flag of a record that may have been scored on frames that the current reader decodes differently. Never stored."""
@@ -97,7 +98,10 @@ def find_other_sizes(contest: Contest) -> Iterator[Match]:
 def find_other_rates(contest: Contest) -> Iterator[Match]:
     """Match the models with another frame rate, in the metrics that compare adjacent frames."""
     if methods := _find_mismatched(contest, "rate"):
-        yield _match_format(methods, "frame rate", _list_rate_metrics(contest), _suggest_commands(contest.model_videos))
+        advice = _suggest_commands(contest.model_videos)
+        if common_rate(list_rates(contest.records)) is None and not advice:
+            advice = ["no usable --rate divides all of their frame rates"]
+        yield _match_format(methods, "frame rate", _list_rate_metrics(contest), advice)
 
 
 def find_other_compression(contest: Contest) -> Iterator[Match]:

@@ -14,6 +14,8 @@ from bench.analysis.exclusions import Exclusion, Level, find_obstacle
 from bench.analysis.metric_names import is_survival_time
 from bench.analysis.ranking.precision import is_same_mean, round_value, widen_decimals
 from bench.analysis.ranking.rows import BLOCKS, TableRow
+from bench.analysis.ranking.rules import get_rule
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from metrics.api import MetricInfo
 
 
@@ -158,12 +160,16 @@ def _find_highest_exclusions(
 def withhold_tests(comparisons: pd.DataFrame, rows: Sequence[TableRow]) -> pd.DataFrame:
     """Remove the p-values and intervals of the pairs that an exclusion separates. The other tests stay as they are."""
     exclusions = [exclusion for row in rows for exclusion in row.exclusions if exclusion.rivals]
-    tests = zip(comparisons["first"], comparisons["second"], comparisons["metric"], strict=True)
-    is_withheld = [bool(find_obstacle(exclusions, (first, second), name)) for first, second, name in tests]
-    if any(is_withheld):
-        comparisons = comparisons.copy()
-        comparisons.loc[is_withheld, ["low", "high", "p", "p_holm", "p_adjusted"]] = math.nan
-    return comparisons
+    if not exclusions:
+        return comparisons
+    is_withheld = []
+    for test in comparisons.itertuples():
+        obstacle = find_obstacle(exclusions, (test.first, test.second), test.metric)
+        is_significant = test.p_adjusted < SIGNIFICANCE_LEVEL
+        is_withheld.append(obstacle is not None and (is_significant or not get_rule(obstacle).keeps_p_values))
+    remaining = comparisons.copy()
+    remaining.loc[is_withheld, ["low", "high", "p", "p_holm", "p_adjusted"]] = math.nan
+    return remaining
 
 
 def round_as_printed(row: TableRow, columns: Collection[MetricInfo]) -> TableRow:

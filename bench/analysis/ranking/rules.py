@@ -26,6 +26,7 @@ class Rule:
         outputs: The outputs that follow it.
         gate_advice: Returns the advice of `compare` for the videos of two versions and a metric, if the report's advice
             does not work there.
+        keeps_p_values: Whether the data files keep the test of a pair that it separates, if that is not significant.
         fails_gate: Whether a metric fails the gate if this rule prevents its test.
         is_trial: Whether such a row changes no other row's mean, although it is compared.
     """
@@ -35,6 +36,7 @@ class Rule:
     find: Callable[[Contest], Iterable[Match]]
     outputs: Collection[Output] = tuple(Output)
     gate_advice: Callable[[Sequence[Record], str], str] | None = None
+    keeps_p_values: bool = False
     fails_gate: bool = True
     is_trial: bool = False
 
@@ -71,7 +73,7 @@ RULES = (
     Rule(Cause.SHORT_FILES, Level.CANNOT_WIN, winners.find_short_files, [TABLE]),
     Rule(Cause.UNCHECKED_STILLS, Level.CANNOT_LEAD, winners.find_unchecked_stills, [TABLE]),
     Rule(Cause.UNCHECKED_CUTS, Level.CANNOT_LEAD, winners.find_unchecked_cuts, [TABLE]),
-    Rule(Cause.CUTS, Level.CANNOT_WIN, winners.find_leads_by_cuts, fails_gate=False),
+    Rule(Cause.CUTS, Level.CANNOT_WIN, winners.find_leads_by_cuts, keeps_p_values=True, fails_gate=False),
 )
 """The rules in the order in which they run. Of several reasons, an output names the first."""
 

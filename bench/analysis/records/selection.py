@@ -10,7 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from bench._system.console import normalize_nfc
+from bench._system.console import join_words, normalize_nfc
+from bench._system.portability import quote_argument
 from bench.analysis.records.results_folder import RunRecords
 from bench.analysis.titles import list_column_titles
 from bench.config.prompt import Prompt
@@ -167,11 +168,13 @@ def _filter_published_models(settings: Mapping[str, Any], titles: Mapping[str, s
     return filtered
 
 
-def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple[RunInfo, dict[str, str]]:
+def select_metrics(
+    info: RunInfo, protocol: Protocol | None, text: str, folders: Sequence[str] = ()
+) -> tuple[RunInfo, dict[str, str]]:
     """Keep the metrics named by `--metrics`. Return the run, and the titles of the selected protocol columns.
 
     Naming a metric selects the protocol columns based on it, and vice versa. If the selection includes no metric of the
-    run, the run keeps all its metrics.
+    run, the run keeps all its metrics. `folders` are the results folders to which an error advises adding scores.
     """
     columns = protocol.columns if protocol is not None else {}
     metrics = {metric.name: metric for metric in info.metrics}
@@ -181,10 +184,10 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
     requested = {name for name, _ in _read_entries(text, titles, column_aliases).values()}
     if unscored := (requested & BUILT_IN.keys()) - {*metrics, *columns}:
         names = ",".join(sorted(unscored))
-        raise ConfigError(
-            f"--metrics {names}: not scored in these results. Available: {', '.join([*columns, *metrics]) or 'none'}. "
-            f"To add scores to a results folder, run `python -m bench score --out RESULTS --metrics {names}`"
-        )
+        commands = [f"`python -m bench score --out {quote_argument(folder)} --metrics {names}`" for folder in folders]
+        advice = f"To add the scores, run {join_words(commands)}" if commands else "Scoring needs the videos"
+        available = ", ".join([*columns, *metrics]) or "none"
+        raise ConfigError(f"--metrics {names}: not scored in these results. Available: {available}. {advice}")
     selected: dict[str, MetricInfo] = {}
     column_titles = {}
     for name, title in parse_selection(text, titles, column_aliases, "--metrics").items():

@@ -9,14 +9,10 @@ import numpy as np
 from bench.analysis.stats.intervals import (
     DECIBELS,
     DECIBELS_PER_RELATIVE_ERROR,
-    Array,
     bootstrap_intervals,
     cluster_codes,
-    db_to_mse,
-    mean_defined,
-    mse_to_db,
 )
-from bench.analysis.stats.joint_test import MIN_PROMPTS, PairedScores, run_joint_test
+from bench.analysis.stats.joint_test import MIN_PROMPTS, PairedScores, mean_over_prompts, run_joint_test
 from bench.analysis.stats.sample_size import PromptEstimate, estimate_practical_prompts
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, detectable_difference, mean_per_prompt
 from bench.analysis.temporal.switch_scores import JUMP
@@ -90,8 +86,8 @@ def measure_differences(scores: Sequence[PairedScores], prompts: Sequence[int]) 
             metric=_with_current_limits(paired.metric),
             scores=paired,
             prompts=prompts,
-            old_mean=_mean_over_prompts(paired.metric, paired.old, prompts),
-            new_mean=_mean_over_prompts(paired.metric, paired.new, prompts),
+            old_mean=mean_over_prompts(paired.metric, paired.old, prompts),
+            new_mean=mean_over_prompts(paired.metric, paired.new, prompts),
             test=_with_fallback_interval(test, paired, prompts),
             equivalent_tests=equivalent_tests,
         )
@@ -113,13 +109,3 @@ def _with_fallback_interval(test: PairedTest, paired: PairedScores, prompts: Seq
     (means,) = mean_per_prompt(differences[None], cluster_codes(prompts))
     ((low, high),) = bootstrap_intervals(means[np.isfinite(means)][None], np.arange(test.n))
     return replace(test, low=low, high=high, bootstrapped=True)
-
-
-def _mean_over_prompts(metric: MetricInfo, values: Array, prompts: Sequence[int]) -> float | None:
-    """Average one value per video over seeds and then over prompts. Decibels are averaged as mean squared errors."""
-    is_decibels = metric.unit == DECIBELS
-    if is_decibels:
-        values = db_to_mse(values)
-    (means,) = mean_per_prompt(values[None], cluster_codes(prompts))
-    mean = mean_defined(means.tolist())
-    return mse_to_db(mean) if is_decibels else mean

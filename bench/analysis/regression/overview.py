@@ -12,6 +12,7 @@ from bench.analysis.results import Results
 from bench.analysis.scorecard.findings import name_main_cause
 from bench.analysis.scorecard.motion import compare_motion
 from bench.analysis.sentences.outcomes import name_cause
+from bench.analysis.sentences.scope import describe_duration
 from bench.analysis.temporal.stability import StabilityStatistics, read_record_stability
 from bench.store.records import Record
 
@@ -36,6 +37,7 @@ class Overview:
         new_failures: The videos that newly fail, the earliest failure first.
         motion: The new version's motion as a multiple of the old version's, or None if that is unknown.
         late_failures: The names of the newly failing videos that fail only after the duration that is compared.
+        duration: The duration that is compared, such as "4.2 s", or "" if it is unknown.
     """
 
     checked: int = 0
@@ -45,6 +47,7 @@ class Overview:
     new_failures: tuple[NewFailure, ...] = ()
     motion: float | None = None
     late_failures: frozenset[str] = frozenset()
+    duration: str = ""
 
 
 def build_overview(results: Results) -> Overview:
@@ -75,6 +78,7 @@ def build_overview(results: Results) -> Overview:
         new_failures=tuple(sorted(new_failures, key=lambda failure: failure.seconds)),
         motion=motion.get(runs.NEW),
         late_failures=frozenset(late_failures),
+        duration=describe_duration(results),
     )
 
 

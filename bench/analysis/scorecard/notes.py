@@ -107,7 +107,8 @@ def _advise_on_prompts(first: ScorecardRow, second: ScorecardRow, tests: pd.Data
     The pair with the smallest p-value would give a number that is too low, because it is the luckiest of many pairs.
     """
     if len(tests) and has_too_few_prompts(tests):
-        return f"No difference can be significant with fewer than {count_fewest_prompts(tests)} shared prompts."
+        models = f"{len({*tests['first'], *tests['second']})} models"
+        return f"Among {models}, no difference is significant with fewer than {count_fewest_prompts(tests)} prompts."
     for test in select_tests(tests, [first.model, second.model]).itertuples():
         estimate = describe_prompts_needed(test.difference, test.std, test.prompts, test.equivalent_tests)
         if estimate:

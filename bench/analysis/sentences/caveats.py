@@ -247,17 +247,17 @@ def _describe_separated_pairs(models: Sequence[TableRow], columns: Sequence[Metr
         affected = [column for column in columns if exclusion.covers(column.name)]
         if affected and any(row.method in exclusion.rivals for row in models):
             titles = {row.method: row.title for row in models}
-            yield _Obstacle(describe_separation(exclusion, titles, affected), list(exclusion.advice))
+            yield _Obstacle(_describe_separation(exclusion, titles, affected), list(exclusion.advice))
 
 
-def describe_separation(exclusion: Exclusion, titles: Mapping[str, str], columns: Sequence[MetricInfo]) -> str:
+def _describe_separation(exclusion: Exclusion, titles: Mapping[str, str], columns: Sequence[MetricInfo]) -> str:
     """Return a clause on an exclusion that has rivals, given the titles by method and the affected columns."""
     subject, rivals = (
         format_model_list([without_backticks(title) for method, title in titles.items() if method in methods])
         for methods in (exclusion.methods, exclusion.rivals)
     )
     where = "" if exclusion.columns is None else f" in {format_metric_list(columns)}"
-    return f"{subject} {exclusion.reason}, and so is not tested against {rivals}{where}"
+    return f"{subject} {exclusion.reason}, so it gets no mark{where}, and no verdict against {rivals}"
 
 
 def list_exclusions(rows: Sequence[TableRow]) -> list[Exclusion]:

@@ -15,7 +15,7 @@ from functools import partial
 
 import numpy as np
 
-from bench.analysis.stats.intervals import DECIBELS, Array, cluster_codes, mean_defined
+from bench.analysis.stats.intervals import DECIBELS, Array, cluster_codes, db_to_mse, mean_defined, mse_to_db
 from bench.analysis.stats.significance import Correction, PairedTest, fewest_prompts, mean_per_prompt, paired_tests
 from bench.analysis.stats.westfall_young import correct_jointly
 from metrics.api import MetricInfo
@@ -117,3 +117,13 @@ def _correct_differences(differences: Array, metrics: Sequence[MetricInfo], prim
         if not lower_is_better:
             losses[row] = -differences[row]
     return correct_jointly(losses, primary)
+
+
+def mean_over_prompts(metric: MetricInfo, values: Array, prompts: Sequence[int]) -> float | None:
+    """Average one value per video over seeds and then over prompts. Decibels are averaged as mean squared errors."""
+    is_decibels = metric.unit == DECIBELS
+    if is_decibels:
+        values = db_to_mse(values)
+    (means,) = mean_per_prompt(values[None], cluster_codes(prompts))
+    mean = mean_defined(means.tolist())
+    return mse_to_db(mean) if is_decibels else mean

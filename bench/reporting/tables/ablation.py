@@ -1,13 +1,13 @@
 """A paper's ablation table: each model's means, and their differences from those of a baseline."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 import pandas as pd
 
 from bench._system.console import count_noun, join_words, pluralize
 from bench.analysis.dataframes.comparisons import HOLM, significant_pairs
-from bench.analysis.leaderboard.ablation_content import Ablation, AblationColumn
+from bench.analysis.leaderboard.ablation_content import Ablation, AblationBlock, AblationColumn
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.notes import list_notes
 from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings
@@ -32,17 +32,20 @@ def build_ablation_table(report: Report) -> Table:
     """Return the table of a report that has a baseline. Each column of means is followed by its differences."""
     ablation = report.ablation
     assert ablation is not None
-    by_method = {row.method: row for row in report.rows}  # These have the titles that the caller chose.
-    models = [by_method[row.method] for row in (ablation.baseline, *ablation.variants)]
+    titles = {row.method: row.title for row in report.rows}  # These are the titles that the caller chose.
+    models = [replace(row, title=titles[row.method]) for row in (ablation.baseline, *ablation.variants)]
     baseline = models[0]
 
     headers = [MODEL_COLUMN]
-    cells = {row.method: [format_name(row)] for row in models}
     for column in ablation.columns:
-        for header, own_cells in _format_column(ablation, column, list(cells)):
-            headers.append(header)
-            for method, cell in zip(cells, own_cells, strict=True):
-                cells[method].append(cell)
+        info = column.info
+        headers.append(Column(display_title(info), info.better, definition=info.definition))
+        if info.better != "neither":
+            headers.append(Column(f"Δ {display_title(info)}"))
+    groups = {
+        heading: [_format_row(ablation, block, replace(row, title=titles[row.method])) for row in block.rows]
+        for heading, block in zip(_name_blocks(ablation.blocks), ablation.blocks, strict=True)
+    }
 
     metrics = [column.info for column in ablation.columns if not column.is_from_protocol]
     meaning = _explain_differences(ablation.comparisons, baseline.title)
@@ -50,36 +53,69 @@ def build_ablation_table(report: Report) -> Table:
         name="ablation",
         title=f"Ablation against {baseline.title}",
         columns=headers,
-        groups={"": [Row(row.method, cells[row.method], is_muted=not row.ok) for row in models]},
-        caption=describe_sample(report),
+        groups=groups,
+        caption=_describe_samples(report, ablation, models),
         answer=_write_answer(ablation, models),
         notes=order_notes(
             [*make_warnings(meaning, _describe_tests(ablation), in_caption=True), *_list_notes(report, models, metrics)]
         ),
-        signs={
-            **explain_signs(models, metrics),
-            SIGNIFICANT: f"{SIGNIFICANT} Significant (p < {SIGNIFICANCE_LEVEL:g}).",
-        },
+        signs=_explain_signs(ablation, titles),
     )
 
 
-def _format_column(
-    ablation: Ablation, column: AblationColumn, methods: Sequence[str]
-) -> Iterator[tuple[Column, list[Cell]]]:
-    """Yield the means of the baseline and the other methods, and then the differences, unless it is a diagnostic."""
-    info = column.info
-    means = [_format_mean(column, method) for method in methods]
-    yield Column(display_title(info), info.better, definition=info.definition), means
-    if info.better == "neither":
-        return
-
-    decimals = len(means[0].text.partition(".")[2])
-    differences = _format_differences(_select_tests(ablation, column), column.scale, decimals)
-    yield Column(f"Δ {display_title(info)}"), [Cell(), *(differences.get(method, MISSING) for method in methods[1:])]
+def _name_blocks(blocks: Sequence[AblationBlock]) -> list[str]:
+    """Return a distinct heading for each block. The only block with tests needs none."""
+    num_tested = sum(block.num_videos > 0 for block in blocks)
+    headings = []
+    for number, block in enumerate(blocks, start=1):
+        if not block.num_videos:
+            headings.append("Not tested" if num_tested else "")
+        else:
+            headings.append(f"Sample {number}: {_describe_size(block)}" if num_tested > 1 else "")
+    return headings
 
 
-def _format_mean(column: AblationColumn, method: str) -> Cell:
-    row = column.rows.get(method)
+def _describe_size(block: AblationBlock) -> str:
+    return f"{count_noun(block.num_videos, 'video')} of {count_noun(block.num_prompts, 'prompt')}"
+
+
+def _describe_samples(report: Report, ablation: Ablation, models: Sequence[TableRow]) -> str:
+    """Return the first sentence of the caption."""
+    tested = [block for block in ablation.blocks if block.num_videos]
+    if len(tested) > 1:
+        return f"Means over the videos that each sample's models share with {models[0].title}."
+    if tested and any(row.ok != tested[0].num_videos for row in report.rows if row.ok):
+        return f"Means over the {_describe_size(tested[0])} that the tested models share."
+    return describe_sample(report)
+
+
+def _format_row(ablation: Ablation, block: AblationBlock, row: TableRow) -> Row:
+    """Return a model's means on the videos of a block. Each is followed by its difference, except for a diagnostic."""
+    cells = [format_name(row)]
+    for column in ablation.columns:
+        means = block.means[column.info.name]
+        cells.append(_format_mean(column, means.get(row.method)))
+        if column.info.better == "neither":
+            continue
+        decimals = len(_format_mean(column, column.rows.get(ablation.baseline.method)).text.partition(".")[2])
+        differences = _format_differences(_select_tests(ablation, column), column.scale, decimals)
+        cells.append(Cell() if row.method == ablation.baseline.method else differences.get(row.method, MISSING))
+    return Row(row.method, cells, is_muted=not row.ok)
+
+
+def _explain_signs(ablation: Ablation, titles: Mapping[str, str]) -> dict[str, str]:
+    """Return the explanations of the signs, which name the medians and counts of each block."""
+    metrics = [column.info for column in ablation.columns if not column.is_from_protocol]
+    rows = []
+    for block in ablation.blocks:
+        for row in block.rows:
+            scores = {own.name: block.means[own.name][row.method].scores[own.name] for own in metrics}
+            rows.append(replace(row, title=titles[row.method], scores=scores))
+    distinct = [row for position, row in enumerate(rows) if row not in rows[:position]]
+    return {**explain_signs(distinct, metrics), SIGNIFICANT: f"{SIGNIFICANT} Significant (p < {SIGNIFICANCE_LEVEL:g})."}
+
+
+def _format_mean(column: AblationColumn, row: TableRow | None) -> Cell:
     name = column.info.name
     if row is None or (mean := row.scores[name].mean) is None:
         return MISSING
@@ -90,7 +126,7 @@ def _format_mean(column: AblationColumn, method: str) -> Cell:
 
 def _format_differences(tests: pd.DataFrame, scale: float, decimals: int) -> dict[str, Cell]:
     """Return each tested method's difference. A significant one and its interval get the decimals to differ from 0."""
-    tests = tests.set_index("first")
+    tests = _without_empty_ranges(tests).set_index("first")
     numbers = tests[["difference", "low", "high"]] * scale
     significant = significant_pairs(tests).index
     decimals = widen_decimals(decimals, [(value, 0.0) for value in numbers.loc[significant].stack().dropna()])
@@ -110,8 +146,15 @@ def _format_differences(tests: pd.DataFrame, scale: float, decimals: int) -> dic
     }
 
 
+def _without_empty_ranges(tests: pd.DataFrame) -> pd.DataFrame:
+    """Remove the range of the differences where all of them are 0."""
+    is_equal = tests["is_range"] & (tests["low"] == 0) & (tests["high"] == 0)
+    return tests.assign(low=tests["low"].mask(is_equal), is_range=tests["is_range"] & ~is_equal)
+
+
 def _explain_differences(tests: pd.DataFrame, baseline: str) -> str:
     """Return the sentences that define the differences and their brackets."""
+    tests = _without_empty_ranges(tests)
     has_interval = (tests["low"].notna() & ~tests["is_range"]).any()
     text = f"Δ: the paired difference from {baseline}{', with its 95% confidence interval' if has_interval else ''}."
     if tests["is_range"].any():
@@ -147,7 +190,7 @@ def _write_answer(ablation: Ablation, models: Sequence[TableRow]) -> str:
     if tests.empty:
         return f"No model can be tested against {baseline.title}."
     if tests["prompts"].max() < MIN_PROMPTS:
-        return f"Too few prompts to tell: a test and an interval need at least {MIN_PROMPTS}."
+        return f"Too few prompts to tell: a test against the baseline needs at least {MIN_PROMPTS}."
 
     findings = {row.title: finding for row in variants if (finding := _describe_model(ablation, row))}
     if not findings:

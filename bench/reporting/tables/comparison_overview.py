@@ -30,7 +30,7 @@ MAX_ROWS = 7
 
 MAX_SHOWN_FAILURES = 3
 
-MOTION_ROW = "motion"
+MOTION_ROW, TIME_ROW = "motion", "mean time to failure"
 
 MAX_NAME_WIDTH = 16
 """A longer name of a version is shortened in the header, so that the table fits into 80 columns."""
@@ -42,7 +42,14 @@ def build_overview_table(comparison: VersionComparison, gate: bool, *, brief: bo
     lines, shown_metrics = _list_lines(comparison)
     old, new = shorten_titles(name_versions(comparison), MAX_NAME_WIDTH)
     legend = "Motion: 1× is the old version." if any(name == MOTION_ROW for name, *_ in lines) else ""
-    columns = [Column("", is_text=True, legend=legend), Column(old), Column(new), Column("", is_text=True)]
+    has_times = any(name == TIME_ROW for name, *_ in lines) and comparison.overview.duration
+    duration = f"Times cover {comparison.overview.duration}." if has_times else ""
+    columns = [
+        Column("", is_text=True, legend=legend),
+        Column(old),
+        Column(new),
+        Column("", is_text=True, legend=duration),
+    ]
     rows = [Row(texts[0], list(map(read_cell, texts))) for texts in lines]
     most_failures = MAX_SHOWN_FAILURES if brief else MAX_LISTED_FAILURES
     notes = collect_notes(comparison, gate, most_failures, shown_metrics if brief else None)
@@ -70,7 +77,7 @@ def _list_lines(comparison: VersionComparison) -> tuple[list[tuple[str, ...]], s
         new = format_seconds(time.new, is_lower_bound=time.new_is_lower_bound)
         if round(time.old, 1) == round(time.new, 1) and claims_difference(time):
             old, new = (f"{mean} s" for mean in _format_values(time)[1:])
-        rows.append(("mean time to failure", old, new, _format_verdict(time)))
+        rows.append((TIME_ROW, old, new, _format_verdict(time)))
     if overview.motion is not None and MOTION.name in metrics and metrics[MOTION.name].videos:
         motion = metrics.pop(MOTION.name)
         if round(overview.motion, 1) == 1 and claims_difference(motion):

@@ -264,6 +264,8 @@ def _describe_sample(comparison: VersionComparison) -> str:
     num_tests = sum(row.metric not in totals for row in tested)
     num_pairs, num_prompts = _count_compared(comparison)
     clauses = [f"{count_noun(num_pairs, 'pair')} of videos from {count_noun(num_prompts, 'prompt')}"]
+    if comparison.overview.checked and comparison.overview.duration:
+        clauses.append(f"times cover {comparison.overview.duration}")
     if num_tests > 1:
         clauses.append(f"p is corrected for {num_tests} tests (Westfall-Young)")
     if totals:

@@ -4,6 +4,7 @@ from collections.abc import Collection, Sequence
 
 from bench._system.console import print_output
 from bench.analysis.broken import ENDS_EARLY, flag_truncated
+from bench.analysis.leaderboard.prompt_selection import advise_on_shared_prompts
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.metric_names import is_time_to_failure
@@ -65,3 +66,5 @@ def print_score_summary(
         print_output("")  # This sets the tables apart from the progress and the remarks.
     if has_summary:
         print_output(format_summary(report, screen, requested))
+        if advice := advise_on_shared_prompts(report.rows, [str(store)]):
+            print_output(advice)

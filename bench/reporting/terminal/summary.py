@@ -4,6 +4,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from bench.analysis.leaderboard.content import Report
+from bench.analysis.leaderboard.prompt_selection import advise_on_shared_prompts
 from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.loader import Selection, load_results
 from bench.analysis.metric_names import STABILITY_METRICS, is_time_to_failure
@@ -28,7 +29,9 @@ def format_run_summary(
     store: Store, screen: Screen = PIPE, requested: Collection[str] = (), table_advice: str = ""
 ) -> str:
     """Return the summary of everything in a results folder. See `format_summary`."""
-    return format_summary(build_run_report(load_results([store])), screen, requested, table_advice=table_advice)
+    report = build_run_report(load_results([store]))
+    summary = format_summary(report, screen, requested, table_advice=table_advice)
+    return "\n".join(filter(None, [summary, advise_on_shared_prompts(report.rows, [str(store)])]))
 
 
 def format_partial_table_1(store: Store, methods: Collection[str], screen: Screen) -> str:

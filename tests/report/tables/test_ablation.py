@@ -1,6 +1,7 @@
 """`report --baseline` tests each model against one baseline, and shows the differences."""
 
 import json
+import shlex
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,6 +20,7 @@ from bench.store.records import StoredScore
 from metrics.vbench.totals import QUALITY
 from tests.conftest import shared_data
 from tests.support.protocol_runs import build_report, draw_scores, write_protocol_run
+from tests.support.reports import make_report
 from tests.support.table_1 import build_from_videos, make_scored_video, save_run
 
 
@@ -90,12 +92,50 @@ def test_the_range_that_replaces_an_unbounded_interval_is_not_called_an_interval
     assert any("95%" in note.caption for note in table.notes) != is_range
 
 
-@pytest.mark.parametrize(("baseline", "tested"), [("base", {"whole"}), ("half", set())])
-def test_an_unfinished_model_has_no_test(baseline, tested):
+def read_blocks(table, title="SCuts"):
+    """Return the mean and the difference of each row, by the heading of its block."""
+    position = [column.title for column in table.columns].index(title)
+    return {
+        heading: {row.key: (row.cells[position].value, row.cells[position + 1].value) for row in rows}
+        for heading, rows in table.groups.items()
+    }
+
+
+def test_variants_on_different_samples_get_the_baseline_on_their_own_sample():
     videos = [*draw_videos("base", 0, 16), *draw_videos("whole", -1, 16), *draw_videos("half", -2, 8)]
-    content = add_ablation(build_from_videos(videos), baseline=baseline, metrics="scuts")
-    assert set(content.ablation.comparisons["first"]) == tested
-    assert build_ablation_table(content).get_cell("half", "SCuts").value == 6.5
+    table = build_ablation_table(add_ablation(build_from_videos([*videos, *draw_videos("also", 1, 8)])))
+    assert read_blocks(table) == {
+        "Sample 1: 16 videos of 16 prompts": {"base": (12.5, None), "whole": (11.5, -1)},
+        "Sample 2: 8 videos of 8 prompts": {"base": (8.5, None), "half": (6.5, -2), "also": (9.5, 1)},
+    }
+    assert table.get_cell("half", "Δ SCuts").interval
+    assert UNRANKED_SIGN not in table.used_signs
+
+
+@pytest.mark.parametrize("baseline", ["base", "ours"])
+def test_a_difference_is_that_of_the_two_means_beside_it(baseline):
+    """One model lacks seeds of some prompts, and one score."""
+    base = [*draw_videos("base", 0, 24), *draw_videos("base", 7, 24, seed=1)]
+    ours = [*draw_videos("ours", -1, 24), *draw_videos("ours", 3, 3, seed=1)]
+    ours[5] = replace(ours[5], scores={name: score for name, score in ours[5].scores.items() if name != "clip"})
+    table = build_ablation_table(add_ablation(build_from_videos([*base, *ours]), baseline=baseline))
+    for title in ("MAWE", "SCuts", "CLIP"):
+        (old, _), (new, difference) = read_blocks(table, title)[""].values()
+        assert difference == pytest.approx(new - old)
+    assert table.caption == "Means over the 27 videos of 24 prompts that the tested models share."
+
+
+def test_a_variant_that_lacks_planned_videos_is_listed_apart():
+    content = build_from_videos([*draw_videos("base", 0, 16), *draw_videos("whole", -1, 16), *draw_videos("half", -2)])
+    info = replace(content.info, cells=(*content.info.cells, *(f"half/{number}" for number in range(8))))
+    table = build_ablation_table(add_ablation(make_report(info, content.results.records)))
+    assert read_blocks(table)["Not tested"] == {"half": (6.5, None)}
+    assert "Half (it has only 8 of its 16 videos)" in " ".join(table.legend)
+
+
+def test_equal_columns_have_no_range():
+    table = build_ablation_table(add_ablation(build_from_videos([*draw_videos("base"), *draw_videos("same")])))
+    assert (table.get_cell("same", "Δ SCuts").text, table.get_cell("same", "Δ SCuts").interval) == ("0.00", "")
 
 
 def test_five_prompts_give_a_difference_but_no_interval_and_no_star():
@@ -167,5 +207,6 @@ def test_a_requested_metric_without_scores_keeps_its_column_and_gets_a_note():
 
 def test_a_metric_that_was_not_scored_is_refused_with_the_command_that_adds_it(tmp_path):
     store = write_protocol_run(tmp_path / "run", {"base": draw_scores(0), "a": draw_scores(1)})
-    with pytest.raises(ConfigError, match=r"not scored in these results.*score --out RESULTS --metrics exposure`"):
+    with pytest.raises(ConfigError, match="not scored in these results") as refusal:
         ablate_store(store, metrics="total,exposure")
+    assert shlex.split(str(refusal.value).split("`")[1])[3:] == ["score", "--out", str(store), "--metrics", "exposure"]

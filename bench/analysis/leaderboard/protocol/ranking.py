@@ -92,7 +92,7 @@ def rank_protocol(
     sums = {name: expand_column(protocol, name) for name in columns if any(name in row for row in means.values())}
     infos = {name: describe_column(name, columns[name], better.get(name, "neither")) for name in sums}
     totals = [infos[name] for name in sort_totals(protocol, sums)]
-    rows = _translate_exclusions(protocol, rows, sums, values)
+    rows = _exclude_columns(protocol, rows, sums, values)
     prompts = prompt_codes(results.scores_with(()))
 
     summaries: dict[str, dict[str, Summary]] = {row.method: {} for row in rows}
@@ -178,28 +178,33 @@ def sort_totals(protocol: Protocol, columns: Mapping[str, object]) -> list[str]:
     return sorted((name for name in columns if name in formulas), key=lambda name: name in terms)
 
 
-def _translate_exclusions(
+def _exclude_columns(
     protocol: Protocol, rows: Sequence[TableRow], sums: Mapping[str, ColumnSum], values: Mapping[str, ModelValues]
 ) -> list[TableRow]:
-    """Return the rows with their exclusions in terms of the protocol's columns. A total has those of its terms.
-
-    Measured speeds are compared only on one kind of hardware.
-    """
+    """Return the rows with their exclusions in the protocol's columns. Speeds are compared only on one hardware."""
     has_one_hardware = len({row.hardware for row in rows if row.ranked}) == 1
-    translated = []
+    excluded = []
     for row in rows:
         own = values[row.method]
-        exclusions = []
-        for exclusion in row.exclusions:
-            columns = [name for name in own if exclusion.covers(_name_table_column(protocol.columns[name], own[name]))]
-            is_whole_row = exclusion.columns is None
-            exclusions.append(exclusion if is_whole_row else replace(exclusion, columns=_add_totals(columns, sums)))
         speeds = [name for name in own if protocol.columns[name].speed and not own[name].is_imported]
         replaced = [name for name in own if own[name].is_partly_replaced]
-        in_columns = replace(row, exclusions=tuple(exclusions))
-        in_columns = _exclude(in_columns, [] if has_one_hardware else speeds, sums, "the hardware differs")
-        translated.append(_exclude(in_columns, replaced, sums, "the result files mix two folders of videos"))
-    return translated
+        translated = replace(row, exclusions=translate_exclusions(protocol, row.exclusions, own))
+        translated = _exclude(translated, [] if has_one_hardware else speeds, sums, "the hardware differs")
+        excluded.append(_exclude(translated, replaced, sums, "the result files mix two folders of videos"))
+    return excluded
+
+
+def translate_exclusions(
+    protocol: Protocol, exclusions: Sequence[Exclusion], values: ModelValues
+) -> tuple[Exclusion, ...]:
+    """Return a model's exclusions with the names of a protocol's columns. A total has the exclusions of its terms."""
+    sums = {name: expand_column(protocol, name) for name in protocol.columns}
+    names = {name: _name_table_column(protocol.columns[name], own) for name, own in values.items()}
+    translated = []
+    for exclusion in exclusions:
+        columns = _add_totals([name for name in values if exclusion.covers(names[name])], sums)
+        translated.append(exclusion if exclusion.columns is None else replace(exclusion, columns=columns))
+    return tuple(translated)
 
 
 def _name_table_column(column: Column, values: ColumnValues) -> str:

@@ -157,6 +157,7 @@ def test_the_advised_rate_divides_all_rates(rates, advice):
     assert suggest_format_options([VideoSpec(32, 32, rate, 2 * int(rate)) for rate in rates]) == advice
 
 
-def test_advice_warns_when_rates_have_no_usable_divisor():
-    advice = suggest_format_options([VideoSpec(32, 32, 24, 48), VideoSpec(32, 32, 25, 50)])
-    assert advice.startswith("--rate 24 (the frame rates have no usable common divisor")
+def test_no_rate_is_advised_that_causes_judder():
+    assert suggest_format_options([VideoSpec(32, 32, 24, 48), VideoSpec(32, 32, 25, 50)]) == ""
+    advice = suggest_format_options([VideoSpec(32, 32, 24, 48), VideoSpec(64, 64, 25, 50)])
+    assert advice.startswith("--size 32x32 (no usable --rate divides all frame rates")

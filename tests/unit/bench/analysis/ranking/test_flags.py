@@ -15,7 +15,7 @@ from bench.analysis.regression.gate import CompareOptions, compare_versions
 from bench.analysis.regression.runs import combine_versions
 from bench.analysis.sentences.signs import NOT_COMPARED
 from bench.config.prompt import Prompt
-from bench.formats.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE
+from bench.formats.common_format import UNKNOWN_RATE_NOTE
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.data_files import tabulate_mean_scores, tabulate_results
 from bench.reporting.tables.scorecard import build_scorecard_table
@@ -229,9 +229,9 @@ def test_no_model_is_best_among_incomparable_models() -> None:
     made = report_from_scores({"a": [1.0] * 3, "b": [2.0] * 3, "c": [3.0] * 3})
     unknown = make_report(made.info, [replace(r, prompt=Prompt(r.key, "")) for r in made.results.records])
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
-    unstated = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE_FLAG,)}}
+    unstated = {"b": {"num_frames": 58, "fps": 20.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE_FLAG,)}}
     for data, why in (
-        (as_external(made, **unstated), f"--rate 10 --frames 24{UNKNOWN_RATE_NOTE}{JUDDER_NOTE}."),
+        (as_external(made, **unstated), f"--rate 10 --frames 24{UNKNOWN_RATE_NOTE}."),
         (as_external(unknown), "they share no prompts; use the same prompts for all models."),
         (as_external(made, **longer), "pass --seconds 2.41 to `report` to compare equal durations."),
     ):
