@@ -331,7 +331,7 @@ def report(
             results folder.
         methods: The models to show, in order, each as "NAME" or "NAME=TITLE". Defaults to all.
         metrics: The metrics to show, in the same form.
-        prompts: Limit every row to the prompts of a list, as in `run`, or with "shared" to those that all models have.
+        prompts: Limit every row to the prompts of a list or, with "shared", to those that all models have.
         drift: Show drift in the results table under one definition, such as "start_end_15".
         scale: "vbench" normalizes the results table as VBench's totals do.
         sort: The metric or total to sort the models by.

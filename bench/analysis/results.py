@@ -43,7 +43,7 @@ class Results:
         method_infos: The installed methods. They supply the descriptions and notes that run.json lacks.
         output: The kind of comparison, whose rules give `exclusions`.
         exclusions: The exclusions, if they are already known.
-        uncut: The records before they were shortened, by key. `breaks` are found in these, as failures are.
+        uncut: The records before they were shortened, by key. Failures are found in these.
 
     Attributes:
         records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with
@@ -130,17 +130,7 @@ class Results:
     @cached_property
     def breaks(self) -> pd.DataFrame:
         """One row per break of a video."""
-        whole = [self._restore_scores(record) for record in self.records]
-        breaks = build_breaks_table(whole, self.shared_frames, self.info.metrics)
-        lengths = np.array([record.num_frames for record in self.records], dtype=int)
-        return breaks[breaks["frame"] < lengths[breaks["video"]]].reset_index(drop=True)
-
-    def _restore_scores(self, record: Record) -> Record:
-        """Return a shortened record with the scores of its whole video. A fault near the cut shows only in these."""
-        whole = self._uncut.get(record.key, record)
-        if whole.num_frames == record.num_frames:
-            return record
-        return replace(record, scores=whole.scores, num_frames=whole.num_frames, seams=whole.seams)
+        return build_breaks_table(self.records, self.shared_frames, self.info.metrics, self._uncut)
 
     @property
     def notes(self) -> tuple[str, ...]:

@@ -5,8 +5,9 @@ record), method, and the fields of `bench.analysis.temporal.breaks.Break`.
 """
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import astuple, fields, replace
+from types import MappingProxyType
 
 import pandas as pd
 
@@ -34,15 +35,39 @@ CUT_TOLERANCE_FRAMES = 2
 
 
 def build_breaks_table(
-    records: Sequence[Record], shared: Callable[[Record], int], metrics: Sequence[MetricInfo] = ()
+    records: Sequence[Record],
+    shared: Callable[[Record], int],
+    metrics: Sequence[MetricInfo] = (),
+    uncut: Mapping[str, Record] = MappingProxyType({}),
 ) -> pd.DataFrame:
-    """Return the breaks of all finished videos. `shared` gives the length of a video's shared first chunk."""
+    """Return the breaks of all finished videos.
+
+    Args:
+        records: The videos.
+        shared: Returns the length of a video's shared first chunk.
+        metrics: The metrics of the run.
+        uncut: The records before they were shortened, by key.
+    """
     rows = []
     for video, record in enumerate(records):
         if record.status == "ok":
-            for event in _breaks_after_first_chunk(record, shared(record), metrics):
-                rows.append((video, record.method, *astuple(event)))
+            events = _breaks_after_first_chunk(record, shared(record), metrics)
+            whole = uncut.get(record.key, record)
+            if whole.num_frames > record.num_frames and _lacks_first_failure(events, record):
+                in_whole = _breaks_after_first_chunk(whole, shared(record), metrics)
+                early = [event for event in in_whole if event.frame < record.num_frames]
+                events += [event for event in early if _is_first_failure(event.kind, event.metric, record)]
+                events.sort(key=lambda event: (-event.certainty, event.frame))
+            rows += [(video, record.method, *astuple(event)) for event in events]
     return pd.DataFrame(rows, columns=["video", "method", *FIELDS, "label"]).astype({"video": int, "seconds": float})
+
+
+def _lacks_first_failure(events: Sequence[Break], record: Record) -> bool:
+    """Return whether a shortened video fails, but its own frames end too soon to show that as a break."""
+    video = read_record_stability(record)
+    if video is None or video.onset is None:
+        return False
+    return not any(_is_first_failure(event.kind, event.metric, record) for event in events)
 
 
 def _breaks_after_first_chunk(record: Record, shared: int, metrics: Sequence[MetricInfo]) -> list[Break]:

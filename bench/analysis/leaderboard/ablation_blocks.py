@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import numpy as np
 
+from bench.analysis.dataframes.comparisons import as_tested
 from bench.analysis.leaderboard.ablation_content import AblationBlock, AblationColumn
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.stats.intervals import DECIBELS, Array, Summary, summarize_decibels, summarize_rows
@@ -112,10 +113,12 @@ def _summarize(
     """Summarize some scores with the weights of the test. If they give the same mean as all, keep the table's."""
     if values is None:
         return whole
-    mean = mean_over_prompts(column.info, values, prompts)
-    is_complete = all_values is not None and np.array_equal(np.isfinite(values), np.isfinite(all_values))
-    if is_complete and column.is_from_protocol and mean is not None and math.isclose(mean, np.nanmean(all_values)):
-        return whole  # A result file states its mean.
-    summarize = summarize_decibels if column.info.unit == DECIBELS else summarize_rows
+    info = as_tested(column.info)
+    mean = mean_over_prompts(info, values, prompts)
+    if column.is_from_protocol and all_values is not None and mean is not None:
+        is_complete = np.array_equal(np.isfinite(values), np.isfinite(all_values))
+        if is_complete and math.isclose(mean, np.nanmean(all_values)):
+            return whole  # A result file states its mean.
+    summarize = summarize_decibels if info.unit == DECIBELS else summarize_rows
     (summary,) = summarize(column.scale * values[None], prompts, intervals=False)
     return replace(summary, mean=None if mean is None else column.scale * mean)

@@ -38,15 +38,16 @@ def select_prompts(loaded: LoadedResults, selection: str | Sequence[str]) -> Loa
     keys = _find_shared(loaded) if selection == SHARED_PROMPTS else _find_listed(sources.records, selection)
     records = tuple(record for record in sources.records if record.prompt_key in keys)
     all_keys = {record.prompt_key for record in sources.records}
-    if keys != all_keys:
-        log_message(f"note: --prompts keeps {len(keys)} of {count_noun(len(all_keys), 'prompt')}.")
+    log_message(f"note: --prompts keeps {len(keys)} of {count_noun(len(all_keys), 'prompt')}.")
     titles = {record.method: without_backticks(record.title) for record in sources.records}
     if lacking := [title for method, title in titles.items() if all(own.method != method for own in records)]:
         log_message(f"note: no video of {escape_text(join_words(lacking))} has one of these prompts.")
 
     selected = sources.with_videos({*(record.key for record in records), *_list_pending_keys(sources, records)})
     info = replace(selected.info, seeds=tuple(sorted({record.seed for record in records})))
-    imported = _drop_stated_means(sources.imported, records) if sources.imported else None
+    imported = sources.imported
+    if imported is not None and (keys != all_keys or selection != SHARED_PROMPTS):
+        imported = _drop_stated_means(imported, records)
     return replace(loaded, stored=replace(selected, info=info, imported=imported))
 
 
@@ -120,6 +121,9 @@ def _drop_stated_means(imported: ImportedResults, selected: Sequence[Record]) ->
         method: {dimension: mean for dimension, mean in own.items() if is_complete.get((method, dimension))}
         for method, own in imported.means.items()
     }
+    with_videos = {key[:2] for key, videos in imported.videos.items() if videos}
+    if any((method, dimension) not in with_videos for method, own in imported.means.items() for dimension in own):
+        log_message("warning: --prompts leaves out the imported means whose files have no scores of single videos.")
     return replace(imported, means=means)
 
 

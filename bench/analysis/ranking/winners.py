@@ -7,7 +7,7 @@ import numpy as np
 
 from bench.analysis.dataframes.comparisons import paired_values
 from bench.analysis.dataframes.scores import build_scores_table
-from bench.analysis.exclusions import STATIC_ROWS, find_obstacle
+from bench.analysis.exclusions import STATIC_ROWS, Level, find_excluded, find_obstacle
 from bench.analysis.metric_names import GUARD_METRICS, HEADLINE_METRICS, MAWE, MAWE_SCRIPT, is_mawe
 from bench.analysis.ranking.contest import Contest, Match
 from bench.analysis.ranking.flags import is_checked_for_stills, is_too_short_to_check
@@ -28,7 +28,8 @@ def find_stagnant_models(contest: Contest) -> Iterator[Match]:
     """Match the models that stagnate on prompts on which another one moves. A video without events rarely fails."""
     models = _read_stability(contest)
     static = {method for own in contest.exclusions if own.cause in STATIC_ROWS for method in own.methods}
-    rivals = [model for method, model in models.items() if contest.is_model(method) and method not in static]
+    apart = static | find_excluded(contest.exclusions, Level.NOT_COMPARED)
+    rivals = [model for method, model in models.items() if contest.is_model(method) and method not in apart]
     stagnant = [method for method, model in models.items() if any(map(model.stagnates_more_than, rivals))]
     yield Match(stagnant, "is stagnant", HEADLINE_METRICS)
 

@@ -171,15 +171,17 @@ def _cut_videos(
 
 
 def _restore_onsets(whole: Record, cut: Record) -> dict[str, StoredScore]:
-    """Return the scores of `ONSET_METRICS` with an onset before the cut, which only the later frames may confirm."""
+    """Return the scores of `ONSET_METRICS` with an onset before the cut, which only the later frames confirm."""
     scores = {}
     for name in set(ONSET_METRICS) & whole.scores.keys() & cut.scores.keys():
         score, shortened = whole.scores[name], cut.scores[name]
         onset = score.parts.get("onset_frame")
-        if isinstance(onset, int | float) and onset < cut.num_frames and shortened.value is not None:
+        is_missed = shortened.value is not None and shortened.parts.get("onset_frame") is None
+        if is_missed and isinstance(onset, int | float) and onset < cut.num_frames:
             parts = {key: score.parts[key] for key in ("onset_frame", "onset_seconds", "kinds") if key in score.parts}
-            value = score.value if name == STABLE_TIME else shortened.value
-            scores[name] = replace(shortened, value=value, parts={**shortened.parts, **parts})
+            scores[name] = replace(shortened, parts={**shortened.parts, **parts})
+            if name == STABLE_TIME:
+                scores[name] = replace(shortened, value=score.value, parts=score.parts)
     return scores
 
 

@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+import bench
 from bench import compare, load, report
 from bench.analysis.broken import OUTDATED_VERDICTS, describe_broken_videos, describe_lost_videos, fail_if_broken
 from bench.analysis.dataframes.scores import build_scores_table
@@ -25,6 +26,7 @@ from tests.support.reports import make_report, report_from_scores
 from tests.support.stable_runs import stability_report, stability_scores
 from tests.support.stores import WOBBLE, info, record
 from tests.support.synthetic_scenes import FPS, make_pan
+from tests.support.table_1 import make_scored_videos, save_run
 from tests.support.tables import read_warnings
 
 PROMPTS = [Prompt(f"p{number}", f"prompt {number}") for number in range(12)]
@@ -230,3 +232,30 @@ def test_an_error_lasts_no_longer_than_the_worst_intact_video():
     table = make_report(whole.info, [*others, LOSSES["error"](last)])
     assert [model.restricted_mean.seconds for model in table.stability] == [6.5, 6.5]
     assert [row.scores["time_to_failure"].mean for row in table.rows] == [6.5, 6.5]
+
+
+@pytest.mark.parametrize("third", ["longer", "trial"])
+def test_a_row_that_is_not_compared_does_not_set_the_penalty(third):
+    data = report_from_scores({"a": [1.0] * 8, "b": [2.0] * 8, "c": [50.0] * 8})
+    records = [replace(video, broken="blank") if video.key == "a-p0" else video for video in data.results.records]
+    if third == "longer":
+        records = [replace(video, num_frames=400) if video.method == "c" else video for video in records]
+    else:
+        records = records[:-6]
+    assert make_report(data.info, records).rows[0].scores["mawe"].mean == 9 / 8
+
+
+def test_shorter_models_do_not_hide_that_a_video_is_truncated():
+    data = report_from_scores({name: [1.0] * 8 for name in "abcd"})
+    frames = {"a": 40, "b": 40, "c": 10, "d": 20}
+    records = [replace(own, num_frames=20 if own.key == "a-p0" else frames[own.method]) for own in data.results.records]
+    assert [row.ranked for row in make_report(data.info, records).rows] == [True, True, False, False]
+
+
+def test_the_counted_values_give_the_mean_also_for_one_model(tmp_path):
+    videos = [*make_scored_videos("a", (1, 1, 0, 1), range(4)), *make_scored_videos("b", (1, 1, 3, 1), range(4))]
+    videos[0] = replace(videos[0], status="failed", reason="error", num_frames=0, seams=())
+    scores = bench.load(save_run(tmp_path, videos).path).query("metric == 'scuts'").select_models("a")
+    assert scores[["lost", "counted"]].to_numpy().tolist() == [[True, 3], [False, 0], [False, 0], [False, 0]]
+    assert scores["value"].tolist() == [0] * 4
+    assert scores.summarize()["mean"].tolist() == [0.75]

@@ -146,3 +146,37 @@ def test_a_bundle_keeps_the_whole_videos_and_gives_the_same_report(tmp_path):
         assert {*pd.read_parquet(folder / "scores.parquet")["num_frames"]} == {24, 26}
         assert pd.read_csv(folder / "segments.csv")["stop"].max() == 26
         assert len([*folder.glob("videos/*.mp4")]) == 2
+
+
+def read_lengths(sources):
+    records = LoadedResults(sources).common.sources.records
+    return {
+        method: sorted({video.num_frames for video in records if video.method == method})
+        for method in sources.info.methods
+    }
+
+
+@pytest.mark.parametrize("third", [20, 400])
+def test_a_model_of_another_length_does_not_prevent_the_cut(third):
+    sources = make_run((third, 2.0, None), (61, 2.0, None), (60, 2.0, None))
+    assert read_lengths(sources) == {"model0": [third], "model1": [60], "model2": [60]}
+
+
+def test_a_model_with_another_first_chunk_shortens_no_other():
+    sources = make_run((60, 2.0, None), (60, 2.0, None), (58, 2.0, None))
+    records = [replace(video, start="other" if video.method == "model2" else "usual") for video in sources.records]
+    assert read_lengths(make_sources(sources.info, records)) == {"model0": [60], "model1": [60], "model2": [58]}
+
+
+def test_each_prompt_of_a_list_with_two_durations_is_cut_separately():
+    short, long = make_run((61, 2.0, None), (60, 2.0, None)), make_run((120, 2.0, None), (122, 2.0, None))
+    records = [pair[pair[0].prompt.id < "p3"] for pair in zip(short.records, long.records, strict=True)]
+    sources = make_sources(short.info, records)
+    assert read_lengths(sources) == {"model0": [60, 120], "model1": [60, 120]}
+    assert all(row.ranked for row in build_run_report(LoadedResults(sources)).rows)
+
+
+def test_a_failure_just_before_the_cut_counts_in_every_column_and_as_a_break():
+    report = build_run_report(LoadedResults(make_run((120, 2.0, None), (132, 2.0, 59.5))))
+    assert [report.rows[1].scores[name].mean for name in ("time_to_failure", "stable_time")] == [59.5, 59.5]
+    assert {*report.results.breaks["seconds"]} == {59.5}

@@ -171,3 +171,18 @@ def test_seconds_need_a_frame_rate():
     records[0] = replace(records[0], flags=(ASSUMED_RATE_FLAG,))
     with pytest.raises(ConfigError, match="videos of Late state no frame rate"):
         report_on(info, records, seconds=4)
+
+
+@pytest.mark.parametrize(("moving_still_share", "mark"), [(0.0, "best"), (1.0, "")])
+def test_the_check_of_the_whole_videos_counts_for_the_mark_in_mawe(moving_still_share, mark):
+    video = score_frames(make_video(LENGTH)[:48], ("stillness",))["stillness"]
+    stillness = replace(video, parts={**video.parts, "flag": "", "moving_still_share": moving_still_share})
+    version = find_plugins().metrics["mawe"].info.version
+    scores = {}
+    for model, error in (("good", 1.0), ("poor", 2.0)):
+        series = {"warp_error": [error] * 47, "motion": [1.0] * 47, "motion_squared": [1.0] * 47, "known": [9] * 47}
+        scores[model] = [{"mawe": StoredScore(error, series=series, version=version), "stillness": stillness}]
+    info, records = stability_run(scores)
+    info = replace(info, metrics=(find_plugins().metrics["mawe"].info,))
+    records = [replace(own, fps=FPS, seams=(), num_frames=48, source="a.mp4") for own in records]
+    assert report_on(info, records, seconds=4).rankings["mawe"].get_mark("good") == mark
