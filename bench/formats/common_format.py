@@ -136,9 +136,7 @@ def suggest_format_options(external: Sequence[VideoSpec], generated: Sequence[Vi
     options = " ".join(differences.values())
     needs_rate = "--rate" in options
     if rate and any(spec.rate > rate and frame_stride(spec.rate, rate) is None for spec in external):
-        if "resolution" not in differences:
-            return ""
-        options, needs_rate = differences["resolution"] + NO_RATE_NOTE, False
+        return _suggest_without_rate(differences.get("resolution", ""), _find_suspect_rates(external, generated))
     if needs_rate and not all(spec.rate for spec in external):
         options += UNKNOWN_RATE_NOTE
     if needs_rate and (rates := _find_suspect_rates(external, generated)):
@@ -154,6 +152,14 @@ def suggest_format_options(external: Sequence[VideoSpec], generated: Sequence[Vi
             f"{kept:.0%} of their picture)"
         )
     return options
+
+
+def _suggest_without_rate(size_option: str, suspect_rates: Sequence[float]) -> str:
+    """Return the options for videos in which `--rate` would cause judder."""
+    if not suspect_rates:
+        return size_option + NO_RATE_NOTE if size_option else ""
+    corrections = " or ".join(f"--fps {rate:.6g}" for rate in suspect_rates)
+    return f"{size_option} {corrections} (only if a file states a wrong frame rate){NO_RATE_NOTE}".lstrip()
 
 
 def _find_suspect_rates(external: Sequence[VideoSpec], generated: Sequence[VideoSpec]) -> list[float]:

@@ -141,7 +141,7 @@ def test_the_plan_suggests_the_remaining_format_options(tmp_path: Path, capsys: 
 def test_equal_frame_counts_suggest_a_wrong_frame_rate():
     slow, fast = VideoSpec(96, 64, 16, 81), VideoSpec(96, 64, 24, 81)
     assert "with --fps 16 or --fps 24 instead" in suggest_format_options([slow, fast])
-    assert "with --fps 16 instead" in suggest_format_options([fast], generated=[slow])
+    assert suggest_format_options([fast], generated=[slow]).startswith("--fps 16 (only if a file states a wrong")
     assert suggest_format_options([slow, fast._replace(frames=121)]) == "--rate 8"
     cut = Record("k", "a", "a", Prompt("p", ""), 0, "ok", "", "", 81, 64, 96, 24.0, flags=("first 81 frames",))
     assert "--fps" not in suggest_format_options([slow, VideoSpec.of(cut)])

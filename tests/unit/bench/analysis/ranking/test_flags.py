@@ -231,7 +231,7 @@ def test_no_model_is_best_among_incomparable_models() -> None:
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
     unstated = {"b": {"num_frames": 58, "fps": 20.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE_FLAG,)}}
     for data, why in (
-        (as_external(made, **unstated), f"--rate 10 --frames 24{UNKNOWN_RATE_NOTE}."),
+        (as_external(made, **unstated), f"--rate 10 --frames 29{UNKNOWN_RATE_NOTE}."),
         (as_external(unknown), "they share no prompts; use the same prompts for all models."),
         (as_external(made, **longer), "pass --seconds 2.41 to `report` to compare equal durations."),
     ):

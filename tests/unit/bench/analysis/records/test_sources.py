@@ -288,7 +288,7 @@ def test_incomparable_models_are_unranked_with_a_reason(
         other.save(record("mine", prompt, 0.0, frames, start=start.format(prompt.id)))
     data = build_report(first, other)
     mine = rows_by_title(data)["Mine"]
-    assert [found.word for found in mine.flags] == [flag, "unfinished"]
+    assert [found.word for found in mine.flags] == [flag]
     assert (mine.ranked, read_marks(data, "mine")) == (False, {})
     assert read_marks(data, "pan") == {"wobble": "best"}
     assert any(note.startswith("Mine: ") and sentence in note for note in read_notes(data))
