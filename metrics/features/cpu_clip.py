@@ -24,15 +24,15 @@ def speed_up_image_encoder(encoder: Any) -> None:
 def speed_up_blocks(transformer: Transformer, *, only_class_token: bool) -> None:
     """Replace the standard blocks of a transformer without an attention mask, if oneDNN is faster for them.
 
-    Call this after the weights are loaded and on their device, because it changes their names.
+    Call this after the weights are loaded and on their device, because it changes their names. The batch must be the
+    first axis, as in every `VisionTransformer`.
 
     Args:
         only_class_token: Whether only the first token of the output is used. The last block then skips the others.
     """
     blocks = transformer.resblocks
     for index, block in enumerate(blocks):
-        is_standard = type(block) is ResidualAttentionBlock and transformer.batch_first
-        if is_standard and gains_from_onednn(block.attn.in_proj_weight):
+        if type(block) is ResidualAttentionBlock and gains_from_onednn(block.attn.in_proj_weight):
             blocks[index] = FastBlock(block, only_class_token=only_class_token and index == len(blocks) - 1)
 
 
