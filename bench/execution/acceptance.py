@@ -12,6 +12,7 @@ from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.identity.comparison import Fingerprints, shorten_outside_path
 from bench.planning.changed_files import Change, StoredResults
 from bench.planning.grid import Grid
+from bench.planning.reuse.unkeyed_settings import INTERPRETER
 from bench.store.records import Record
 from bench.store.run_info import AcceptedChange
 from bench.store.store import Store
@@ -22,7 +23,7 @@ def accept_changes(grid: Grid, catalog: Catalog, store: Store) -> None:
     stored = StoredResults(grid, catalog, store)
     chunks = stored.find_changed_first_chunks()
     videos = {method: stored.find_changed_videos(method) for method in grid.versions}
-    for method in grid.edited_methods:
+    for method in grid.accepted_code:
         source = [Path(grid.sources[method].location).name]
         videos[method][:0] = [
             Change(video.key, (), source, video.fingerprints or {}) for video in stored.list_row(method)
@@ -34,9 +35,10 @@ def accept_changes(grid: Grid, catalog: Catalog, store: Store) -> None:
 
     for change in chunks:
         store.first_chunks.update_metadata(change.key, {"fingerprints": change.accepted})
-    for changes in videos.values():
+    for method, changes in videos.items():
+        interpreter = grid.unkeyed_settings.get(method, {}).get(INTERPRETER)
         for change in changes:
-            store.amend_record(stored.records[change.key], partial(replace, fingerprints=change.accepted))
+            store.amend_record(stored.records[change.key], partial(_with_files, change.accepted, interpreter))
     for metric, changes in scores.items():
         version = catalog.metrics[metric].info.version
         for change in changes:
@@ -55,6 +57,11 @@ def _note_changes(sections: Mapping[str, Sequence[Change]], store: Store) -> Non
         store.update_info(
             lambda now: replace(now or info, accepted_changes=(*(now or info).accepted_changes, *entries))
         )
+
+
+def _with_files(fingerprints: Fingerprints, interpreter: str | None, record: Record) -> Record:
+    settings = {**record.unkeyed_settings, INTERPRETER: interpreter} if interpreter else record.unkeyed_settings
+    return replace(record, fingerprints=fingerprints, unkeyed_settings=settings)
 
 
 def _with_score(metric: str, version: str, fingerprints: Fingerprints, record: Record) -> Record:

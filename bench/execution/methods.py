@@ -155,6 +155,7 @@ class LoadedMethod:
         """Pass each new chunk of a video to `write`, or generate a first chunk. Raise AttemptFailed otherwise."""
         if self._instance is None or issubclass(self._cls, Command):  # A program loads its files for each video.
             self._identity.start()
+        self._identity.begin_video()
         stage: Stage = "first chunk" if attempt.start is None else "generating"
         context = VideoContext()
         try:

@@ -12,12 +12,13 @@ What is watched:
 
 - A file above 16 MiB is hashed once, and its hash is kept in `~/.cache/longvideo-bench`. If the named files exceed 128
   GiB in total, only samples are compared. Only the content counts, so a copy of a file is the same file.
-- A folder that a setting names counts with its first 256 files, including added checkpoints. Logs, images, videos and
-  files that the method writes do not count, nor do those that it evidently has not loaded. See `unloaded_files`.
-- The files that a method or metric loads from `weights_dir` or from a "hub:" location count, wherever they are.
-- A checkpoint counts wherever it is. If the method finds it by listing a folder or resolving a link, a newer checkpoint
-  there counts as a change.
-- A file that a subprocess, another thread or a compiled library other than `safetensors` reads counts only if a setting
-  names it.
+- A file that a setting, a command line or an applicable entry of `requires` names counts, unless the method writes it.
+- Every local module that runs counts, and so does every opened file of the project, of `weights_dir` or of the Hub
+  cache. Elsewhere, checkpoints and configurations count. Logs, images and videos do not. See `FileLog`.
+- The files in a named folder (its first 256), and those that a configuration names, count if they were opened. They
+  all count if the method's reads are not visible. See `unloaded_files`.
+- If the method finds a checkpoint by listing a folder or resolving a link, a newer checkpoint there is a change.
+- The accesses of the method's threads and of its Python child processes count like its own.
+- A file that the method writes counts in none of its videos. See `updated_files`.
 - A logger's snapshot of the code does not count as a change.
 """

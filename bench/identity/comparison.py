@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import hashlib
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from pathlib import PurePosixPath, PureWindowsPath
 
@@ -26,7 +26,12 @@ Fingerprints = Mapping[str, str]
 LOCATION_SEPARATOR = "/./"
 
 IGNORED = "output"
-"""The placeholder fingerprint of a file or folder that is never compared, such as an output or an unused checkpoint."""
+"""The placeholder fingerprint of a file or folder that is not compared, such as an unused checkpoint."""
+
+WRITTEN = "written"
+"""The placeholder fingerprint of a file that the plugin has written. It is compared in none of the plugin's results."""
+
+PLACEHOLDERS = (IGNORED, WRITTEN)
 
 
 def is_checkpoint(name: str) -> bool:
@@ -72,14 +77,24 @@ def _shorten_names(items: tuple[tuple[str, str], ...]) -> Fingerprints:
     return shortened
 
 
+def ignore_written(versions: Sequence[Fingerprints]) -> Sequence[Fingerprints]:
+    """Return the fingerprints of a plugin's results, and ignore each file that it has written for any of them."""
+    written = {strip_location(name) for version in versions for name, value in version.items() if value == WRITTEN}
+    if not written:
+        return versions
+    return [
+        version | {name: IGNORED for name in version if strip_location(name) in written}
+        for version in map(dict, versions)
+    ]
+
+
 def list_differences(first: Fingerprints, second: Fingerprints) -> list[str]:
     """Return the files in which two sets of fingerprints differ.
 
     A file that only one side has cannot be compared, unless it is a checkpoint in a folder that both sides have. Other
     files in a folder may be outputs.
     """
-    first = {strip_location(name): fingerprint for name, fingerprint in first.items()}
-    second = {strip_location(name): fingerprint for name, fingerprint in second.items()}
+    first, second = ({strip_location(name): own[name] for name in own} for own in ignore_written([first, second]))
     if first == second:
         return []
     shared = {name for name in first.keys() & second.keys() if IGNORED not in (first[name], second[name])}
@@ -101,7 +116,7 @@ def list_mixed_files(versions: Iterable[Fingerprints | None]) -> list[str]:
     distinct = {frozenset(fingerprints.items()): fingerprints for fingerprints in versions if fingerprints}
     seen: dict[str, str] = {}
     names = set()
-    for fingerprints in distinct.values():
+    for fingerprints in ignore_written(list(distinct.values())):
         names.update(list_differences(seen, fingerprints))
         for name, fingerprint in fingerprints.items():
             if seen.get(strip_location(name), IGNORED) == IGNORED:

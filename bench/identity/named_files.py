@@ -11,17 +11,20 @@ import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import islice, pairwise
+from itertools import islice
 from os.path import dirname, expanduser, getsize, isabs, isdir, isfile, normpath
 from pathlib import Path
 
+from baselines.adapters.program.installation import parse_requirements, select_requirements
 from bench._system.containers import list_strings
 from bench._system.portability import make_relative
 from bench.config.damaged_weights import list_local_weights
 from bench.config.importing.file_log import CHECKPOINT_EXTENSIONS, LOG_EXTENSIONS, OUTPUT_EXTENSIONS
+from bench.config.importing.hub_cache import HUB_PREFIX
 from bench.config.importing.local_imports import find_script_imports
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.sections import Settings
+from bench.identity.command_lines import list_path_words
 from bench.identity.comparison import is_checkpoint
 from bench.store.files import is_visible
 from generators.supervision.redaction import ENVIRONMENT
@@ -31,8 +34,6 @@ MAX_FOLDER_FILES = 256
 """The number of files and subfolders that are read in a folder. A checkpoint has fewer; a dataset takes too long."""
 
 INCIDENTAL_SETTINGS = frozenset({"device", "dtype", "weights_dir", ENVIRONMENT})
-
-HUB_PREFIX = "hub:"
 
 CONFIGURATION_EXTENSIONS = frozenset({".cfg", ".conf", ".ini", ".json", ".sh", ".toml", ".yaml", ".yml"})
 MAX_CONFIGURATION_BYTES = 2**18
@@ -61,13 +62,18 @@ def without_outputs(files: Mapping[str, Path]) -> dict[str, Path]:
     return kept
 
 
+def list_setting_texts(settings: Settings) -> list[str]:
+    """Return the strings in a plugin's settings that may be paths."""
+    return list(list_strings([value for name, value in settings.items() if name not in INCIDENTAL_SETTINGS]))
+
+
 def find_setting_files(settings: Settings, own_folders: Sequence[Path]) -> dict[str, Path]:
     """Return the files and folders that settings name, in the working directory or else in the plugin's own folders."""
     files: dict[str, Path] = {}
-    for value in list_strings([value for name, value in settings.items() if name not in INCIDENTAL_SETTINGS]):
-        found = _find_named_files(value, Path())
+    for value in list_setting_texts(settings):
+        found = find_named_files(value, Path())
         for folder in own_folders if not found and not isabs(value) else ():
-            candidates = _find_named_files(value, folder)
+            candidates = find_named_files(value, folder)
             if isfile(folder / value) or any(map(is_checkpoint, candidates)):  # Other folders match a word by chance.
                 found = candidates
                 break
@@ -102,17 +108,19 @@ def find_metric_weights(metric: str, settings: Settings, weights_dir: str) -> di
     return files
 
 
+def list_program_paths(settings: Settings) -> list[str]:
+    """Return the words in the command line of an external program that may be paths, and its requirements."""
+    argv, templates = settings["argv"], list(settings.get("files", {}).values())
+    requirements = select_requirements(parse_requirements(settings.get("requires", ())), argv, templates)
+    words = list_path_words(argv, Path(expanduser(settings["cwd"])))
+    return [*words, *(requirement.path for requirement in requirements)]
+
+
 def find_program_files(settings: Settings) -> dict[str, Path]:
-    """Return the files that the command line, the templates and the environment of an external program name."""
+    """Return the files that the command line, templates, environment and requirements of an external program name."""
     folder = Path(expanduser(settings["cwd"]))
-    program, *arguments = settings["argv"]
-    names = [*arguments, *(argument.partition("=")[2] for argument in arguments)]
-    if not Path(program).is_absolute() or Path(program).suffix in (".py", ".sh"):  # Otherwise it is an interpreter.
-        names.append(program)
-    for option, module in pairwise(arguments):
-        if option == "-m":
-            names += [module.replace(".", "/") + ending for ending in (".py", "/__main__.py")]
-    files = _find_named_files(names, folder)
+    required = [requirement.path for requirement in parse_requirements(settings.get("requires", ()))]
+    files = find_named_files([*list_program_paths(settings), *required], folder)
     for template in settings.get("files", {}).values():
         _add_configured_files(files, template, folder)
     for variable, value in settings[ENVIRONMENT].items():
@@ -122,7 +130,7 @@ def find_program_files(settings: Settings) -> dict[str, Path]:
     return files
 
 
-def _find_named_files(value: object, folder: Path) -> dict[str, Path]:
+def find_named_files(value: object, folder: Path) -> dict[str, Path]:
     """Return the paths that the strings in a setting name, with the content of folders and the files they refer to."""
     files: dict[str, Path] = {}
     for name in list_strings(value):
@@ -155,7 +163,9 @@ def _add_configured_files(files: dict[str, Path], text: str, folder: Path, own_f
         own_folder: The configuration's folder, relative to `folder`. A base configuration is often named from there.
     """
     tokens = CONFIGURATION_TOKEN.finditer(text)
-    for value in dict.fromkeys(token["text"].strip("\"'") for token in tokens if _is_value(token)):
+    values = dict.fromkeys(token["text"].strip("\"'") for token in tokens if _is_value(token))
+    checkpoints = [folder / expanduser(value) for value in values if is_checkpoint(value)]
+    for value in values:
         for name in dict.fromkeys([normpath(value), normpath(Path(own_folder, value))]):
             path = folder / expanduser(name)
             if name in files or path.suffix in OUTPUT_EXTENSIONS:
@@ -163,6 +173,8 @@ def _add_configured_files(files: dict[str, Path], text: str, folder: Path, own_f
             if isfile(path):
                 files[name] = path
                 _follow_references(files, path, folder)
+        if any(path.is_relative_to(folder / expanduser(value)) and isfile(path) for path in checkpoints):
+            continue  # The configuration selects one checkpoint of the folder into which training writes.
         content = _list_folder(value, folder)
         if any(map(is_checkpoint, content)):  # Other folders hold data or outputs, or match a word by chance.
             files |= content

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import os
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import cached_property
 from pathlib import Path, PurePosixPath
@@ -13,13 +13,14 @@ from typing import Any
 
 from baselines.adapters.program.command import Command
 from bench._system.console import abbreviate, escape_text
-from bench._system.containers import list_strings as list_setting_strings
 from bench._system.file_state import read_state
 from bench.config.discovery import format_origin, list_code_files
 from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.conflicts import explain_failed_import, find_conflicts
+from bench.config.importing.file_events import pause_recording, trace_children
 from bench.config.importing.file_log import WEIGHT_EXTENSIONS, FileLog, normalize_path
 from bench.config.importing.file_versions import UNKNOWN, FileVersion, has_same_content
+from bench.config.importing.hub_cache import BRANCH_NAME, HUB_PREFIX, BranchFile, get_default_cache
 from bench.config.importing.local_imports import find_local_imports, is_local, list_imports, list_strings
 from bench.config.importing.modules import LIBRARIES, RESERVED_PACKAGES, changed_since_start, get_file
 from bench.config.importing.scopes import get_scope, list_program_modules
@@ -28,24 +29,28 @@ from bench.errors import ConfigError
 from bench.identity.comparison import (
     IGNORED,
     LOCATION_SEPARATOR,
+    PLACEHOLDERS,
+    WRITTEN,
     Fingerprints,
     is_checkpoint,
     is_inside,
     list_differences,
     strip_location,
 )
+from bench.identity.keys import content_key
 from bench.identity.named_files import (
     CONFIGURATION_EXTENSIONS,
-    HUB_PREFIX,
-    INCIDENTAL_SETTINGS,
     find_hub_files,
     find_metric_weights,
     find_program_files,
     find_setting_files,
+    list_program_paths,
+    list_setting_texts,
     without_outputs,
 )
 from bench.identity.program_libraries import select_program_libraries
-from bench.identity.unloaded_files import list_unloaded_files
+from bench.identity.unloaded_files import Evidence, add_command_files, has_unseen_script
+from bench.identity.updated_files import is_updated_by, remember_update
 from generators.paths import exists, is_dir
 from metrics.api import MetricInfo
 
@@ -55,6 +60,9 @@ MAX_HASHED_BYTES = 2**37
 WEIGHTS_DIR = "weights_dir"
 IN_WEIGHTS_DIR = f"${LOCATION_SEPARATOR}{WEIGHTS_DIR}"
 """The stored name of the folder that this setting names. Its files are compared with those of its next value."""
+
+IN_HUB_CACHE = "$HF_HUB_CACHE"
+"""The stored location of the files in the default cache of the Hub. They are compared with those of the current one."""
 
 
 class Identity:
@@ -74,35 +82,38 @@ class Identity:
         self._cls = cls
         self._settings = settings
         self._is_metric = isinstance(getattr(cls, "info", None), MetricInfo)
+        self._is_program = issubclass(cls, Command)
         scope = get_scope(cls)
         self._scope = None if scope is None else scope.copy((cls.__qualname__, repr(sorted(settings.items()))))
         self._log = FileLog(None) if self._scope is None else self._scope.files
         self._started: dict[str, Path] = {}  # The result of `find_files` when the class was constructed.
         self._folder_names: dict[str, str] = {}
-        self._imported: dict[str, Path] = {}  # The modules that only its import statements name.
+        self._has_unseen_script = False
         self._current: dict[Path, str] = {}  # Fingerprints of the files as they are now.
         self._changes: dict[frozenset[tuple[str, str]], list[str]] = {}
         self._checked_folders: list[Path] | None = None
 
     def activate(self) -> AbstractContextManager[None]:
         """Return the context in which the plugin imports its own modules, and in which its files are recorded."""
-        return nullcontext() if self._scope is None else self._scope.activate()
+        if self._scope is not None:
+            return self._scope.activate()
+        return trace_children(self._log) if self._is_program else nullcontext()
 
     # -- the files that are known before the plugin runs ---------------------------------------------------------------
 
     @cached_property
     def files(self) -> dict[str, Path]:
         """The files and folders that the plugin's import statements and settings name, by their names in messages."""
-        return self._find_files()
+        return self._find_files(self._settings.get("cwd", ""))
 
     @property
     def may_have_files(self) -> bool:
         """False for a built-in class whose settings name no file."""
         return self._scope is not None or bool(self.files)
 
-    def _find_files(self) -> dict[str, Path]:
-        if issubclass(self._cls, Command):
-            files = find_program_files(self._settings)
+    def _find_files(self, program_folder: str) -> dict[str, Path]:
+        if self._is_program:
+            files = find_program_files({**self._settings, "cwd": program_folder})
         else:
             # The plugin may already have left the command's working directory.
             folders = [] if self._scope is None else [*self._scope.own_folders, self._scope.working_directory]
@@ -115,9 +126,7 @@ class Identity:
             files |= find_hub_files(self._settings, str(self._weights_dir or ""))
         if self._scope is not None:
             files |= {source.name: source for source in self._sources} | self._list_package_files()
-            imported = find_local_imports(self._sources, self._scope.roots, RESERVED_PACKAGES)
-            self._imported = {name: normalize_path(path) for name, path in imported.items() if name not in files}
-            files |= imported
+            files |= find_local_imports(self._sources, self._scope.roots, RESERVED_PACKAGES)
         return {name: normalize_path(path) for name, path in files.items()}
 
     @cached_property
@@ -141,7 +150,7 @@ class Identity:
         """Return the files that another machine needs to compute the same results, by their names in messages."""
         downloads = {path for name, path in self.files.items() if name.startswith(HUB_PREFIX)}
         files = without_outputs({name: path for name, path in self.files.items() if path not in downloads})
-        if issubclass(self._cls, Command):  # Its folder may be relative to the home or to the working directory.
+        if self._is_program:  # Its folder may be relative to the home or to the working directory.
             files = {str(Path(self._settings["cwd"], name)): path for name, path in files.items()}
         for path in (
             self._log.used.keys() - set(files.values()) - downloads - self._log.written
@@ -159,8 +168,7 @@ class Identity:
 
     def list_texts(self) -> list[str]:
         """Return the strings in the settings and in the plugin's source, without defaults that settings replace."""
-        values = [value for name, value in self._settings.items() if name not in INCIDENTAL_SETTINGS]
-        return list(dict.fromkeys([*list_setting_strings(values), *self._list_literals()]))
+        return list(dict.fromkeys([*list_setting_texts(self._settings), *self._list_literals()]))
 
     def list_mentioned_checkpoints(self) -> dict[str, Path]:
         """Return the checkpoints whose paths appear in the plugin's source."""
@@ -257,9 +265,10 @@ class Identity:
 
     # -- the files that were loaded ------------------------------------------------------------------------------------
 
+    @pause_recording()
     def start(self) -> None:
         """Record the named files as they are now. Raise ConfigError if this process cannot load their current code."""
-        self._started = self._find_files()
+        self._started = self._find_files(str(self._program_folder) if self._is_program else "")
         if self._scope is not None:
             self._scope.register()
         if self._weights_dir is not None:
@@ -271,6 +280,10 @@ class Identity:
         if outdated := self._list_outdated_code():
             names = abbreviate([name for name, path in self._started.items() if path in outdated] or [outdated[0].name])
             raise ConfigError(escape_text(f"{names} changed, but cannot be imported again. Restart Python"))
+
+    def begin_video(self) -> None:
+        """Take note that a loaded method starts its next video."""
+        self._log.begin_result()
 
     def _list_outdated_code(self) -> list[Path]:
         """Return the edited files of compiled modules and of libraries, which a process loads only once."""
@@ -285,11 +298,17 @@ class Identity:
         files = [get_file(module) for module in modules if changed_since_start(module)]
         return [file for file in files if file is not None]
 
+    @pause_recording()
     def get_fingerprints(self) -> dict[str, str]:
         """Return the fingerprints of the files as the plugin has loaded them so far."""
         log = self._log
+        log.read_trace(self._project_folders)
+        while log.commands:
+            self._has_unseen_script |= add_command_files(log.commands.pop(0), log, self._project_folders)
+        for path in log.used.keys() & log.written:
+            remember_update(self.class_name, path)
         names = {name: path for name, path in self._started.items() if path in log.named}
-        for path in sorted(log.used.keys() - set(names.values()) - log.written - {log.source}):
+        for path in sorted(log.used.keys() - set(names.values()) - {log.source}):
             name = self._name_used_file(path)
             namesake = next((other for other in names if strip_location(other) == strip_location(name)), None)
             if namesake is None:
@@ -299,49 +318,90 @@ class Identity:
             else:  # The plugin has used this file instead of the expected one.
                 del names[namesake]
                 names[name] = path
-        fingerprints = dict(self._folder_names)
-        for name, path in names.items():
-            if path in log.searched and LOCATION_SEPARATOR in name:
-                search = log.searched[path]
-                location, _, relative = name.partition(LOCATION_SEPARATOR)
-                folder = PurePosixPath(relative).parents[path.parents.index(search.folder)]
-                fingerprints[f"{location}{LOCATION_SEPARATOR}{folder}"] = search.folder.name
-                for other in (Path(search.pattern), *(file.relative_to(search.folder) for file in search.candidates)):
-                    fingerprints[f"{location}{LOCATION_SEPARATOR}{folder / other}"] = IGNORED
+        fingerprints = self._describe_searches(names) | self._folder_names
         for name in self._folder_names:
             if any(path.is_relative_to(self._started[name]) and is_checkpoint(path.name) for path in log.written):
                 fingerprints[name] = IGNORED
         for name, path in names.items():
-            fingerprints[name] = IGNORED if path in log.written else (log.used.get(path) or log.named[path]).fingerprint
+            fingerprints[name] = WRITTEN if path in log.written else (log.used.get(path) or log.named[path]).fingerprint
         return {name: fingerprints[name] for name in sorted(fingerprints) if fingerprints[name]}
 
+    def _describe_searches(self, names: Mapping[str, Path]) -> dict[str, str]:
+        """Return the entries that make a new checkpoint count in a listed folder, unless a setting names the folder."""
+        entries: dict[str, str] = {}
+        fixed = {names[name] for name in names if name.startswith(HUB_PREFIX)} | set(map(names.get, self._stated))
+        taken = set(map(strip_location, names))
+        for path, search in self._log.searched.items():
+            if search.folder in self._started.values() or path in fixed:
+                continue
+            location, _, relative = self._name_used_file(path).partition(LOCATION_SEPARATOR)
+            folder = PurePosixPath(relative).parents[path.parents.index(search.folder)]
+            entries[f"{location}{LOCATION_SEPARATOR}{folder}"] = search.folder.name
+            for other in (Path(search.pattern), *(file.relative_to(search.folder) for file in search.candidates)):
+                if str(folder / other) not in taken:
+                    entries[f"{location}{LOCATION_SEPARATOR}{folder / other}"] = IGNORED
+        return entries
+
+    @pause_recording()
     def get_loaded_fingerprints(self) -> dict[str, str]:
         """Like `get_fingerprints`, but ignore the named files that a finished video has shown to be unused."""
-        unloaded = set(list_unloaded_files(self._started, self._log))
-        if self._scope is not None and (unseen := set(self._imported.values()) - self._log.used.keys()):
-            unseen -= set(map(get_file, [*self._scope.modules.values(), *sys.modules.copy().values()]))
-            unloaded |= {name for name, path in self._imported.items() if path in unseen}
-        return {name: IGNORED if name in unloaded else value for name, value in self.get_fingerprints().items()}
+        fingerprints = self.get_fingerprints()
+        if self._is_program:
+            is_blind = not self._log.used or has_unseen_script(self._stated, self._program_folder, self._log)
+        else:
+            is_blind = self._scope is None
+        modules = () if self._scope is None else [*self._scope.modules.values(), *sys.modules.copy().values()]
+        imported = set(map(get_file, modules))  # The calling program or another plugin may have run them.
+        named = {name: path for name, path in self._started.items() if path not in imported}
+        unloaded = Evidence(named, self._stated, self._log, is_blind or self._has_unseen_script).list_unloaded()
+        return {
+            name: IGNORED if name in unloaded and value != WRITTEN else value for name, value in fingerprints.items()
+        }
+
+    @property
+    def _stated(self) -> list[str]:
+        """The possible paths that the settings or the source contain, without those that such files lead to."""
+        if self._is_program:
+            return [*list_program_paths(self._settings), *(name for name in self._started if name.startswith("$"))]
+        return [*list_setting_texts(self._settings), *self._list_literal_weights(), *self._own_code]
+
+    @property
+    def _project_folders(self) -> list[Path]:
+        program = [self._program_folder] if self._is_program else []
+        return [*([] if self._scope is None else self._scope.project_folders), *program]
 
     def _name_used_file(self, path: Path) -> str:
         """Return "LOCATION/./NAME" for a file that only the running plugin has revealed."""
-        assert self._scope is not None
+        if path in self._log.branch_files:
+            cache, name = self._log.branch_files[path]
+            location = IN_HUB_CACHE if cache == get_default_cache() else self._name_folder(cache)
+            return f"{location}{LOCATION_SEPARATOR}{name}"
         folder = self._log.searched[path].folder if path in self._log.searched else path.parent  # NAME must contain it.
         for weights_folder in self._log.weights_folders:
             if folder.is_relative_to(weights_folder) and path.suffix != ".py":
                 return f"{IN_WEIGHTS_DIR}/{path.relative_to(weights_folder).as_posix()}"
-        roots = [root for root in self._scope.roots if folder.is_relative_to(root)]
+        roots = [self._home] if self._scope is None else self._scope.roots
+        roots = [root for root in roots if folder.is_relative_to(root)]
         if not roots:  # The folder's name tells apart the files of several models, but a user's name must not appear.
             is_in_home = str(folder) == os.path.expanduser("~")  # noqa: PTH111 - `Path.home` may raise
             roots = [folder if is_in_home else folder.parent]
         root = max(roots, key=lambda root: len(root.parts))
-        location = root.relative_to(self._home) if root.is_relative_to(self._home) else root
-        return f"{location.as_posix()}{LOCATION_SEPARATOR}{path.relative_to(root).as_posix()}"
+        return f"{self._name_folder(root)}{LOCATION_SEPARATOR}{path.relative_to(root).as_posix()}"
+
+    def _name_folder(self, folder: Path) -> str:
+        return (folder.relative_to(self._home) if folder.is_relative_to(self._home) else folder).as_posix()
 
     @property
     def _home(self) -> Path:
         """The folder to which stored locations are relative, so that they stay valid if the project is moved."""
-        return self._sources[0].parent if self._sources else Path.cwd()
+        if self._sources:
+            return self._sources[0].parent
+        return self._program_folder if self._is_program else Path.cwd()
+
+    @cached_property
+    def _program_folder(self) -> Path:
+        """The working directory of an external program, without links, as the program itself sees it."""
+        return Path(os.path.expanduser(self._settings["cwd"])).resolve()  # noqa: PTH111
 
     # -- the files as they are now -------------------------------------------------------------------------------------
 
@@ -357,8 +417,12 @@ class Identity:
             names = list_differences(others, current)
             if not any(map(is_checkpoint, current)):
                 names = [name for name in names if not name.endswith(" (removed)")]
-            self._changes[key] = list(map(self._show_weights_dir, names))
+            outputs = {strip_location(name) for name in others if self._is_own_output(name, names)}
+            self._changes[key] = [self._show_weights_dir(name) for name in names if name not in outputs]
         return self._changes[key]
+
+    def _is_own_output(self, name: str, changed: Sequence[str]) -> bool:
+        return strip_location(name) in changed and is_updated_by(self.class_name, self._locate(name))
 
     def list_source_changes(self, stored: Fingerprints) -> list[str]:
         """Return the plugin's file, or the Python files of its package, that were edited, added or removed."""
@@ -372,6 +436,18 @@ class Identity:
             changes += [f"{name} (removed)" for name in modules if name not in self._own_code]
         return sorted(changes)
 
+    def hash_source(self, stored: Fingerprints | None = None) -> str:
+        """Return a hash of the plugin's file or of its package's Python files, as stored or as they are now."""
+        if stored is None:
+            stored = self._compute_current(dict.fromkeys(self._own_code, UNKNOWN))
+        package = next(iter(self._list_package_files()), None)
+        names = (
+            [name for name in stored if name.endswith(".py") and is_inside(name, package)]
+            if package
+            else self._own_code
+        )
+        return content_key({name: stored.get(name) for name in names})
+
     def accept_changes(self, stored: Fingerprints) -> dict[str, str]:
         """Return stored fingerprints as if the current files had produced the result."""
         current = self._compute_current(stored)
@@ -381,7 +457,7 @@ class Identity:
             if now is None:
                 is_removed = any(is_inside(strip_location(name), strip_location(other)) for other in stored)
                 accepted[name] = IGNORED if is_removed else fingerprint
-            elif fingerprint != IGNORED and not has_same_content(fingerprint, now):
+            elif fingerprint not in PLACEHOLDERS and not has_same_content(fingerprint, now):
                 # Both versions of a method's source find its video, so it must differ from neither.
                 accepted[name] = IGNORED if name in self._own_code and not self._is_metric else now
         return accepted | dict.fromkeys(filter(is_checkpoint, current), IGNORED)
@@ -424,8 +500,13 @@ class Identity:
             return self.files[name]
         if name.startswith(IN_WEIGHTS_DIR):
             return normalize_path(f"{self._weights_dir or Path.cwd()}{name.removeprefix(IN_WEIGHTS_DIR)}")
-        candidates = [normalize_path(folder / name) for folder in (self._home, Path())]
-        return candidates[0] if LOCATION_SEPARATOR in name else next(filter(read_state, candidates), candidates[0])
+        location, _, relative = name.rpartition(LOCATION_SEPARATOR)
+        if location and BRANCH_NAME.fullmatch(relative):
+            cache = get_default_cache() if location == IN_HUB_CACHE else self._home / location
+            return _find_successor(BranchFile(cache, relative).locate())
+        folders = [self._home] if location else [self._home, Path()]
+        candidates = [normalize_path(folder / form) for form in _list_module_forms(name) for folder in folders]
+        return next(filter(read_state, candidates), candidates[0])
 
     def _compute_current(self, stored: Fingerprints) -> dict[str, str]:
         """Return the current fingerprints of stored files. Other files that the plugin may load are `UNKNOWN`."""
@@ -435,7 +516,7 @@ class Identity:
             folder = self._locate(name).parents[depth - 1]
             found = (path.relative_to(folder) for path in folder.glob(name[name.index("/*") + 1 :]))
             current |= {str(PurePosixPath(strip_location(name)).parents[depth - 1] / path): UNKNOWN for path in found}
-        files = {strip_location(name): self._locate(name) for name in stored if stored[name] != IGNORED}
+        files = {strip_location(name): self._locate(name) for name in stored if stored[name] not in PLACEHOLDERS}
         missing = {name: path for name, path in files.items() if path not in self._current}
         self._current |= {path: version.fingerprint for path, version in read_versions(missing).items()}
         self._current |= {path: path.resolve().name for path in missing.values() if is_dir(path)}
@@ -444,6 +525,22 @@ class Identity:
             if self._current.get(path) and (path.suffix != ".py" or is_local(path)):
                 current[name] = self._current[path]
         return current
+
+
+def _list_module_forms(name: str) -> list[str]:
+    """Return a stored name, followed by the names that its module has if it has become a package, or the reverse."""
+    stem = name.removesuffix(".py")
+    if stem == name:
+        return [name]
+    package = stem.removesuffix("/__init__").removesuffix("/__main__")
+    return [name, f"{package}.py"] if package != stem else [name, f"{stem}/__main__.py", f"{stem}/__init__.py"]
+
+
+def _find_successor(file: Path) -> Path:
+    """Return a file of a Hub snapshot or, if the snapshot lacks that checkpoint, one that has taken its place."""
+    if exists(file) or not is_checkpoint(file.name):
+        return file
+    return min((other for other in file.parent.glob("*") if is_checkpoint(other.name)), default=file)
 
 
 def _has_no_source(module: object) -> bool:

@@ -1,38 +1,117 @@
-"""Find the files that a method's settings name, but that did not produce its video."""
+"""Decide which of the files that a method's settings and command lines name have produced its video."""
+
+# ruff: noqa: PTH111, PTH113 - unlike pathlib, os.path accepts any text, such as a long prompt
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from os.path import expanduser, isfile
 from pathlib import Path
 
-from bench.config.importing.file_log import FileLog
+from bench.config.importing.file_log import CommandLine, FileLog, normalize_path
+from bench.config.importing.hub_cache import HUB_PREFIX
+from bench.config.importing.local_imports import is_local
+from bench.identity.command_lines import list_path_words, list_shell_words
 from bench.identity.comparison import is_checkpoint
-from bench.identity.named_files import HUB_PREFIX
+from bench.identity.named_files import MAX_CONFIGURATION_BYTES, find_named_files, without_outputs
 from generators.paths import is_dir
+from generators.supervision.startup.sitecustomize import READ, RUN
 
 NOTE_EXTENSIONS = frozenset({".md", ".rst", ".txt"})
 
+COMPILED_FORMATS = frozenset({".engine", ".gguf", ".h5", ".onnx"})
+"""Extensions of the weights that compiled libraries read, which raises no event."""
 
-def list_unloaded_files(named: Mapping[str, Path], log: FileLog) -> Iterator[str]:
-    """Yield the names of the files and folders whose changes cannot affect the method.
 
-    If the method has opened weights in a folder, only the opened files count, and the folder's other checkpoints only
-    if it has listed the folder. Otherwise a program or a compiled library may have read any file there except notes.
+def has_unseen_script(words: Iterable[str], folder: Path, log: FileLog) -> bool:
+    """Return whether a command names a Python script that has not reported its accesses, as after `python -I`."""
+    words = list(words)
+    for script in [folder / expanduser(word) for word in words if word.endswith(".sh")]:
+        if isfile(script) and script.stat().st_size <= MAX_CONFIGURATION_BYTES:
+            words += list_shell_words(script.read_text("utf-8", errors="replace"))
+    scripts = [folder / expanduser(word) for word in words if word.endswith(".py") and "config" not in word]
+    seen = {path.resolve() for path in log.used if path.name in {script.name for script in scripts}}
+    return any(isfile(script) and is_local(script) and script.resolve() not in seen for script in scripts)
+
+
+def add_command_files(command: CommandLine, log: FileLog, folders: Sequence[Path]) -> bool:
+    """Record the files that a plugin has passed to a program. Return whether the program has an unseen script."""
+    words = list_path_words(command.argv, command.folder)
+    is_unseen = has_unseen_script(words, command.folder, log)
+    if is_unseen or not any(word.endswith(".py") and isfile(command.folder / word) for word in words):
+        files = list(without_outputs(find_named_files(words, command.folder)).values())
+        files = files if is_unseen else [file for file in files if file.suffix != ".py"]
+    else:
+        files = [command.folder / expanduser(word) for word in words]
+    for file in filter(isfile, files):
+        log.add_access(RUN if file.suffix == ".py" else READ, normalize_path(file), [*folders, command.folder])
+    return is_unseen
+
+
+@dataclass
+class Evidence:
+    """The named files of a method, and its recorded accesses after a video.
+
+    Attributes:
+        named: The files and folders that the settings lead to.
+        stated: The names that the settings themselves contain. Such a file counts, even if it was not opened.
+        is_blind: Whether the method runs Python code whose accesses are not recorded.
     """
-    unopened = {name: path for name, path in named.items() if path in log.named and path not in log.used}
-    for name, path in unopened.items():
-        if not is_checkpoint(path.name) and path.suffix != ".py" and not log.named[path].is_current():
-            yield name  # A program has written it during the video.
-    for folder_name, folder in named.items():
-        if not is_dir(folder) or folder == log.source:
-            continue
-        has_opened_weights = any(path.is_relative_to(folder) and _holds_weights(path) for path in log.used)
-        for name, path in unopened.items():
-            if path.is_relative_to(folder) and (has_opened_weights or path.suffix in NOTE_EXTENSIONS):
-                yield name
-        is_listed = any(listed.is_relative_to(folder) for listed in log.listed_folders)
-        if folder_name.startswith(HUB_PREFIX) or (has_opened_weights and not is_listed):
-            yield folder_name
+
+    named: Mapping[str, Path]
+    stated: Collection[str]
+    log: FileLog
+    is_blind: bool
+
+    def list_unloaded(self) -> set[str]:
+        """Return the names of the files and folders whose changes cannot affect the method."""
+        log = self.log
+        unopened = {name: path for name, path in self.named.items() if path in log.named and path not in log.used}
+        unloaded = {name for name, path in unopened.items() if self._is_output(path)}
+        unseen = []
+        for name in unopened.keys() - unloaded - set(self.stated):
+            if self._may_be_read_unseen(name, unopened[name]):
+                unseen.append(unopened[name])
+            else:
+                unloaded.add(name)
+        for name, folder in self._folders.items():  # A new checkpoint counts in every folder that stays.
+            may_be_read = not _contains_any(folder, self._weights) and (self.is_blind or _contains_any(folder, unseen))
+            if name.startswith(HUB_PREFIX) or not (may_be_read or folder in log.listed_folders):
+                unloaded.add(name)
+        return unloaded
+
+    @cached_property
+    def _folders(self) -> dict[str, Path]:
+        return {name: path for name, path in self.named.items() if is_dir(path) and path != self.log.source}
+
+    @cached_property
+    def _weights(self) -> list[Path]:
+        """The weights that the method has opened."""
+        return list(filter(_holds_weights, self.log.used.keys() - self.log.written))
+
+    def _is_output(self, path: Path) -> bool:
+        """Return whether a program has written a file during the video."""
+        return not is_checkpoint(path.name) and path.suffix != ".py" and not self.log.named[path].is_current()
+
+    def _may_be_read_unseen(self, name: str, path: Path) -> bool:
+        """Return whether a file that was not opened may still have been read, such as by a compiled library."""
+        folders = [folder for folder in self._folders.values() if path.is_relative_to(folder)]
+        if any(_contains_any(folder, self._weights) for folder in folders):
+            return self.is_blind and path.suffix == ".py"
+        if folders and path.suffix in NOTE_EXTENSIONS:
+            return False
+        if self.is_blind or path.suffix in COMPILED_FORMATS:
+            return True
+        if path.suffix in (".py", ".sh"):  # A shell reads its scripts, and a configuration may be parsed as text.
+            return not folders and (path.suffix == ".sh" or "config" in name)
+        is_beside_used_code = any(_contains_any(folder, self.log.used) for folder in folders)
+        return not self._weights and (_holds_weights(path) or not is_beside_used_code)
+
+
+def _contains_any(folder: Path, paths: Iterable[Path]) -> bool:
+    return any(path.is_relative_to(folder) for path in paths)
 
 
 def _holds_weights(path: Path) -> bool:

@@ -4,7 +4,7 @@ A row has one version of a model, and a column has one version of a metric. Gene
 decides whether stored results are replaced, or kept with `--accept-changes`. See `bench.execution.acceptance`.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
@@ -15,11 +15,12 @@ from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.plugin import is_from_plugin_file, strip_file_hash
 from bench.config.settings import matches_settings, score_settings
 from bench.errors import Remedies
-from bench.identity.comparison import Fingerprints
+from bench.identity.comparison import WRITTEN, Fingerprints, ignore_written
 from bench.identity.plugin import WEIGHTS_DIR, Identity
 from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.reuse.finished_table import conflict, count_videos, list_kept_records, select_samples
 from bench.planning.reuse.moved_project import relocate_fingerprints
+from bench.planning.reuse.unkeyed_settings import describe_other_environment
 from bench.planning.task import find_pending_work, is_regenerated_as_broken
 from bench.store.findings.hidden_videos import list_shown_records
 from bench.store.records import OUTDATED_DEFAULTS, Record
@@ -85,7 +86,12 @@ class StoredResults:
             if WEIGHTS_DIR in record.unkeyed_settings:
                 earlier_dir = record.unkeyed_settings[WEIGHTS_DIR]
                 stored[record.key] = identity.follow_weights_dir(stored[record.key], earlier_dir)
-        return list(_compare(identity, stored.items()))
+        changes = {change.key: change for change in _compare(identity, list(stored.items()))}
+        for record in self.list_row(method):
+            if environment := describe_other_environment(record, self._grid):
+                change = changes.get(record.key) or Change(record.key, (), (), record.fingerprints or {})
+                changes[record.key] = change._replace(files=[*change.files, environment])
+        return list(changes.values())
 
     def find_changed_first_chunks(self) -> list[Change]:
         """Return the changes behind the first chunks that the command's methods have continued, or will continue."""
@@ -118,13 +124,17 @@ class StoredResults:
         return list(_compare(identity, stored))
 
 
-def _compare(identity: Identity, stored: Iterable[tuple[str, Fingerprints]]) -> Iterator[Change]:
-    for results in group_by(stored, lambda result: frozenset(result[1].items())).values():
+def _compare(identity: Identity, stored: Sequence[tuple[str, Fingerprints]]) -> Iterator[Change]:
+    compared = zip(dict(stored), ignore_written([fingerprints for _, fingerprints in stored]), strict=True)
+    originals = dict(stored)
+    for results in group_by(compared, lambda result: frozenset(result[1].items())).values():
         _, fingerprints = results[0]
         files, source_files = identity.list_changes(fingerprints), identity.list_source_changes(fingerprints)
         if files or source_files:
             accepted = identity.accept_changes(fingerprints)
-            yield from (Change(key, files, source_files, accepted) for key, _ in results)
+            for key, _ in results:
+                written = {name: value for name, value in originals[key].items() if value == WRITTEN}
+                yield Change(key, files, source_files, accepted | written)
 
 
 def refuse_changed_files(grid: Grid, catalog: Catalog, store: Store) -> None:

@@ -98,7 +98,7 @@ class Grid:
         reference: The name of the model that the others are compared with, or "".
         redo: Which videos to process again: "failed", "all", "mixed" or "".
         accepts_changes: Whether stored results stay valid although their plugin or its files have changed.
-        edited_methods: The methods whose videos that option keeps although their own source was edited.
+        accepted_code: `VideoSet.accepted_code` of each edited method whose videos that option keeps.
         keeps_methods_loaded: Whether workers keep the built-in methods loaded and proceed prompt by prompt.
         profile_named: Whether a `score` command names its profile.
         folders: The folder of each model that is named after it.
@@ -138,7 +138,7 @@ class Grid:
     reference: str = ""
     redo: str = ""
     accepts_changes: bool = False
-    edited_methods: tuple[str, ...] = ()
+    accepted_code: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     keeps_methods_loaded: bool = False
     profile_named: bool = False
     folders: Mapping[str, str] = field(default_factory=dict)
@@ -388,7 +388,8 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
     for method, version in grid.versions.items():
         keys = (*(cell.key for cell in grid.cells if cell.method == method), *grid.related_keys.get(method, ()))
         earlier_paths = grid.earlier_paths.get(method, {})
-        history.append(VideoSet(method, version, select_video_settings(settings, method), keys, earlier_paths))
+        video_set = VideoSet(method, version, select_video_settings(settings, method), keys, earlier_paths)
+        history.append(replace(video_set, accepted_code=grid.accepted_code.get(method, ())))
     methods = catalog.methods
     videos = [cell.external for cell in grid.cells if cell.external]
     now = datetime.now(UTC)

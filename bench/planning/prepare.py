@@ -51,12 +51,13 @@ from bench.planning.prompt_selection import note_default_prompts
 from bench.planning.readiness import describe_load_problems, refuse_unusable_loras
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
+from bench.planning.reuse.accepted_edits import keep_accepted_videos, list_acceptable_methods
 from bench.planning.reuse.earlier_keys.presets import (
     keep_inherited_settings,
     list_earlier_groups,
     plan_with_inheritance,
 )
-from bench.planning.reuse.edited_plugins import describe_unused_plugins, keep_accepted_videos, note_edited_plugins
+from bench.planning.reuse.edited_plugins import describe_unused_plugins, note_edited_plugins
 from bench.planning.reuse.finished_table import check_run
 from bench.planning.reuse.neighbors import advise_joining_table, advise_matching_folder, note_reusable_run
 from bench.planning.reuse.repair import Repair
@@ -164,7 +165,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 
     # 3. Adopt the keys of stored videos that are still valid, although a limit, a path or the release has changed.
     grid, catalog, release_notes = adopt_stored_videos(grid, catalog, store)
-    grid = keep_accepted_videos(replace(grid, accepts_changes=options.accept_changes), catalog, store)
+    grid = keep_accepted_videos(grid, catalog, store)
     if repair is not None:
         grid = repair.select_cells(grid)
     unkeyed = {name: select_unkeyed_settings(catalog.methods[name].cls, grid.methods[name]) for name in grid.methods}
@@ -176,7 +177,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     refuse_unusable_loras(grid, store)
     if repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
         refuse_ignored_run_settings(options, grid)
-        check_run(grid, catalog, store)
+        check_run(grid, catalog, store, list_acceptable_methods(grid, catalog, store))
     refuse_changed_files(grid, catalog, store)
     notes += note_edited_plugins(grid, catalog, store)
     notes += _note_missing_complete_model(selection, grid, store)
@@ -246,7 +247,7 @@ def _plan_run(options: RunOptions, catalog: Catalog, inherited_presets: Collecti
     catalog = catalog.with_sections(profile.methods)
     reference = find_reference_method(options.reference, grid.titles, aliases={})
     grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(options.metrics))
-    return PlannedRun(grid, catalog, profile, notes)
+    return PlannedRun(replace(grid, accepts_changes=options.accept_changes), catalog, profile, notes)
 
 
 @gc_disabled()

@@ -73,6 +73,7 @@ class VideoSet:
         earlier_paths: See `bench.planning.reuse.moved_project`.
         earlier_settings: The differences from `settings` with which earlier commands planned some of these videos. They
             did not change the frames, but may be part of the keys. See `bench.planning.reuse.stored_videos`.
+        accepted_code: The hashes of the versions of the method's source that `--accept-changes` has declared equal.
     """
 
     method: Name
@@ -81,6 +82,7 @@ class VideoSet:
     keys: tuple[str, ...]
     earlier_paths: EarlierPaths = field(default_factory=dict)
     earlier_settings: tuple[Mapping[str, Any], ...] = ()
+    accepted_code: tuple[str, ...] = ()
 
     def list_settings(self) -> list[Settings]:
         """Return the settings of each command that has planned these videos, the latest first."""
@@ -281,14 +283,18 @@ def _merge_histories(old: RunInfo, new: RunInfo) -> tuple[VideoSet, ...]:
     for latest in list_video_sets(new):
         keys = dict.fromkeys(latest.keys)
         earlier_settings = []
+        accepted_code = set(latest.accepted_code)
         for earlier in [video_set for video_set in history if video_set.method == latest.method]:
             is_same_version = bool(latest.version) and earlier.version == latest.version
             if is_same_version or not keys.keys().isdisjoint(earlier.keys):
                 history.remove(earlier)
                 keys |= dict.fromkeys(earlier.keys)
                 earlier_settings += earlier.list_settings()
+                accepted_code.update(earlier.accepted_code)
         changes = _list_changes(earlier_settings, latest.settings)
-        history.append(replace(latest, keys=tuple(keys), earlier_settings=changes))
+        history.append(
+            replace(latest, keys=tuple(keys), earlier_settings=changes, accepted_code=tuple(sorted(accepted_code)))
+        )
     return tuple(history)
 
 
@@ -318,6 +324,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo, kept: Sequence[Record] = (
         base = _keep_samples(old, _keep_earlier_metrics(old, new), kept)
     else:
         base = _add_external_videos(old, new)
+    history = _merge_histories(old, new)  # The kept videos already belong to a set.
     if own := {record.cell_name for record in kept if record.method in new.methods}:
         own.update(new.cells)
         new = replace(new, cells=tuple(dict.fromkeys([*(cell for cell in old.cells if cell in own), *new.cells])))
@@ -325,6 +332,7 @@ def merge_run_info(old: RunInfo | None, new: RunInfo, kept: Sequence[Record] = (
     return replace(
         _merge_models(base, old, new),
         created=old.created,
+        history=history,
         accepted_changes=old.accepted_changes,
         latest=new.latest,
         plugins=tuple(dict.fromkeys((*old.plugins, *new.plugins))),
@@ -380,7 +388,6 @@ def _merge_models(base: RunInfo, old: RunInfo, new: RunInfo) -> RunInfo:
         folders={name: folder for name, folder in old.folders.items() if name in kept} | dict(new.folders),
         former_names={**old.former_names, **new.former_names},
         former_models={**old.former_models, **new.former_models},
-        history=_merge_histories(old, new),
         unkeyed_names={**old.unkeyed_names, **new.unkeyed_names},
     )
 

@@ -70,6 +70,7 @@ from generators.pipelines import check_option
 from generators.supervision.exit_codes import describe_exit_code
 from generators.supervision.output_log import OutputLog
 from generators.supervision.redaction import find_env_values, find_secrets
+from generators.supervision.startup.sitecustomize import TRACE_VARIABLE, enable_tracing
 from generators.supervision.video_context import get_video_context
 from generators.video_files import write_clip, write_images
 from generators.weights import MissingWeightsError
@@ -469,6 +470,8 @@ class Command:
         env.setdefault("PYTHONUTF8", "1")  # The prompt file is UTF-8, whatever the locale.
         if not self.serve:  # Without a buffer, other output could land inside a served program's message.
             env.setdefault("PYTHONUNBUFFERED", "1")  # Otherwise the last output is lost if the program is killed.
+        if trace := env.get(TRACE_VARIABLE):
+            enable_tracing(env, trace)
         argv = [fill_placeholders(word, values) for word in self.argv]
         argv, env = select_interpreter(argv, env, self.python, self.cwd)
         return Launch(argv, cwd, env, public_env, files, work)

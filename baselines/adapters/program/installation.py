@@ -107,17 +107,24 @@ def select_used_templates(files: Mapping[str, str], argv: Sequence[str], env: Ma
     return list(used.values())
 
 
+def select_requirements(
+    requirements: Sequence[Requirement], argv: Sequence[str], templates: Sequence[str]
+) -> list[Requirement]:
+    """Return the requirements that apply to a command line and its templates."""
+    lines = [line.partition("#")[0] for template in templates for line in template.splitlines()]  # Without comments.
+    words = [*argv, *(word.strip("\"',") for line in lines for word in line.split())]
+    return [requirement for requirement in requirements if (requirement.read_by or requirement.path) in words]
+
+
 def find_missing_files(
     argv: Sequence[str], templates: Sequence[str], requirements: Sequence[Requirement], cwd: str
 ) -> Iterator[Problem]:
     """Yield a problem for each missing requirement, and for each other script or checkpoint that `argv` names."""
-    lines = [line.partition("#")[0] for template in templates for line in template.splitlines()]  # Without comments.
-    words = [*argv, *(word.strip("\"',") for line in lines for word in line.split())]
     # Another first word, such as docker or ssh, may run the program on a file system that differs from this one.
     is_local = Path(argv[0]).name.startswith((*PYTHON_COMMANDS, *LAUNCHERS))
-    for requirement in requirements:
+    for requirement in select_requirements(requirements, argv, templates):
         path = _locate(requirement.path, cwd)
-        if (requirement.read_by or requirement.path) in words and _is_missing(path):
+        if _is_missing(path):
             advice = f"run `{requirement.download}` in {cwd}" if requirement.download else "download it, or correct cwd"
             reader = f", which {requirement.read_by} refers to," if requirement.read_by else ""
             yield Problem(f"{path}{reader} is missing: {advice}", is_fatal=is_local and not requirement.read_by)

@@ -1,26 +1,28 @@
-"""Record the local files that a plugin runs and reads, as they are at that moment.
+"""Record the local files that a plugin or a program runs and reads, as they are at that moment.
 
-Python reports both through audit events. Files that compiled libraries open raise none, except for those that
-`bench.config.importing.file_events` covers.
+`bench.config.importing.file_events` supplies the accesses.
 """
 
 from __future__ import annotations
 
-import inspect
 import os
 import re
+import secrets
 import sys
+import tempfile
 import time
-import traceback
+import weakref
 from collections.abc import Sequence
-from itertools import dropwhile
+from contextlib import suppress
 from pathlib import Path
-from typing import Any, NamedTuple
+from threading import Thread
+from typing import NamedTuple
 
 from bench._system.file_state import read_state
-from bench.config.importing.file_events import READLINK_EVENT
-from bench.config.importing.file_versions import FileVersion
+from bench.config.importing.file_versions import UNKNOWN, FileVersion
+from bench.config.importing.hub_cache import BranchFile, find_branch, get_cache_part
 from bench.config.importing.local_imports import is_local
+from generators.supervision.startup.sitecustomize import LIST, RESOLVE, RUN, WRITE
 
 LOG_EXTENSIONS = frozenset({".err", ".log", ".out"})
 OUTPUT_EXTENSIONS = LOG_EXTENSIONS | {".csv", ".gif", ".jpg", ".jsonl", ".mkv", ".mp4", ".png", ".pyc"}
@@ -35,14 +37,10 @@ CHECKPOINT_EXTENSIONS = WEIGHT_EXTENSIONS | {".bin", ".distcp", ".h5", ".msgpack
 CACHE_FOLDER = re.compile(r"^\.|cache|^torchinductor|^triton", re.IGNORECASE)
 """The names of the folders that hold such caches."""
 
-LISTING_EVENTS = frozenset({"os.listdir", "os.scandir"})
-FILE_EVENTS = frozenset({"exec", "open", READLINK_EVENT, *LISTING_EVENTS})
+OUTSIDE_EXTENSIONS = CHECKPOINT_EXTENSIONS | {".json", ".npy", ".toml", ".yaml", ".yml"}
+"""Extensions of the files that also count outside the project, unless they are in a cache or belong to the system."""
 
-LISTING_MODULES = ("glob", "os", "pathlib")
-"""The modules that list folders for their callers."""
-
-IMPORT_SYSTEM = ("importlib", "_frozen_importlib", "pkgutil", "bench.", "generators.weights.")
-"""Prefixes of the modules that list folders in search of code, or to see whether a download is complete."""
+SYSTEM_FOLDERS = ("/etc", "/proc", "/run", "/sys", "/usr/lib", "/usr/share")
 
 MAX_DATA_FILES = 256
 """The number of files other than code that are recorded. A model reads fewer; a dataset takes too long."""
@@ -59,6 +57,13 @@ class Search(NamedTuple):
     candidates: tuple[Path, ...]
 
 
+class CommandLine(NamedTuple):
+    """A program that a plugin has started, and its working directory."""
+
+    argv: Sequence[str]
+    folder: Path
+
+
 class FileLog:
     """The files of one plugin.
 
@@ -70,6 +75,10 @@ class FileLog:
         searched: For each checkpoint that it has found by listing a folder, such as the newest one, that search.
         listed_folders: The folders that it has listed.
         weights_folders: The forms of its `weights_dir`, whose files count like those of its project.
+        branch_files: For each file that it has found in the Hub cache by a repository's name, that name and branch.
+        commands: The programs that it has started, until its identity has examined them.
+        threads: The threads that it has started.
+        trace: The temporary file to which its other threads and its child processes report, until `read_trace`.
     """
 
     def __init__(self, source: Path | None) -> None:
@@ -80,6 +89,12 @@ class FileLog:
         self.searched: dict[Path, Search] = {}
         self.weights_folders: list[Path] = []
         self.listed_folders: set[Path] = set()
+        self.branch_files: dict[Path, BranchFile] = {}
+        self.commands: list[CommandLine] = []
+        self.threads: weakref.WeakSet[Thread] = weakref.WeakSet()
+        self.trace = str(normalize_path(Path(tempfile.gettempdir(), f"bench_trace_{secrets.token_hex(8)}")))
+        weakref.finalize(self, Path(self.trace).unlink, missing_ok=True)
+        self._branch_references: set[Path] = set()
         self._link_targets: dict[Path, Path] = {}
         self._started_ns = time.time_ns()
         self._num_data_files = 0
@@ -90,6 +105,8 @@ class FileLog:
         self.written = set(other.written)
         self.searched = dict(other.searched)
         self.listed_folders = set(other.listed_folders)
+        self.branch_files = dict(other.branch_files)
+        self._branch_references = set(other._branch_references)
         self._link_targets = dict(other._link_targets)
 
     def inherit(self, other: FileLog) -> None:
@@ -98,6 +115,7 @@ class FileLog:
         self.named = other.named | self.named
         self.written |= other.written
         self.searched = other.searched | self.searched
+        self.branch_files = other.branch_files | self.branch_files
 
     def is_current(self) -> bool:
         """Return whether all files are unchanged. The plugin's own file does not count: it is always run again."""
@@ -109,41 +127,69 @@ class FileLog:
         """Record a module that is about to run."""
         self.used[path] = FileVersion(path)
 
-    def add_event(self, event: str, arguments: tuple[Any, ...], folders: Sequence[Path]) -> None:
-        """Record the file of one of `FILE_EVENTS`. Outside `folders`, only code and checkpoints count."""
-        name = getattr(arguments[0], "co_filename", None) if event == "exec" else arguments[0]
-        if name is None and event in LISTING_EVENTS:
-            name = os.curdir
-        if not isinstance(name, str | bytes | os.PathLike):
-            return
-        path = normalize_path(os.fsdecode(name))
-        if event == "exec":
-            if path.suffix == ".py" and path not in self.used and self._is_input(path):
-                self.add_code(path)
-        elif event == READLINK_EVENT:
-            self._link_targets[path] = path.resolve()
-        elif event in LISTING_EVENTS:
-            if not _is_called_by_import_system():
-                self.listed_folders.add(path)
-        else:
-            open_flags = arguments[2]  # The event "open" has the path, the mode and the flags of `os.open`.
-            if open_flags & (os.O_WRONLY | os.O_CREAT):
-                self.written.add(path)
-            elif path.suffix != ".py" and path not in self.written:  # Tracebacks read the source of any caller.
-                self._add_data(path, [*self.weights_folders, *folders])
+    def begin_result(self) -> None:
+        """Mark the start of a video. A file that has changed before it cannot be that video's product."""
+        self._started_ns = time.time_ns()
 
-    def _add_data(self, path: Path, folders: Sequence[Path]) -> None:
-        if path in self.used:
-            if not self.used[path].is_current():
-                self.used[path] = FileVersion(path)
-        elif path in self.named:
-            self.used[path] = self.named[path] if self.named[path].is_current() else FileVersion(path)
-        elif self._num_data_files < MAX_DATA_FILES and _may_define_model(path, folders) and self._is_input(path):
-            self._num_data_files += 1
+    def read_trace(self, folders: Sequence[Path]) -> None:
+        """Record the accesses that other threads and processes have reported."""
+        lines = []
+        with suppress(FileNotFoundError):
+            lines = Path(self.trace).read_text("ascii").split("\n")[:-1]  # A running child may be writing the last.
+            Path(self.trace).unlink()
+        for line in dict.fromkeys(lines):
+            kind, changed_ns, name = line.split()
+            self.add_access(kind, Path(os.fsdecode(bytes.fromhex(name))), folders, int(changed_ns))
+
+    def add_access(self, kind: str, path: Path, folders: Sequence[Path], changed_ns: int | None = None) -> None:
+        """Record an access to a file.
+
+        Args:
+            folders: The plugin's project, in which every file counts.
+            changed_ns: For an access in the past, the time at which the file had last changed.
+        """
+        if kind == RESOLVE:
+            self._link_targets[path] = path.resolve()
+        elif kind == LIST:
+            self.listed_folders.add(path)
+        elif get_cache_part(path) == "refs":
+            self._branch_references.add(path)
+        elif kind == WRITE:
+            if path.suffix not in OUTPUT_EXTENSIONS or path in self.named:  # A program may write every frame.
+                self.written.add(path)
+        elif path not in self.written and (kind == RUN or path.suffix != ".py"):  # Tracebacks read any source.
+            self._add_input(path, [*self.weights_folders, *folders], changed_ns)
+
+    def _add_input(self, path: Path, folders: Sequence[Path], changed_ns: int | None) -> None:
+        is_new = path not in self.used
+        is_known = not is_new or path in self.named
+        is_data = path.suffix != ".py"
+        if (
+            not is_known
+            and is_data
+            and (self._num_data_files >= MAX_DATA_FILES or not _may_define_model(path, folders))
+        ):
+            return
+        state = read_state(path) if is_known or is_local(path) else None
+        if state is None or not (state.size or is_known):
+            return
+        changed_ns = changed_ns or state.changed_ns
+        if not is_known and changed_ns >= self._started_ns and not get_cache_part(path):
+            self.written.add(path)  # Compiled code or another program has produced it.
+            return
+        earlier = self.used.get(path) or self.named.get(path)
+        if changed_ns == state.changed_ns:
+            self.used[path] = earlier if earlier is not None and earlier.is_current() else FileVersion(path)
+        elif earlier is not None:  # It was overwritten after this access.
+            self.used[path] = earlier
+        else:
             self.used[path] = FileVersion(path)
-            if path.name == "config.json":  # A library may have imported `safe_open` before it raised events.
-                self.used |= {file: FileVersion(file) for file in path.parent.glob("*.safetensors")}
-            if path.suffix in CHECKPOINT_EXTENSIONS:
+            self.used[path].fingerprint = UNKNOWN
+        if is_new and is_data:
+            self._num_data_files += not is_known
+            if branch_file := find_branch(path, self._branch_references):
+                self.branch_files[path] = branch_file
+            elif path.suffix in CHECKPOINT_EXTENSIONS:
                 self._add_origin(path)
 
     def _add_origin(self, checkpoint: Path) -> None:
@@ -158,39 +204,18 @@ class FileLog:
             pattern = "*/" * checkpoint.parents.index(folder) + f"*{checkpoint.suffix}"
             self.searched[checkpoint] = Search(folder, pattern, tuple(folder.glob(pattern)))
 
-    def _is_input(self, path: Path) -> bool:
-        """Return whether a file is local and not the plugin's own product, as a file from `torch.save` would be."""
-        state = read_state(path)
-        if state is None or not state.size or not is_local(path):
-            return False
-        return path in self.named or state.changed_ns < self._started_ns
-
-
-def _is_called_by_import_system() -> bool:
-    """Return whether the current audit event comes from a search for modules, and not from the plugin's own code."""
-    callers = (str(frame.f_globals.get("__name__")) for frame, _ in traceback.walk_stack(inspect.currentframe()))
-    outside_audit_hook = dropwhile(lambda module: module.startswith(__package__), callers)
-    caller = next((module for module in outside_audit_hook if module.partition(".")[0] not in LISTING_MODULES), "")
-    return caller.startswith(IMPORT_SYSTEM)
-
 
 def _may_define_model(path: Path, folders: Sequence[Path]) -> bool:
-    """Return whether a file is a checkpoint, or is a visible part of the plugin's project."""
-    if _is_checkpoint(path):
-        return True
-    is_output = path.suffix in OUTPUT_EXTENSIONS
-    is_package_metadata = path.parent.suffix in (".dist-info", ".egg-info")
-    return not is_output and not is_package_metadata and _is_visible_in_project(path, folders)
-
-
-def _is_checkpoint(path: Path) -> bool:
-    """Return whether a file holds weights. If its extension is ambiguous, its name or its folder decides."""
-    if path.suffix not in CHECKPOINT_EXTENSIONS:
+    """Return whether a file holds weights or a configuration, or is a visible part of the plugin's project."""
+    if path.suffix in OUTPUT_EXTENSIONS or path.parent.suffix in (".dist-info", ".egg-info"):
         return False
-    if path.suffix in WEIGHT_EXTENSIONS or "model" in path.stem:
+    if path.suffix in WEIGHT_EXTENSIONS or (path.suffix in CHECKPOINT_EXTENSIONS and "model" in path.stem):
+        return True
+    if get_cache_part(path) or _is_visible_in_project(path, folders):
         return True
     is_in_cache = any(map(CACHE_FOLDER.search, path.parent.parts))
-    return not is_in_cache and not path.is_relative_to(sys.prefix)
+    is_in_system = any(map(path.is_relative_to, (sys.prefix, *SYSTEM_FOLDERS)))
+    return path.suffix in OUTSIDE_EXTENSIONS and not is_in_cache and not is_in_system
 
 
 def _is_visible_in_project(path: Path, folders: Sequence[Path]) -> bool:

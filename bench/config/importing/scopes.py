@@ -33,8 +33,8 @@ from bench._system.file_state import read_state
 from bench._system.global_settings import plugin_step
 from bench.config.discovery import list_python_files
 from bench.config.environment import VariableChanges, apply_variable_changes, find_variable_changes, own_variables
-from bench.config.importing.file_events import raise_missing_events
-from bench.config.importing.file_log import FILE_EVENTS, FileLog, normalize_path
+from bench.config.importing.file_events import record_files, trace_children
+from bench.config.importing.file_log import FileLog, normalize_path
 from bench.config.importing.file_versions import FileVersion
 from bench.config.importing.local_imports import find_local_imports, is_local
 from bench.config.importing.modules import RESERVED_PACKAGES, LocalModules, get_file, is_local_spec, is_shared_name
@@ -122,6 +122,11 @@ class ImportScope:
         return list(dict.fromkeys([*map(Path, self.prepended), *self.folders, *map(Path, self.appended)]))
 
     @property
+    def project_folders(self) -> list[Path]:
+        """The folders in which every file that the plugin reads counts."""
+        return [*self.own_folders, self.working_directory]
+
+    @property
     def roots(self) -> list[Path]:
         """All folders in which the plugin finds local modules, in order of precedence."""
         return list(dict.fromkeys([*self.own_folders, *_PROCESS.list_program_roots(), *self._last_folders]))
@@ -142,7 +147,11 @@ class ImportScope:
             sys.path = [*self.prepended, *self._base_path, *self.appended]
             _PROCESS.enter(self, outer_modules, outer_path)
             try:
-                with own_variables(self.variables), raise_missing_events():
+                with (
+                    trace_children(self.files),
+                    own_variables(self.variables),
+                    record_files(self.files, lambda: self.project_folders),
+                ):
                     yield
             finally:
                 self._read_search_path()
@@ -454,36 +463,19 @@ class _Process:
         self._outer_path: list[str] = []
         self.lent_folders: dict[str, str] = {}
         self._borrowed: set[tuple[Path | None, str]] = set()
-        self._audited_thread: int | None = None
-        self._has_audit_hook = False
 
     def enter(self, scope: ImportScope, outer_modules: dict[str, ModuleType], outer_path: list[str]) -> None:
-        """Start to serve the imports of a scope, and to record its files."""
-        if not self._has_audit_hook:
-            sys.addaudithook(_audit)
-            self._has_audit_hook = True
+        """Start to serve the imports of a scope."""
         self.scope = scope
         self.outer_modules = outer_modules
         self._outer_path = outer_path
         sys.meta_path.insert(sys.meta_path.index(PathFinder), self)
-        self._audited_thread = threading.get_ident()
 
     def leave(self) -> None:
         """Undo `enter`."""
-        self._audited_thread = None
         sys.meta_path.remove(self)
         self.scope = None
         self.outer_modules = {}
-
-    def record_file_event(self, event: str, arguments: tuple[Any, ...]) -> None:
-        """Add one of the `FILE_EVENTS` to the log of the active scope, if its thread has raised the event."""
-        if self._audited_thread != threading.get_ident() or self.scope is None:
-            return
-        self._audited_thread = None  # Hashing a file opens it.
-        try:
-            self.scope.files.add_event(event, arguments, [*self.scope.own_folders, self.scope.working_directory])
-        finally:
-            self._audited_thread = threading.get_ident()
 
     def list_program_path(self) -> list[str]:
         """Return `sys.path` without the folders of plugins."""
@@ -565,12 +557,6 @@ class _Process:
         elif isinstance(spec.loader, ExtensionFileLoader):
             spec.loader = _ExtensionLoader(name, spec.loader.path)
         return spec
-
-
-def _audit(event: str, arguments: tuple[Any, ...]) -> None:
-    """The audit hook. It runs even for every `id()`, and Python takes three times as long to call a bound method."""
-    if event in FILE_EVENTS:
-        _PROCESS.record_file_event(event, arguments)
 
 
 _PROCESS = _Process()

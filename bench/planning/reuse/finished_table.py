@@ -4,7 +4,7 @@ A command adds its videos to those that a report shows. It is refused if it woul
 put videos into one row that were generated or scored in different ways.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from itertools import count
 
 from bench._system.console import abbreviate, count_noun, escape_text, join_words
@@ -53,8 +53,11 @@ def list_same_version_keys(grid: Grid, store: Store) -> set[str]:
     return keys
 
 
-def check_run(grid: Grid, catalog: Catalog, store: Store) -> None:
-    """Raise ConflictError if a `run` would hide finished videos, or replace only a part of a model's row."""
+def check_run(grid: Grid, catalog: Catalog, store: Store, edited_methods: Collection[str]) -> None:
+    """Raise ConflictError if a `run` would hide finished videos, or replace only a part of a model's row.
+
+    `edited_methods` are those whose videos `--accept-changes` would keep.
+    """
     finished = [record for record in list_shown_records(store) if record.status == "ok"]
     if unprompted := [record for record in finished if not record.prompt.text]:
         raise conflict(store, f"has {count_videos(unprompted)} without prompts, which cannot share a table with a run")
@@ -67,11 +70,14 @@ def check_run(grid: Grid, catalog: Catalog, store: Store) -> None:
     kept = list_kept_records(grid, store)
     kept_keys = {record.key for record in kept}
     if replaced := [record for record in _omit_named(generated, grid) if record.key not in kept_keys]:
+        remedies: Remedies = {"To replace them": select_samples(replaced, grid, store)}
+        if all(record.method in edited_methods for record in replaced):
+            remedies["If the edit changes no frame"] = {"--accept-changes": True}
         raise conflict(
             store,
             f"has {count_videos(replaced)} with other settings or code, which this command would remove from the "
             "table. Only a command with all their prompts and seeds replaces them",
-            {"To replace them": select_samples(replaced, grid, store)},
+            remedies,
         )
     check_metric_settings(grid, kept, catalog, store)
 

@@ -13,6 +13,7 @@ from typing import Any
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.sections import Settings
 from bench.identity.comparison import Fingerprints
+from bench.identity.environments import are_other_environments
 from bench.identity.plugin import Identity
 from bench.planning.grid import Grid, first_chunk_class, identify_generator, resolve_start_settings, with_keys
 from bench.store.run_info import EarlierPaths, RunInfo, VideoSet, list_video_sets, without_limits
@@ -30,6 +31,9 @@ def with_moved_videos(grid: Grid, catalog: Catalog, store: Store) -> Grid:
     for method in grid.methods:
         own_sets = [video_set for video_set in video_sets if video_set.method == method]
         own_sets.sort(key=lambda video_set: video_set.version != grid.versions[method])
+        # A set without a version has lost its moved paths, but not its earlier settings.
+        unknown = [video_set for video_set in own_sets if not video_set.version]
+        own_sets += [replace(own, settings=settings) for own in unknown for settings in own.list_settings()[1:]]
         for video_set in own_sets:
             if moved := _adopt_video_set(grid, catalog, store, video_set):
                 grid = moved
@@ -73,30 +77,57 @@ def _relocate_name(name: str, moves: Sequence[tuple[str, str]]) -> str:
     return name
 
 
+def follow_move(grid: Grid, catalog: Catalog, video_set: VideoSet) -> Grid:
+    """Return the grid with the keys that an edited method gets from the paths of a stored set, if they have moved."""
+    paths, start_paths = _trace_moves(grid, video_set)
+    return _with_earlier_paths(grid, catalog, video_set.method, paths, start_paths) if paths or start_paths else grid
+
+
+def restore_stored_paths(
+    settings: Settings, grid: Grid, catalog: Catalog, store: Store, video_set: VideoSet
+) -> Settings:
+    """Return planned settings with the paths of a stored set, if the same files have only moved since."""
+    if not _has_moved(grid, follow_move(grid, catalog, video_set), catalog, store, video_set):
+        return settings
+    restored: Settings = _replace_paths(settings, dict(_pair_paths(settings, video_set.settings)))
+    return restored
+
+
 def _adopt_video_set(grid: Grid, catalog: Catalog, store: Store, video_set: VideoSet) -> Grid | None:
     """Return the grid with the keys of a stored set of videos, or None if it differs in more than a location."""
     method = video_set.method
-    paths = _trace_paths(grid.methods[method], video_set.settings, video_set.earlier_paths)
-    start_paths = _trace_paths(grid.first_chunk, video_set.settings.get("first_chunk"), video_set.earlier_paths)
-    if not paths and not start_paths:
+    moved = follow_move(grid, catalog, video_set)
+    if moved is grid:
         return grid if video_set.version == grid.versions[method] else None
-    moved = _with_earlier_paths(grid, catalog, method, paths, start_paths)
-    cells = [cell for cell in moved.cells if cell.method == method]
-    if moved.versions[method] != video_set.version and {cell.key for cell in cells}.isdisjoint(video_set.keys):
+    keys = {cell.key for cell in moved.cells if cell.method == method}
+    if moved.versions[method] != video_set.version and keys.isdisjoint(video_set.keys):
         return None
+    return moved if _has_moved(grid, moved, catalog, store, video_set) else None
 
-    keys = set(video_set.keys)
-    finished = [record for record in store.records_without_series() if record.key in keys and record.status == "ok"]
+
+def _trace_moves(grid: Grid, video_set: VideoSet) -> tuple[EarlierPaths, EarlierPaths]:
+    """Return the moved paths of a set's method, and those of the first chunk."""
+    stored, earlier_paths = video_set.settings, video_set.earlier_paths
+    paths = _trace_paths(grid.methods[video_set.method], stored, earlier_paths)
+    return paths, _trace_paths(grid.first_chunk, stored.get("first_chunk"), earlier_paths)
+
+
+def _has_moved(grid: Grid, moved: Grid, catalog: Catalog, store: Store, video_set: VideoSet) -> bool:
+    """Return whether the current paths lead to the files of a set's videos, and of their first chunks."""
+    method, keys = video_set.method, set(video_set.keys)
+    paths, start_paths = _trace_moves(grid, video_set)
+    stored = [*store.list_earlier_records(store.info()), *store.records_without_series()]
+    finished = [record for record in stored if record.key in keys and record.status == "ok"]
     identity = Identity(catalog.methods[method].cls, grid.methods[method])
     if not _has_same_files(grid, identity, paths, video_set, [record.fingerprints or {} for record in finished]):
-        return None
-    start_keys = {cell.start_key for cell in cells if cell.start_key and store.first_chunks.exists(cell.start_key)}
-    if start_paths and start_keys:
-        identity = Identity(first_chunk_class(catalog, grid.profile), grid.first_chunk)
-        start_fingerprints = [store.first_chunks.read_fingerprints(key) for key in start_keys]
-        if not _has_same_files(grid, identity, start_paths, video_set, start_fingerprints):
-            return None
-    return moved
+        return False
+    start_keys = {cell.start_key for cell in moved.cells if cell.method == method and cell.start_key}
+    start_keys = set(filter(store.first_chunks.exists, start_keys))
+    if not start_paths or not start_keys:
+        return True
+    identity = Identity(first_chunk_class(catalog, grid.profile), grid.first_chunk)
+    start_fingerprints = [store.first_chunks.read_fingerprints(key) for key in start_keys]
+    return _has_same_files(grid, identity, start_paths, video_set, start_fingerprints)
 
 
 def _trace_paths(current: Settings, stored: Any, earlier_paths: EarlierPaths) -> EarlierPaths:
@@ -114,11 +145,17 @@ def _has_same_files(
 ) -> bool:
     """Return whether the paths that have moved since the latest command lead to the files of a stored result.
 
-    A path without a fingerprint, such as a folder for outputs, must have moved with the whole project.
+    A path without a fingerprint, such as a folder for outputs, must have moved with the whole project. A copy with
+    other files is a new experiment. A project that has left its old place is not, so its changes are refused instead.
     """
     stored_paths = {path for path, _ in _pair_paths(video_set.settings, video_set.settings)}
     moves = {new: old for new in paths.keys() - stored_paths for old in paths[new] if old in stored_paths}
     if not moves:  # From now on, a changed file is refused, as in a project that never moved.
+        return True
+    if any(is_other_environment(grid, old, new) for new, old in moves.items()):
+        return False
+    is_same_project = grid.accepts_changes or not any(exists(Path(_get_path(old))) for old in moves.values())
+    if is_same_project and all(_moves_project(grid, old, new) for new, old in moves.items()):
         return True
     for fingerprints in (relocate_fingerprints(own, paths) for own in stored):
         comparable = fingerprints.keys() & identity.files.keys()
@@ -130,6 +167,12 @@ def _has_same_files(
         if is_explained and not identity.list_changes(fingerprints):
             return True
     return False
+
+
+def is_other_environment(grid: Grid, old: str, new: str) -> bool:
+    """Return whether two paths are the interpreters of different environments, and not of a project and its copy."""
+    is_interpreter = all(PurePath(path).name.startswith("python") for path in (old, new))
+    return is_interpreter and are_other_environments(old, new) and not _moves_project(grid, old, new)
 
 
 def _moves_project(grid: Grid, old: str, new: str) -> bool:

@@ -167,7 +167,8 @@ class _ModelHistory:
                 continue
             occupied.add((variant, sample))
             other_sample = "other seeds" if record.prompt_key in listed_prompts else "other prompts"
-            difference = other_sample if variant == _Variant() else join_words(variant.reasons)
+            same_settings = other_sample if is_current or not (video_set and video_set.version) else "earlier code"
+            difference = same_settings if variant == _Variant() else join_words(variant.reasons)
             if is_current and variant == _Variant():
                 title = self._listed[0].title if self._listed else record.title
                 hidden.append(HiddenVideo(record, difference, self._method, title))

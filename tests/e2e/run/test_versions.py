@@ -233,15 +233,6 @@ def test_reverting_an_edit_restores_its_videos_and_announces_no_work(capsys):
 
 
 @pytest.mark.slow
-def test_accepting_an_edit_keeps_no_video_of_other_settings():
-    generate("out")
-    write({"model.py": MODEL + "# edited", "other.ckpt": 200})
-    assert get_means(generate("out", accept_changes=True, set={"methods.ours.checkpoint": "other.ckpt"})) == {
-        "ours": 200
-    }
-
-
-@pytest.mark.slow
 def test_a_safetensors_file_that_the_code_names_is_watched():
     write({"model.py": define_method("ours", "level = 100 + Path('model.safetensors').stat().st_size")})
     for out, size in (("a", 10), ("b", 20)):

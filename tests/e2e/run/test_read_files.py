@@ -1,0 +1,281 @@
+"""A file counts if the model reads it, however it is reached, and causes no refusal otherwise."""
+
+import hashlib
+import json
+import os
+import shutil
+import subprocess
+import sys
+import venv
+from pathlib import Path
+
+import pytest
+
+from bench.errors import ConfigError
+from bench.store.store import Store
+from generators.supervision.startup.sitecustomize import enable_tracing
+from tests.support.repositories import define_method, get_means, run, write
+
+pytestmark = pytest.mark.usefixtures("shared_imports")
+
+SCRIPT = """
+import argparse, json, os, sys
+import sampler
+parser = argparse.ArgumentParser()
+parser.add_argument("out")
+parser.add_argument("--checkpoint", default="runs/1.pt")
+parser.add_argument("--config")
+options = parser.parse_args()
+checkpoint = json.load(open(options.config))["checkpoint"] if options.config else options.checkpoint
+level = int(open(checkpoint).read()) + sampler.OFFSET
+pixels = bytes([level + 9] * 192 + [level - 9] * 192 + [level] * 384)
+for number in range(2):
+    open(f"{options.out}/{number}.ppm", "wb").write(b"P6 16 16 255 " + pixels)
+print(level)
+"""
+
+
+@pytest.fixture(autouse=True)
+def _project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    write({"repo/sample.py": SCRIPT, "repo/sampler.py": "OFFSET = 0", "repo/train.py": "", "repo/train.yaml": ""})
+    write({"repo/runs/1.pt": 100, "repo/other/1.pt": 1})
+
+
+def go_on_training():
+    write({"repo/runs/2.pt": 2, "repo/other/1.pt": 2, "repo/other/2.pt": 2})
+    write({"repo/train.py": "EDITED = True", "repo/train.yaml": "steps: 2"})
+
+
+def run_plugin(**options):
+    return get_means(run("ours", "model.py", **options))["ours"]
+
+
+def run_program(*argv, python=sys.executable, cwd="repo", requires="[]", **options):
+    section = f'class = "command"\ncwd = "{cwd}"\nresult = "out"\nrequires = {requires}\n'
+    section += f"python = {json.dumps(python)}\nargv = {json.dumps(argv)}"
+    write({"mine.toml": f'extends = "mini"\nname = "mine"\n[methods.ours]\n{section}'})
+    return get_means(run("ours", profile="mine.toml", **options))["ours"]
+
+
+def assert_watched(file, content, repeat):
+    before = Path(file).read_text()
+    write({file: content})
+    with pytest.raises(ConfigError, match=f"from before .*{Path(file).name}.* changed"):
+        repeat()
+    write({file: before})
+
+
+PROGRAMS = {
+    "default argument": ["python", "sample.py", "{out_dir}"],
+    "configuration": ["python", "sample.py", "{out_dir}", "--config", "experiment.json"],
+    "shell": ["sh", "-c", "export A=1 && python sample.py {out_dir} > /dev/null"],
+    "script": ["sh", "start.sh", "{out_dir}"],
+    "unseen shell": ["sh", "-c", "cd ../repo; PYTHONPATH=. python sample.py {out_dir} --checkpoint=runs/1.pt"],
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", PROGRAMS)
+def test_a_program_is_identified_by_what_it_reads(way):
+    configuration = {"checkpoint": "runs/1.pt", "output_dir": "runs"}
+    write({"repo/experiment.json": json.dumps(configuration | {"logs": "other", "resume": "other/1.pt"})})
+    write({"repo/start.sh": 'python sample.py "$1"'})
+    assert run_program(*PROGRAMS[way]) == 100
+    go_on_training()
+    assert run_program(*PROGRAMS[way], seeds=[0, 1]) == 100
+    assert_watched("repo/runs/1.pt", 200, lambda: run_program(*PROGRAMS[way]))
+    assert_watched("repo/sampler.py", "OFFSET = 1", lambda: run_program(*PROGRAMS[way]))
+
+
+@pytest.mark.slow
+def test_a_requirement_counts_even_if_the_reads_are_not_seen():
+    def repeat():
+        return run_program(
+            "python", "-E", "sample.py", "{out_dir}", requires='[{path = "runs", read_by = "sample.py"}]'
+        )
+
+    repeat()
+    assert_watched("repo/runs/1.pt", 200, repeat)
+
+
+@pytest.mark.slow
+def test_a_module_that_becomes_a_package_with_other_code_is_a_change():
+    run_program("python", "-m", "sample", "{out_dir}")
+    Path("repo/sample.py").unlink()
+    write({"repo/sample/__main__.py": SCRIPT.replace("sampler.OFFSET", "1")})
+    with pytest.raises(ConfigError, match=r"sample.py changed"):
+        run_program("python", "-m", "sample", "{out_dir}")
+
+
+STARTS = {
+    "inherited variables": "check_output([sys.executable, 'sample.py', '.'], cwd='repo')",
+    "own PYTHONPATH": "check_output([sys.executable, 'sample.py', '.'], cwd='repo', env={'PYTHONPATH': '.'})",
+    "shell": "check_output(f'cd repo && \"{sys.executable}\" sample.py .', shell=True)",
+    "unseen": "check_output([sys.executable, '-E', 'sample.py', '.', '--checkpoint', 'runs/1.pt'], cwd='repo')",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", STARTS)
+def test_a_script_that_a_plugin_starts_is_watched(way):
+    write({"model.py": define_method("ours", f"level = int({STARTS[way]})", "from subprocess import check_output\n")})
+    assert run_plugin() == 100
+    go_on_training()
+    assert run_plugin(seeds=[0, 1]) == 100
+    assert_watched("repo/runs/1.pt", 200, run_plugin)
+    assert_watched("repo/sampler.py", "OFFSET = 1", run_plugin)
+
+
+READS = {
+    "thread": "ThreadPoolExecutor().submit(Path('repo/runs/1.pt').read_text).result()",
+    "other program": "check_output(['cat', 'repo/runs/1.pt'])",
+}
+
+
+@pytest.mark.parametrize("way", READS)
+def test_a_file_that_a_plugin_does_not_open_itself_is_watched(way):
+    top = "from concurrent.futures import ThreadPoolExecutor\nfrom subprocess import check_output\n"
+    write({"model.py": define_method("ours", f"level = int({READS[way]})", top)})
+    run_plugin()
+    assert_watched("repo/runs/1.pt", 200, run_plugin)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("executor", ["serial", "processes"])
+def test_only_the_opened_files_of_a_named_folder_count(executor):
+    body = "sys.path.insert(0, self.repo); import sampler; level = int(Path(self.repo, 'runs/1.pt').read_text())"
+    write({"model.py": define_method("ours", body, fields="repo: str = 'repo'; output_dir: str = 'repo/other'")})
+    run_plugin(executor=executor)
+    go_on_training()
+    assert run_plugin() == 100
+    assert_watched("repo/runs/1.pt", 200, run_plugin)
+    assert_watched("repo/sampler.py", "OFFSET = 1", run_plugin)
+
+
+@pytest.mark.parametrize("folder", ["repo", "repo/runs"])
+def test_a_new_checkpoint_counts_only_in_the_folder_that_the_model_has_listed(folder):
+    body = "level = int(max(Path('repo/runs').iterdir()).read_text())"
+    write({"model.py": define_method("ours", body, fields=f"folder: str = '{folder}'")})
+    run_plugin()
+    write({"repo/other/2.pt": 2})
+    run_plugin()
+    write({"repo/runs/2.pt": 2})
+    with pytest.raises(ConfigError, match=r"runs/2.pt \(new\)"):
+        run_plugin()
+
+
+SAVES = {
+    "open": "Path('cache.pt').write_bytes(pickle.dumps(known))",
+    "rename": "Path('new.tmp').write_bytes(pickle.dumps(known)); Path('new.tmp').replace('cache.pt')",
+    "torch": "torch.save(known, 'cache.pt')",
+}
+CACHE = """
+def encode(seed):
+    known = {load} if Path('cache.pt').exists() else set()
+    if seed not in known:
+        known.add(seed)
+        {save}
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", SAVES)
+def test_a_cache_that_the_model_updates_is_its_output(way, capsys):
+    load = "torch.load('cache.pt')" if way == "torch" else "pickle.loads(Path('cache.pt').read_bytes())"
+    top = ("import torch" if way == "torch" else "") + CACHE.format(load=load, save=SAVES[way])
+    write({"model.py": define_method("ours", "encode(request.seed); level = 100", top)})
+    run_plugin(out="trial")
+    run_plugin(out="read")
+    run_plugin(out="updated", seeds=[0, 1])
+    assert run_plugin(out="read") == 100
+    shutil.rmtree(Path(os.environ["XDG_CACHE_HOME"], "longvideo-bench", "updated"))
+    assert run_plugin(out="updated", seeds=[0, 1, 2]) == 100
+    assert "different versions" not in capsys.readouterr().err
+
+
+def download(commit, files):
+    """Leave what `hf download lab/model` leaves in the cache."""
+    repository = Path("hub/models--lab--model")
+    for name, content in files.items():
+        blob = repository / "blobs" / hashlib.sha256(content.encode()).hexdigest()
+        if not blob.exists():
+            write({blob: content})
+        (repository / "snapshots" / (commit * 40)).mkdir(parents=True, exist_ok=True)
+        (repository / "snapshots" / (commit * 40) / name).symlink_to(blob.absolute())
+    write({repository / "refs/main": commit * 40})
+
+
+def write_hub_model(revision="None"):
+    top = "from huggingface_hub import hf_hub_download\n"
+    top += f"OPTIONS = dict(cache_dir='hub', local_files_only=True, revision={revision})\n"
+    top += "def load(name): return int(Path(hf_hub_download('lab/model', name, **OPTIONS)).read_text())\n"
+    write({"model.py": define_method("ours", "level = load('model.pt') + load('config.json')", top)})
+
+
+UPDATES = {
+    "model.pt": {"model.pt": "200", "config.json": "0"},
+    "config.json": {"model.pt": "100", "config.json": "1"},
+    "model.pt ": {"model.safetensors": "200", "config.json": "0"},
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("file", UPDATES)
+def test_a_repository_in_the_hub_cache_is_followed_through_its_branch(file):
+    write_hub_model()
+    download("a", {"model.pt": "100", "config.json": "0"})
+    run_plugin()
+    download("b", {"model.pt": "100", "config.json": "0", "README.md": "new"})
+    assert run_plugin(seeds=[0, 1]) == 100
+    download("c", UPDATES[file])
+    with pytest.raises(ConfigError, match=f"2 videos of ours from before hub:lab/model@main/{file}"):
+        run_plugin()
+
+
+@pytest.mark.slow
+def test_a_pinned_commit_does_not_follow_the_branch():
+    write_hub_model(revision="'a' * 40")
+    download("a", {"model.pt": "100", "config.json": "0"})
+    run_plugin()
+    download("b", UPDATES["model.pt"])
+    assert run_plugin(seeds=[0, 1]) == 100
+
+
+@pytest.mark.slow
+def test_another_environment_is_refused_but_not_an_alias_or_a_moved_one():
+    def use(python, **options):
+        return run_program("python", "sample.py", "{out_dir}", python=str(Path(python).absolute()), **options)
+
+    for name in ("old", "new"):
+        venv.create(f"envs/{name}", symlinks=True)
+    use("envs/old/bin/python")
+    use("envs/old/bin/python3")
+    with pytest.raises(ConfigError, match="its Python environment"):
+        use("envs/new/bin/python", seeds=[0, 1])
+    use("envs/new/bin/python", accept_changes=True)
+    use("envs/new/bin/python")
+    Path("envs/new").rename("envs/moved")
+    use("envs/moved/bin/python")
+    assert [record.unkeyed_settings["python"].split("/")[-3] for record in Store("out").records()] == ["old"]
+
+
+@pytest.mark.slow
+def test_a_setting_that_names_another_environment_is_no_move():
+    write({"model.py": define_method("ours", "level = 100 + ('envs/new' in self.python)", fields="python: str = ''")})
+    for name, level in (("old", 100), ("new", 101)):
+        venv.create(f"envs/{name}", symlinks=True)
+        assert run_plugin(set={"methods.ours.python": str(Path(f"envs/{name}/bin/python").absolute())}) == level
+
+
+@pytest.mark.slow
+def test_a_child_keeps_its_own_sitecustomize_and_reports_what_safetensors_opens(tmp_path):
+    write({"site/sitecustomize.py": "print('own')"})
+    program = "from safetensors import safe_open; from safetensors.numpy import save_file; import numpy; "
+    program += "save_file({'a': numpy.ones(1)}, 'a.safetensors'); safe_open('a.safetensors', 'np')"
+    variables = {**os.environ, "PYTHONPATH": "site"}
+    enable_tracing(variables, str(tmp_path / "trace"))
+    assert subprocess.check_output([sys.executable, "-c", program], env=variables, text=True) == "own\n"
+    lines = Path("trace").read_text().splitlines()
+    assert [line.split()[0] for line in lines if line.endswith(b"a.safetensors".hex())] == ["write", "read"]
