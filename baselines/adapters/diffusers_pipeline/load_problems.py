@@ -1,8 +1,10 @@
 """Find the settings with which a pipeline cannot load. No weights are needed, so the plan can precede the download."""
 
+from __future__ import annotations
+
 from collections.abc import Iterator, Mapping
 from importlib.util import find_spec
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
 from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
@@ -10,6 +12,9 @@ from baselines.adapters.diffusers_pipeline.modular import is_modular
 from baselines.adapters.diffusers_pipeline.signature import find_pipeline_class
 from generators.pipelines import DTYPES, describe_single_file, describe_unknown_dtype, quiet_libraries
 from generators.weights import resolve_weights
+
+if TYPE_CHECKING:
+    from baselines.adapters.diffusers_pipeline.lora.loading import PreparedLora
 
 OTHER_DTYPES = ("half", "float", "double", "float64")
 """PyTorch's further names of precisions in which a model can run."""
@@ -40,10 +45,11 @@ def _list_lora_problems(pipeline: str) -> Iterator[str]:
         yield describe_missing_lora_loader(pipeline_class)
 
 
-def check_local_loras(settings: Mapping[str, Any]) -> None:
-    """Raise ValueError if the LoRAs of a `DiffusersVideo` cannot act as they were trained.
+def check_local_loras(settings: Mapping[str, Any]) -> list[PreparedLora]:
+    """Return the LoRAs of a `DiffusersVideo`, checked against the configuration of its weights.
 
     Raises:
+        ValueError: A LoRA cannot act as it was trained.
         MissingWeightsError: A LoRA or the pipeline is not on this machine.
     """
     from baselines.adapters.diffusers_pipeline.lora.loading import prepare_loras
@@ -53,4 +59,4 @@ def check_local_loras(settings: Mapping[str, Any]) -> None:
     part_folders = {name: resolve_weights(location, weights_dir, replaced=()) for name, location in parts.items()}
     loras = parse_loras(*map(settings.get, ("lora", "lora_scale", "lora_part", "lora_config_scale")))
     with quiet_libraries():
-        prepare_loras(find_pipeline_class(settings["pipeline"]), loras, folder, part_folders, weights_dir)
+        return prepare_loras(find_pipeline_class(settings["pipeline"]), loras, folder, part_folders, weights_dir)

@@ -35,7 +35,7 @@ from baselines.adapters.diffusers_pipeline.checks import (
     resolve_spec,
 )
 from baselines.adapters.diffusers_pipeline.context import conditioning_arguments, select_context
-from baselines.adapters.diffusers_pipeline.lora.file import try_read_lora_files
+from baselines.adapters.diffusers_pipeline.lora.file import has_nonzero_differences, try_read_lora_files
 from baselines.adapters.diffusers_pipeline.lora.scales import read_config_scales
 from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
 from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
@@ -178,6 +178,7 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
     arguments: dict[str, Any] = field(default_factory=dict)
     native_fps: float = field(default=0.0, metadata={"affects_frames": False})
     _lora_version: int = 1  # Not a setting: `add_stored_settings` uses it to change the cache key.
+    _lora_differences: bool = False  # Likewise.
     _cropped_size: tuple[int, int] | None = field(default=None, init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
@@ -198,8 +199,9 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
     def add_stored_settings(cls, settings: Mapping[str, Any]) -> dict[str, Any]:
         """Return the settings with the properties of the LoRA files that change the frames, for the videos' keys.
 
-        These are a configured scale other than 1, and a LoRA on HunyuanVideo's final modulation layer. Videos that were
-        generated without applying them have other keys, and are not reused. Other LoRAs add nothing to a key.
+        These are a configured scale other than 1, a LoRA on HunyuanVideo's final modulation layer, and plain
+        differences. Videos that were generated without applying them have other keys, and are not reused. Other LoRAs
+        add nothing to a key.
         """
         completed = dict(settings)
         files = try_read_lora_files(settings.get("lora"), settings["weights_dir"])
@@ -210,6 +212,8 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
                 completed["lora_config_scale"] = scales[0] if len(set(scales)) == 1 else tuple(scales)
         if any(file is not None and file.has_swapped_outputs for file in files):
             completed["_lora_version"] = 2
+        if any(file is not None and has_nonzero_differences(file) for file in files):
+            completed["_lora_differences"] = True
         return completed
 
     @cached_property

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 import torch
 from safetensors.torch import load_file
 from torch import Tensor, nn
 
+from baselines.adapters.diffusers_pipeline.lora.differences import take_differences
 from baselines.adapters.diffusers_pipeline.lora.file import Layer, LoraFile
 from baselines.adapters.diffusers_pipeline.lora.layer_names import (
     IMAGE_LAYER,
+    OUTPUT_LAYER,
     SWAPPED_OUTPUTS,
     find_layers,
     flatten,
@@ -32,9 +34,6 @@ DIFFUSERS_ENDINGS = {
 }
 """The end of a key in the format of diffusers, by role."""
 
-OUTPUT_LAYER = "proj_out"
-"""The only layer whose full weight difference is applied, as in diffusers. It has few outputs, and thus a low rank."""
-
 Matrices = dict[str, Tensor]
 """The tensors of one layer, by a role in `DIFFUSERS_ENDINGS`."""
 
@@ -44,11 +43,13 @@ class ConvertedLora:
     """A LoRA for a pipeline's `load_lora_weights`.
 
     Attributes:
-        dropped: The keys of the file's tensors that cannot be applied, except for those that are zero.
+        differences: The plain differences that are not zero, each with the name of its parameter, after the network's.
+        dropped: The keys of the file's tensors that cannot be applied, except for those that would have no effect.
     """
 
     tensors: dict[str, Tensor]
     num_layers: int
+    differences: list[tuple[str, Tensor]]
     dropped: list[str]
 
 
@@ -63,10 +64,17 @@ def convert_lora(file: LoraFile, networks: Mapping[str, nn.Module], scales: Mapp
     """
     denoiser, *others = networks
     weights = _list_weights(networks[denoiser])
+    parameters = dict(networks[denoiser].named_parameters())
     for network in others:
         weights |= {f"{network}.{name}": weight for name, weight in _list_weights(networks[network]).items()}
-    targets = _match_layers(file, index_layers(weights), type(networks[denoiser]).__name__)
+        parameters |= networks[network].named_parameters(prefix=network)
+
+    def add_network(name: str) -> str:
+        return name if name.partition(".")[0] in others else f"{denoiser}.{name}"
+
     unused = load_file(file.path)
+    differences = [(add_network(name), tensor) for name, tensor in take_differences(file, parameters, unused)]
+    targets = _match_layers(file, index_layers(weights), type(networks[denoiser]).__name__, bool(differences))
     adapted: dict[str, Matrices] = {}
     for layer, names in targets.items():
         matrices = _take_matrices(file, layer, unused, scales.get(layer, 1.0))
@@ -79,10 +87,18 @@ def convert_lora(file: LoraFile, networks: Mapping[str, nn.Module], scales: Mapp
             matrices.setdefault("bias", matrices["up"].new_zeros(len(matrices["up"])))
     tensors: dict[str, Tensor] = {}
     for name, matrices in adapted.items():
-        path = name if name.partition(".")[0] in others else f"{denoiser}.{name}"
-        tensors |= {f"{path}.{DIFFUSERS_ENDINGS[role]}": tensor for role, tensor in matrices.items()}
-    dropped = sorted(key for key, tensor in unused.items() if not key.endswith(".alpha") and tensor.float().any())
-    return ConvertedLora(tensors, len(adapted), dropped)
+        tensors |= {f"{add_network(name)}.{DIFFUSERS_ENDINGS[role]}": tensor for role, tensor in matrices.items()}
+    ignored = _list_absent_image_tensors(file, parameters) | {key for key in unused if key.endswith(".alpha")}
+    dropped = sorted(key for key, tensor in unused.items() if key not in ignored and tensor.float().any())
+    return ConvertedLora(tensors, len(adapted), differences, dropped)
+
+
+def _list_absent_image_tensors(file: LoraFile, parameters: Iterable[str]) -> set[str]:
+    """Return the keys for the layers of an image input, if the model has none."""
+    if any(IMAGE_LAYER.search(flatten(name)) for name in parameters):
+        return set()
+    layers = [keys for layer, keys in file.layers.items() if IMAGE_LAYER.search(flatten(layer.name))]
+    return {key for keys in layers for key in keys.values()}
 
 
 def _list_weights(network: nn.Module) -> dict[str, Tensor]:
@@ -91,7 +107,9 @@ def _list_weights(network: nn.Module) -> dict[str, Tensor]:
     return {name: module.weight for name, module in network.named_modules() if isinstance(module, kinds)}
 
 
-def _match_layers(file: LoraFile, index: Mapping[str, str], model: str) -> dict[Layer, list[str]]:
+def _match_layers(
+    file: LoraFile, index: Mapping[str, str], model: str, has_differences: bool
+) -> dict[Layer, list[str]]:
     """Return the model's layers for each of the file's layers that can be applied.
 
     The layers of another network, such as a text encoder, and those for an image input that the model lacks are left
@@ -106,7 +124,7 @@ def _match_layers(file: LoraFile, index: Mapping[str, str], model: str) -> dict[
             targets[layer] = names
         elif is_lora and not IMAGE_LAYER.search(flatten(layer.name)):
             unknown.append(layer)
-    if not targets:
+    if not targets and (unknown or not has_differences):
         raise ValueError(
             f"lora: {file.path} matches no layer of {model}. Its tensors have names such as {min(file.shapes)!r}. "
             f"{WRONG_MODEL_ADVICE}"

@@ -9,6 +9,7 @@ Example:
 
 from __future__ import annotations
 
+import math
 import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -17,7 +18,9 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple
 
-from baselines.adapters.diffusers_pipeline.lora.layer_names import SWAPPED_OUTPUTS, flatten
+import numpy as np
+
+from baselines.adapters.diffusers_pipeline.lora.layer_names import OUTPUT_LAYER, SWAPPED_OUTPUTS, find_layers, flatten
 from baselines.adapters.diffusers_pipeline.lora.settings import find_lora_file
 from generators.weights import MissingWeightsError
 from generators.weights.integrity import describe_damage, read_safetensors_header
@@ -32,10 +35,14 @@ ROLES = {
     "bias": rf"lora_B{_ADAPTER_NAME}\.bias",
     "magnitude": rf"lora_magnitude_vector{_ADAPTER_NAME}(\.weight)?",
     "alpha": "alpha",
-    "weight difference": "diff",
-    "bias difference": "diff_b",
+    "weight difference": "(diff|w_norm)",
+    "bias difference": "(diff_b|b_norm)",
+    "modulation difference": "diff_m",
 }
 """The end of a key, by the role of its tensor. A layer's weight changes by alpha / rank * up @ down."""
+
+DIFFERENCE_ENDINGS = {"weight difference": "", "bias difference": ".bias", "modulation difference": ".modulation"}
+"""What follows a layer's name in the name of the parameter that a difference changes, by role."""
 
 _PREFIX = re.compile(
     r"((base_model|diffusion_model|dit2?|model|module|pipe|transformer|unet|vace)\.)*(lora_(unet|transformer)_)?"
@@ -91,6 +98,40 @@ class LoraFile:
     def has_swapped_outputs(self) -> bool:
         """True if the LoRA adapts HunyuanVideo's final modulation layer under its original name."""
         return any(flatten(layer.name) == SWAPPED_OUTPUTS for layer in self.ranks)
+
+    @property
+    def plain_differences(self) -> dict[str, str]:
+        """The differences that no adapter can hold: the name of the changed weight, bias or table, by key."""
+        return {
+            keys[role]: layer.name + DIFFERENCE_ENDINGS[role]
+            for layer, keys in self.layers.items()
+            for role in DIFFERENCE_ENDINGS
+            if role in keys and role not in _list_differences_of_adapter(layer, keys)
+        }
+
+
+def _list_differences_of_adapter(layer: Layer, keys: Mapping[str, str]) -> list[str]:
+    """Return the roles of the differences that `conversion` puts into a layer's adapter."""
+    if "down" in keys:
+        return [] if "bias" in keys else ["bias difference"]
+    if "weight difference" in keys and find_layers(layer.name, {OUTPUT_LAYER: OUTPUT_LAYER}):
+        return ["weight difference", "bias difference"]
+    return []
+
+
+def has_nonzero_differences(file: LoraFile) -> bool:
+    """Return whether any plain difference changes a weight. Planning calls this, so it does not use PyTorch."""
+    header = read_safetensors_header(file.path) or {}
+    with file.path.open("rb") as stream:
+        data_start = 8 + int.from_bytes(stream.read(8), "little")
+        for key in file.plain_differences:
+            start, end = header[key]["data_offsets"]
+            if count := math.prod(file.shapes[key]):
+                stream.seek(data_start + start)
+                bits = np.frombuffer(stream.read(end - start), f"<u{(end - start) // count}")
+                if (bits << 1).any():  # The shift removes the sign of a negative zero.
+                    return True
+    return False
 
 
 def parse_key(key: str) -> tuple[Layer, str] | None:
@@ -162,7 +203,7 @@ def _check_kind(file: LoraFile) -> None:
         is_unusable = kind == "DoRA" or not file.ranks  # The matrices of a DoRA mean nothing without its other tensors.
         if is_unusable and any(marker in key for key in file.shapes):
             raise ValueError(f"lora: {file.path} is a {kind}, which diffusers cannot apply. {EXTRACT_ADVICE}")
-    if not any("lora" in key for key in file.shapes):
+    if not file.plain_differences and not any("lora" in key for key in file.shapes):
         raise ValueError(
             f"lora: {file.path} is not a LoRA: its tensors have names such as {min(file.shapes)!r}. {EXTRACT_ADVICE}"
         )

@@ -21,7 +21,10 @@ Rules = Mapping[str, str | tuple[str, ...]]
 WAN: Rules = {
     "self_attn": "attn1",
     "cross_attn": "attn2",
-    "_([qkv])$": r"_to_\1",
+    "(?<!_norm)_([qkv])$": r"_to_\1",
+    "_norm_k_img$": "_norm_added_k",
+    "_norm3$": "_norm2",
+    "(^head_|(?<=_))modulation$": "scale_shift_table",
     "_o$": "_to_out_0",
     "_([kv])_img$": r"_add_\1_proj",
     "_ffn_0$": "_ffn_net_0_proj",
@@ -31,8 +34,11 @@ WAN: Rules = {
     "^(text|time)_embedding_0$": r"condition_embedder_\1_embedder_linear_1",
     "^(text|time)_embedding_2$": r"condition_embedder_\1_embedder_linear_2",
     "^time_projection_1$": "condition_embedder_time_proj",
+    "^img_emb_emb_pos$": "condition_embedder_image_embedder_pos_embed",
+    "^img_emb_proj_0$": "condition_embedder_image_embedder_norm1",
     "^img_emb_proj_1$": "condition_embedder_image_embedder_ff_net_0_proj",
     "^img_emb_proj_3$": "condition_embedder_image_embedder_ff_net_2",
+    "^img_emb_proj_4$": "condition_embedder_image_embedder_norm2",
     "^head_head$": "proj_out",
 }
 
@@ -44,6 +50,8 @@ HUNYUAN_VIDEO: Rules = {
     "_(img|self)_attn_proj$": "_attn_to_out_0",
     "_txt_attn_qkv$": ("_attn_add_q_proj", "_attn_add_k_proj", "_attn_add_v_proj"),
     "_txt_attn_proj$": "_attn_to_add_out",
+    "_txt_attn_([qk])_norm$": r"_attn_norm_added_\1",
+    "_(img_attn_)?([qk])_norm$": r"_attn_norm_\2",
     "_img_mod_": "_norm1_",
     "_txt_mod_": "_norm1_context_",
     "_txt_mlp_": "_ff_context_",
@@ -69,6 +77,8 @@ HUNYUAN_VIDEO: Rules = {
 
 LTX_VIDEO: Rules = {
     "patchify_proj$": "proj_in",
+    "_([qk])_norm$": r"_norm_\1",
+    "scale_shift_table_a2v_ca_(video|audio)$": r"\1_a2v_cross_attn_scale_shift_table",
     "^(audio_)?adaln_single": r"\1time_embed",
     "prompt_adaln_single": "prompt_adaln",
     "^av_ca_(video|audio)_scale_shift_adaln_single": r"av_cross_attn_\1_scale_shift",
@@ -77,10 +87,13 @@ LTX_VIDEO: Rules = {
     "^text_embedding_projection_(.*)aggregate_embed$": r"connectors_\1text_proj_in",
 }
 
+OUTPUT_LAYER = "proj_out"
+"""The only layer whose full weight difference becomes an adapter, as in diffusers. It has few outputs."""
+
 SWAPPED_OUTPUTS = "final_layer_adaLN_modulation_1"
 """HunyuanVideo's final modulation layer. It returns (shift, scale) originally, but (scale, shift) in diffusers."""
 
-IMAGE_LAYER = re.compile(r"_[kv]_img$|_attn2_add_[kv]_proj$|^img_emb_|_image_embedder_")
+IMAGE_LAYER = re.compile(r"_[kv]_img$|_attn2_(add_[kv]_proj|norm_added_k)$|^img_emb_|_image_embedder_")
 """The layers for the CLIP image embedding. Wan 2.1's image-to-video model has them, and the other Wan models do not."""
 
 

@@ -11,12 +11,20 @@ import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
+from safetensors.torch import load_file
 from torch import Tensor, nn
 
 from baselines.adapters.diffusers_pipeline.lora.conversion import WRONG_MODEL_ADVICE, convert_lora
-from baselines.adapters.diffusers_pipeline.lora.file import LoraFile, copy_without, read_lora_file
+from baselines.adapters.diffusers_pipeline.lora.differences import add_difference, take_differences
+from baselines.adapters.diffusers_pipeline.lora.file import (
+    LoraFile,
+    copy_without,
+    has_nonzero_differences,
+    read_lora_file,
+)
 from baselines.adapters.diffusers_pipeline.lora.scales import Scales, read_config_scales, read_own_scales
 from baselines.adapters.diffusers_pipeline.lora.settings import EXPERTS, ExpertError, Lora, find_lora_file
 from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
@@ -44,13 +52,17 @@ class PreparedLora:
         part: The component that receives the LoRA.
         tensors: The converted tensors, or None if diffusers reads the file.
         weight: The factor of the adapter in the pipeline.
+        differences: The plain differences, each with the name of its parameter in the pipeline.
+        scale: The factor of the plain differences.
         messages: The effective scale, and warnings.
     """
 
-    path: Path
+    file: LoraFile
     part: str
     tensors: dict[str, Tensor] | None
     weight: float
+    differences: list[tuple[str, Tensor]]
+    scale: float
     messages: list[str]
 
 
@@ -108,6 +120,10 @@ def _prepare_lora(lora: Lora, file: LoraFile, networks: Mapping[str, nn.Module])
         tensors = None
         weight = config.extreme  # diffusers applies the file's own alphas.
         target = "the pipeline"
+        unused = load_file(file.path)
+        taken = take_differences(file, dict(networks[part].named_parameters()), unused)
+        differences = [(f"{part}.{name}", tensor) for name, tensor in taken]
+        dropped = [key for key in file.plain_differences if key in unused and unused[key].float().any()]
         if len(set(config.by_layer.values())) > 1:
             raise ValueError(
                 f"lora: {config.source} gives the layers of {lora.location} different factors, but this format takes "
@@ -115,18 +131,21 @@ def _prepare_lora(lora: Lora, file: LoraFile, networks: Mapping[str, nn.Module])
             )
     else:
         # A configured factor that all layers share becomes the adapter's weight, as in PEFT. It adds no rounding error.
-        is_shared = len(set(trained.values())) == 1 and not file.has_alphas
+        is_shared = len(set(trained.values())) == 1 and not file.has_alphas and not has_nonzero_differences(file)
         weight = next(iter(trained.values())) if is_shared else 1.0
         others = {name: network for name, network in networks.items() if name not in (denoiser, EXPERTS["low"])}
         converted = convert_lora(file, {denoiser: networks[part], **others}, {} if is_shared else trained)
-        tensors = converted.tensors
+        tensors, dropped = converted.tensors, converted.dropped
+        differences = [(name.replace(denoiser, part, 1), tensor) for name, tensor in converted.differences]
         target = f"{converted.num_layers} {'layer' if converted.num_layers == 1 else 'layers'} of {part}"
-        if converted.dropped:
-            raise ValueError(_describe_dropped(converted.dropped, file))
+    if dropped:
+        raise ValueError(_describe_dropped(dropped, file))
 
     summary = f"LoRA {lora.location} acts on {target} {_describe_scale(lora.scale, trained.values(), sources)}"
+    if differences:
+        summary += f". Its plain differences are added to {len(differences)} of the weights at scale {lora.scale:g}"
     messages = [summary, *(f"warning: LoRA {lora.location}: {problem}" for problem in problems)]
-    return PreparedLora(file.path, part, tensors, lora.scale * weight, messages)
+    return PreparedLora(file, part, tensors, lora.scale * weight, differences, lora.scale, messages)
 
 
 def _check_scales(lora: Lora, scales: Scales) -> None:
@@ -222,6 +241,15 @@ def load_loras(pipeline: Any, loras: Sequence[PreparedLora]) -> None:
     """
     for message in (message for lora in loras for message in lora.messages):
         print(message if message.isprintable() else ascii(message)[1:-1], file=sys.stderr)
+    for lora in loras:  # This comes first, because an adapter renames the parameters of its layer.
+        for name, difference in lora.differences:
+            part, _, parameter = name.partition(".")
+            add_difference(getattr(pipeline, part).get_parameter(parameter), difference, lora.scale)
+    if adapters := [lora for lora in loras if lora.tensors != {}]:
+        _add_adapters(pipeline, adapters)
+
+
+def _add_adapters(pipeline: Any, loras: Sequence[PreparedLora]) -> None:
     names = [f"adapter{index}" for index in range(len(loras))]
     with quiet_libraries(), warnings.catch_warnings():
         warnings.filterwarnings("ignore", "Already found a `peft_config`")  # Several adapters are intended.
@@ -230,17 +258,14 @@ def load_loras(pipeline: Any, loras: Sequence[PreparedLora]) -> None:
                 _add_adapter(pipeline, lora, name)
             except (ValueError, RuntimeError, LookupError) as error:
                 cause = " ".join(str(error).split("\n\t")[:2]).rstrip(".")  # torch lists every misshapen tensor.
-                raise ValueError(f"lora: cannot load {lora.path}: {cause:.400}. {WRONG_MODEL_ADVICE}") from error
+                raise ValueError(f"lora: cannot load {lora.file.path}: {cause:.400}. {WRONG_MODEL_ADVICE}") from error
         pipeline.set_adapters(names, [lora.weight for lora in loras])
 
 
 def _add_adapter(pipeline: Any, lora: PreparedLora, name: str) -> None:
     """Load one LoRA. diffusers only logs a warning if it fits none or only some of the layers."""
     if lora.tensors is None:
-        options = {"weight_name": lora.path.name, "use_safetensors": True, "local_files_only": True}
-        converted, _ = pipeline.lora_state_dict(str(lora.path.parent), **options)
-        _check_layers_exist(pipeline, converted)
-        pipeline.load_lora_weights(str(lora.path.parent), adapter_name=name, **options)
+        _add_unconverted_adapter(pipeline, lora.file, name)
     elif lora.part == EXPERTS["low"]:
         pipeline.load_lora_weights(lora.tensors, adapter_name=name, load_into_transformer_2=True)
     else:
@@ -252,6 +277,18 @@ def _add_adapter(pipeline: Any, lora: PreparedLora, name: str) -> None:
         for parameter, value in getattr(pipeline, part).named_parameters():
             if value.is_meta:  # peft creates the parameters without data, and fills them from the file.
                 raise ValueError(f"it lacks the tensor for {part}.{parameter}")
+
+
+def _add_unconverted_adapter(pipeline: Any, file: LoraFile, name: str) -> None:
+    """Let diffusers read a file. It rejects plain differences, so it gets a copy without them."""
+    with TemporaryDirectory(ignore_cleanup_errors=True) as temporary:
+        folder = temporary if file.plain_differences else str(file.path.parent)
+        if file.plain_differences:
+            copy_without(str(file.path), str(Path(folder, file.path.name)), list(file.plain_differences))
+        options = {"weight_name": file.path.name, "use_safetensors": True, "local_files_only": True}
+        converted, _ = pipeline.lora_state_dict(folder, **options)
+        _check_layers_exist(pipeline, converted)
+        pipeline.load_lora_weights(folder, adapter_name=name, **options)
 
 
 def _check_layers_exist(pipeline: Any, keys: Iterable[str]) -> None:

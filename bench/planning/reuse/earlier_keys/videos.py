@@ -2,8 +2,9 @@
 
 A video's key and a run's default folder are hashes of the settings. If a release changes a setting's name or default,
 the same command therefore looks for other files. To find the stored ones, this module converts the current settings
-back, and hashes them again. There are four independent conversions:
+back, and hashes them again. There are five independent conversions:
 
+- `lora_differences.remove_marker` restores the settings of a LoRA whose plain differences were not applied.
 - `own_first_frames.revert_shared_start` restores the mode of the toy FreeNoise.
 - `toy_weights.before_retraining` restores the toy weights that were replaced.
 - `corrected_settings.revert_corrections` restores the defaults that were wrong.
@@ -43,6 +44,11 @@ from bench.planning.reuse.earlier_keys.corrected_settings import (
     ALL_CORRECTIONS,
     SAME_FRAMES,
     revert_corrections,
+)
+from bench.planning.reuse.earlier_keys.lora_differences import (
+    choose_other_settings,
+    keep_videos_of_same_loras,
+    remove_marker,
 )
 from bench.planning.reuse.earlier_keys.toy_weights import before_retraining
 from bench.store.cell import Cell
@@ -139,9 +145,9 @@ def find_earlier_folder(grid: Grid, catalog: Catalog) -> str | None:
 def _list_earlier_names(grid: Grid, catalog: Catalog) -> Iterator[str]:
     """Yield the earlier names of a run. Each step undoes the changes of one more release."""
     methods, start = select_folder_settings(grid, catalog)
-    methods = {name: _without_lora_corrections(settings) for name, settings in methods.items()}
-    start = _without_lora_corrections(start)
-    yield run_name(grid, methods, start)
+    for revert in (choose_other_settings, remove_marker, _without_lora_corrections):
+        methods, start = {name: revert(settings) for name, settings in methods.items()}, revert(start)
+        yield run_name(grid, methods, start)
 
     for retraining in RETRAININGS:
         methods, start = before_retraining(methods, retraining), before_retraining(start, retraining)
@@ -167,9 +173,10 @@ def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Gri
     """Return a grid that reuses the videos of earlier releases, and notes on which videos are kept or replaced."""
     if grid.redo == "all" or not store.exists():
         return grid, ()
+    grid, lora_notes = keep_videos_of_same_loras(grid, catalog, store)
     grid, weights_notes = _keep_videos_of_earlier_weights(grid, catalog, store)
     grid, settings_notes = _keep_videos_of_earlier_settings(grid, catalog, store)
-    return grid, (*weights_notes, *settings_notes)
+    return grid, (*lora_notes, *weights_notes, *settings_notes)
 
 
 def _keep_videos_of_earlier_settings(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, list[str]]:

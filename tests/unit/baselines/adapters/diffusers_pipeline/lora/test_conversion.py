@@ -208,7 +208,8 @@ def test_tensors_that_cannot_be_applied_are_refused_with_a_command_that_omits_th
     tensors = to_wan_names(export(trained, "diffusion_model."))
     bias = tensors["diffusion_model.blocks.0.self_attn.q.diff_b"] = torch.randn(24)
     tensors["diffusion_model.blocks.0.norm3.diff"] = torch.zeros(24)
-    for name in ("blocks.0.diff_m", "patch_embedding.diff", "blocks.0.cross_attn.k_img.lora_A.weight"):
+    tensors["diffusion_model.blocks.0.cross_attn.k_img.lora_A.weight"] = torch.ones(2, 2)  # It has no effect.
+    for name in ("blocks.0.diff_m", "patch_embedding.diff", "blocks.0.norm9.diff"):
         tensors[f"diffusion_model.{name}"] = torch.ones(2, 2)
     tensors["lora_te_mlp.lora_up.weight"] = torch.ones(2, 2)
     save_file(tensors, FILE)
@@ -219,6 +220,73 @@ def test_tensors_that_cannot_be_applied_are_refused_with_a_command_that_omits_th
     network = load("wan22_ti2v_5b", "tuned-partial.safetensors").transformer
     assert_updates(network, expected)
     torch.testing.assert_close(network.blocks[0].attn1.to_q.lora_B["adapter0"].bias, bias)
+
+
+WAN_DIFFERENCES = {
+    "patch_embedding.diff": ["patch_embedding.weight"],
+    "patch_embedding.diff_b": ["patch_embedding.bias"],
+    "blocks.0.diff_m": ["blocks.0.scale_shift_table"],
+    "blocks.1.modulation.diff": ["blocks.1.scale_shift_table"],
+    "head.diff_m": ["scale_shift_table"],
+    "head.head.diff_b": ["proj_out.bias"],
+    "blocks.0.norm3.diff": ["blocks.0.norm2.weight"],
+    "blocks.0.norm3.diff_b": ["blocks.0.norm2.bias"],
+    "blocks.1.norm3.w_norm": ["blocks.1.norm2.weight"],
+    "blocks.1.norm3.b_norm": ["blocks.1.norm2.bias"],
+    "blocks.0.self_attn.norm_q.diff": ["blocks.0.attn1.norm_q.weight"],
+    "img_emb.proj.0.diff": ["condition_embedder.image_embedder.norm1.weight"],
+    "img_emb.proj.4.diff_b": ["condition_embedder.image_embedder.norm2.bias"],
+    "time_projection.1.bias.diff": ["condition_embedder.time_proj.bias"],
+    "blocks.1.attn1.norm_k.diff": ["blocks.1.attn1.norm_k.weight"],
+}
+HUNYUAN_DIFFERENCES = {
+    "double_blocks_0_img_attn_q_norm.diff": ["transformer_blocks.0.attn.norm_q.weight"],
+    "double_blocks_0_txt_attn_k_norm.diff": ["transformer_blocks.0.attn.norm_added_k.weight"],
+    "double_blocks_0_img_attn_qkv.diff_b": [f"transformer_blocks.0.attn.to_{part}.bias" for part in "qkv"],
+    "single_blocks_0_k_norm.diff": ["single_transformer_blocks.0.attn.norm_k.weight"],
+    "img_in_proj.diff": ["x_embedder.proj.weight"],
+}
+LTX_DIFFERENCES = {
+    "transformer_blocks.0.attn1.q_norm.diff": ["transformer_blocks.0.attn1.norm_q.weight"],
+    "transformer_blocks.0.scale_shift_table.diff": ["transformer_blocks.0.scale_shift_table"],
+    "patchify_proj.diff": ["proj_in.weight"],
+}
+
+
+@pytest.mark.parametrize(
+    ("model", "prefix", "targets"),
+    [
+        ("wan21_i2v", "diffusion_model.", WAN_DIFFERENCES),
+        ("framepack", "lora_unet_", HUNYUAN_DIFFERENCES),
+        ("ltx_condition", "diffusion_model.", LTX_DIFFERENCES),
+    ],
+    ids=["Wan", "HunyuanVideo", "LTX"],
+)
+def test_plain_differences_are_added_to_their_weights(model, prefix, targets):
+    expected = build_network(model).state_dict()
+    tensors = {}
+    for key, names in targets.items():
+        parts = [torch.randn_like(expected[name]) for name in names]
+        tensors[prefix + key] = torch.cat(parts)
+        expected |= {name: expected[name] + 0.5 * part for name, part in zip(names, parts, strict=True)}
+    save_file(tensors, FILE)
+    torch.testing.assert_close(load(model, scale=0.5).transformer.state_dict(), expected)
+
+
+def test_the_norm_of_image_keys_is_found():
+    name = "blocks.0.attn2.norm_added_k"
+    assert find_layers("blocks.0.cross_attn.norm_k_img", index_layers([name])) == [name]
+
+
+def test_only_the_matrices_are_multiplied_by_alpha():
+    trained, expected = train("wan21_i2v")
+    differences = {"blocks.0.attn1.to_q.diff_b": torch.randn(24), "blocks.0.norm2.diff_b": torch.randn(24)}
+    save_file(export(trained, "") | differences, FILE, {"lora_config": json.dumps({"r": RANK, "lora_alpha": 3})})
+    network, base = load("wan21_i2v", scale=2).transformer, build_network("wan21_i2v")
+    assert_updates(network, expected, 2)
+    for key, difference in differences.items():
+        changed, original = (model.get_submodule(key.removesuffix(".diff_b")) for model in (network, base))
+        torch.testing.assert_close(changed(torch.zeros(24)) - original(torch.zeros(24)), 2 * difference)
 
 
 HIGH, LOW = "high_noise_model.safetensors", "low_poly_LOW.safetensors"
@@ -258,6 +326,9 @@ def test_a_pipeline_with_a_unet(writer):
     trained.save_pretrained("tuned")
     if writer != "peft":
         tensors = export(trained, "unet.") if writer == "diffusers" else to_kohya(export(trained, ""), 3)
+        key = "unet.conv_norm_out.diff" if writer == "diffusers" else "lora_unet_conv_norm_out.diff"
+        tensors[key] = torch.randn_like(unet.conv_norm_out.weight)
+        unet.conv_norm_out.weight.data += tensors[key]
         save_file(tensors, "tuned/adapter_model.safetensors")
     pipeline = diffusers.AnimateDiffPipeline.from_pretrained(
         resolve_weights("mini:text_to_video"),
@@ -266,6 +337,7 @@ def test_a_pipeline_with_a_unet(writer):
     )
     load_loras(pipeline, prepare_loras(type(pipeline), parse_loras("tuned", None, None), folder, {}, ""))
     assert_updates(pipeline.unet, list_updates(unet))
+    torch.testing.assert_close(pipeline.unet.conv_norm_out.weight, unet.conv_norm_out.weight)
 
 
 WAN_LAYERS = """
@@ -325,6 +397,9 @@ def test_original_names_are_converted_as_by_diffusers(pipeline, network, config,
 def test_the_final_modulation_of_hunyuan_video_returns_the_scale_first():
     down, up = torch.randn(RANK, 20), torch.randn(40, RANK)
     layer = "diffusion_model.final_layer.adaLN_modulation.1"
-    save_file({f"{layer}.lora_A.weight": down, f"{layer}.lora_B.weight": up}, FILE)
+    save_file({f"{layer}.lora_A.weight": down, f"{layer}.lora_B.weight": up, f"{layer}.diff": up @ down}, FILE)
     shift, scale = (up @ down).chunk(2)
-    assert_updates(load("framepack").transformer, {"norm_out.linear": torch.cat([scale, shift])})
+    network = load("framepack").transformer
+    assert_updates(network, {"norm_out.linear": torch.cat([scale, shift])})
+    difference = network.norm_out.linear.weight - build_network("framepack").norm_out.linear.weight
+    torch.testing.assert_close(difference, torch.cat([scale, shift]))

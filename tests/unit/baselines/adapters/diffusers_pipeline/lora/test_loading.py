@@ -1,5 +1,8 @@
 """LoRAs in `diffusers_video`, with a tiny random Wan. The reference is the pipeline, called directly."""
 
+from dataclasses import replace
+from pathlib import Path
+
 import diffusers
 import numpy as np
 import pytest
@@ -11,9 +14,9 @@ from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.settings import drop_added_defaults, resolve_settings
-from bench.planning.grid import plan, run_info
+from bench.planning.grid import empty_record, plan, run_info
 from bench.planning.planned_run import default_folder
-from bench.planning.reuse.earlier_keys.videos import find_earlier_folder
+from bench.planning.reuse.earlier_keys.videos import find_earlier_folder, with_earlier_videos
 from bench.store.store import Store
 from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed
@@ -84,6 +87,34 @@ def test_frames_equal_those_of_the_pipeline_and_depend_on_every_lora_and_scale(w
     assert len({video.tobytes() for video in (base, single, weaker, both)}) == 4
 
 
+@pytest.mark.slow
+def test_frames_of_a_lightx2v_lora_equal_those_of_weights_merged_by_hand(weights):
+    pipeline = diffusers.WanImageToVideoPipeline.from_pretrained(weights)
+    base = call_directly(pipeline)
+    network, block = pipeline.transformer_2, pipeline.transformer_2.blocks[0]
+    parameters = {
+        "patch_embedding.diff": network.patch_embedding.weight,
+        "blocks.0.diff_m": block.scale_shift_table,
+        "blocks.0.norm3.diff": block.norm2.weight,
+        "blocks.0.self_attn.norm_q.diff": block.attn1.norm_q.weight,
+        "blocks.0.self_attn.v.diff_b": block.attn1.to_v.bias,
+        "head.head.diff": network.proj_out.weight,
+        "head.diff_m": network.scale_shift_table,
+    }
+    generator = torch.Generator().manual_seed(0)
+    tensors = {key: torch.randn(parameter.shape, generator=generator) for key, parameter in parameters.items()}
+    for key, parameter in parameters.items():
+        parameter.data += 0.5 * tensors[key]
+    down, up = make_lora("blocks.0.self_attn.v").values()
+    block.attn1.to_v.weight.data += 0.5 * up @ down
+    tensors |= make_lora("blocks.0.self_attn.v", "blocks.0.cross_attn.k_img")
+    save_file({f"diffusion_model.{key}": tensor for key, tensor in tensors.items()}, "steps.safetensors")
+
+    merged = call_directly(pipeline).astype(int)
+    frames = generate(weights, lora="steps.safetensors", lora_scale=0.5, lora_part="transformer_2")
+    assert np.abs(frames - merged).max() <= 1 < np.abs(base - merged).mean()
+
+
 @pytest.mark.parametrize(
     ("tensors", "message"),
     [
@@ -138,7 +169,7 @@ def test_the_plan_names_each_missing_lora(tmp_path, capsys):
 
 
 def test_run_refuses_an_unusable_lora_before_any_work(weights, tmp_path, run_command):
-    save_file(make_lora(LAYER) | {"transformer.blocks.0.norm2.diff": torch.ones(24)}, "tuned.safetensors")
+    save_file(make_lora(LAYER) | {"transformer.blocks.0.norm9.diff": torch.ones(24)}, "tuned.safetensors")
     section = f'class = "diffusers_video"\npipeline = "{PIPELINE}"\nweights = "{weights}"\nlora = "tuned.safetensors"'
     (tmp_path / "mine.toml").write_text(f'extends = "mini"\nname = "mine"\n[methods.mine]\n{section}')
     output = run_command("run --profile mine.toml --methods mine --out out", code=2)
@@ -199,3 +230,45 @@ def test_videos_from_before_the_final_modulation_of_hunyuan_video_was_corrected_
     assert list_keys("final_layer.linear") == {"lora"}
     assert list_keys("txt_in.individual_token_refiner.blocks.0.adaLN_modulation.1") == {"lora"}
     assert list_keys("final_layer.adaLN_modulation.1") == {"lora", "_lora_version"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("differences", "changes_key", "is_kept"),
+    [
+        ({"blocks.0.norm2.diff": torch.ones(24)}, True, False),
+        ({"blocks.0.attn2.norm_added_k.diff": torch.ones(24)}, True, True),
+        ({"blocks.0.norm2.diff": -torch.zeros(24).half()}, False, True),
+        ({f"{LAYER}.diff_b": torch.ones(24), "proj_out.diff": torch.ones(64, 24)}, False, True),
+    ],
+    ids=["dropped", "absent image layer", "zero", "always applied"],
+)
+def test_only_videos_that_lack_plain_differences_are_generated_again(weights, differences, changes_key, is_kept):
+    section = f'class = "diffusers_video"\npipeline = "{PIPELINE}"\nweights = "{weights}"\nlora = "tuned.safetensors"'
+    Path("mine.toml").write_text(f'extends = "mini"\n[methods.mine]\n{section}\nlora_part = "transformer"')
+    catalog = find_plugins().with_sections(load_profile("mine.toml").methods)
+
+    def plan_grid():
+        return plan(find_plugins(), load_profile("mine.toml"), methods="mine", prompts="1")
+
+    def finish(grid):
+        store.open(run_info(grid, catalog, "mine"))
+        store.prepare_video_path(grid.cells[0]).write_bytes(b"0")
+        record = empty_record(grid, grid.cells[0], "ok", "")
+        store.save(replace(record, num_frames=5, width=16, height=16, fps=8.0, video_sha256="0" * 64, video_bytes=1))
+
+    save_file(make_lora(LAYER), "tuned.safetensors")
+    earlier = plan_grid()  # Earlier releases gave this key to any content of the file.
+    store = Store(default_folder(earlier, catalog))
+    finish(earlier)
+    save_file(make_lora(LAYER) | differences, "tuned.safetensors")
+    current = plan_grid()
+    assert (current.cells != earlier.cells) == changes_key
+    assert find_earlier_folder(current, catalog) == (default_folder(earlier, catalog) if changes_key else None)
+    adopted, notes = with_earlier_videos(current, catalog, store)
+    assert (adopted.cells == earlier.cells) == is_kept
+    assert ["1 finished video of mine will be generated again" in note for note in notes] == [True] * (not is_kept)
+
+    finish(adopted)
+    Path("tuned.safetensors").unlink()
+    assert with_earlier_videos(plan_grid(), catalog, store)[0].cells == adopted.cells
