@@ -31,7 +31,8 @@ def collect_less_often() -> None:
 def creating_long_lived_objects() -> Iterator[None]:
     """Keep the collector from scanning the objects that are created inside the block, such as imported modules.
 
-    Like `collect_less_often`, this is only for the benchmark's own processes.
+    Like `collect_less_often`, this is only for the benchmark's own processes. Do not use it after a user's code has
+    run: it reorders the collector's objects, so that a file that is left open may be closed before it is flushed.
     """
     with gc_disabled():
         yield

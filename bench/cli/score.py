@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -248,14 +249,15 @@ def score(
         score_options, display, is_command_line=is_command_line, prints_table=True, format_command=_format_with_paths
     )
     is_built_in = all(work.catalog.metrics[name].is_built_in for name in work.grid.metrics)
-    if is_command_line and is_built_in and not score_options.plugins:
+    has_plugins = bool(score_options.plugins) or not is_built_in
+    if is_command_line and not has_plugins:
         skip_final_collection()
     if summary is not None:
         from bench.config.typed_names import find_metric_names
 
         requested = find_metric_names(score_options.metrics, work.catalog)
         with after_redo():
-            _finish(work, summary, json_path, detect_screen(details=details), requested)
+            _finish(work, summary, json_path, detect_screen(details=details), requested, has_plugins)
 
     from bench.cli.dry_run import describe_dry_run
 
@@ -279,10 +281,15 @@ def _read_records(grid: Grid, store: Store) -> Iterator[Record]:
 
 
 def _finish(
-    work: PreparedWork, summary: RunSummary, json_path: Path | None, screen: Screen, requested: Sequence[str]
+    work: PreparedWork,
+    summary: RunSummary,
+    json_path: Path | None,
+    screen: Screen,
+    requested: Sequence[str],
+    has_plugins: bool,
 ) -> NoReturn:
     """Print the scores, write them as JSON if requested, and exit. `requested` has the metrics that the user named."""
-    with creating_long_lived_objects():
+    with nullcontext() if has_plugins else creating_long_lived_objects():
         from bench.analysis.loader import Selection, load_results
         from bench.cli.progress import format_last_line
         from bench.reporting.terminal import scores_table

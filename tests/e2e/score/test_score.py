@@ -445,6 +445,15 @@ def test_the_final_garbage_collection_is_kept_for_the_code_of_users(run_command,
     assert bool(calls) == skips
 
 
+@pytest.mark.slow
+def test_a_log_that_a_plugin_leaves_open_is_complete(here: Path) -> None:
+    plugin = here / "plugin.py"
+    plugin.write_text(f'{plugin.read_text()}\nLOG = open("plugin.log", "a")\nprint("imported", file=LOG)\n')
+    command = "-m bench score a.mkv --metrics brightness --plugin plugin.py --executor serial --no-cache"
+    subprocess.run([sys.executable, *command.split()], check=True, capture_output=True)
+    assert "imported" in (here / "plugin.log").read_text()
+
+
 @pytest.mark.usefixtures("here")
 def test_the_printed_table_reads_no_windows_of_a_series(run_command, monkeypatch):
     """Windows take a hundred times as long as whole videos, and only a report shows them."""
