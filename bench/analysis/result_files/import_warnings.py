@@ -1,6 +1,5 @@
 """Warn about result files, once per model and cause. VBench-Long writes one file for each dimension."""
 
-import posixpath
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
@@ -10,9 +9,6 @@ from bench._system.containers import group_by
 from bench.analysis.result_files.reader import ResultsFile
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
-
-MODEL_FOLDER_DEPTH = 2
-"""The number of folders above a video that may name its model, as in `base/videos`. A higher one may be the project."""
 
 
 class ImportProblem(NamedTuple):
@@ -70,33 +66,28 @@ def describe_sums(titles: Mapping[str, str], sums: Collection[tuple[str, str]]) 
 
 
 def find_wrong_files(files: Sequence[tuple[str, ResultsFile]], models: Mapping[str, ModelFolders]) -> dict[str, str]:
-    """Return a sentence for each method whose files describe another model, or were imported for several.
+    """Return a sentence for each method whose files were swapped with another model's, or were imported for several.
+
+    Videos in another model's folder prove nothing on their own, because a fork keeps the name of its original.
 
     Args:
         files: The result files, each with the method that it was imported for.
         models: All models of the report, by method.
     """
     names = {method: set(map(make_method_name, model.names)) for method, model in models.items()}
-    folders = [(method, results, _list_folders(results)) for method, results in files]
-    parents: dict[str, set[str]] = {}  # The videos' folders, for the models whose paths contain their own name.
-    for method, results, own in folders:
-        if not own.isdisjoint(names[method]):
-            parents.setdefault(method, set()).update(map(posixpath.dirname, results.paths))
-    all_names = set[str]().union(*names.values())
-    named = {method for method, _, own in folders if not own.isdisjoint(all_names)}
-    elsewhere = {method for method, _ in files} - named  # The models with results whose paths name no model.
-    problems: dict[str, str] = {}
-    for method, results, own in folders:
-        own_parents = set(map(posixpath.dirname, results.paths))
+    moves: dict[tuple[str, str], str] = {}  # By a file's model and the model whose folder holds its videos.
+    for method, results in files:
+        folders = _list_folders(results)
         for other in models:
-            if other in parents and own_parents.isdisjoint(parents[other]):
-                continue  # A common parent, such as the project's folder, has the other model's name.
-            candidates = _list_folders(results, MODEL_FOLDER_DEPTH) if other in elsewhere else own
-            has_other_folder = not candidates.isdisjoint(names[other] - names[method])
-            if has_other_folder and own.isdisjoint(_select_distinctive(names, method, other)):
-                title, owner = models[method].title, models[other].title
-                problem = f"{results.file} was imported for {title}, but its videos are in the folder of {owner}."
-                problems.setdefault(method, problem)
+            has_other_folder = not folders.isdisjoint(names[other] - names[method])
+            if has_other_folder and folders.isdisjoint(_select_distinctive(names, method, other)):
+                moves.setdefault((method, other), results.file)
+    problems = {
+        method: f"{file} was imported for {models[method].title}, but its videos are in the folder of "
+        f"{models[other].title}."
+        for (method, other), file in moves.items()
+        if method in _list_reachable(other, moves)
+    }
     for fingerprint, copies in group_by(files, lambda file: file[1].fingerprint).items():
         methods = dict.fromkeys(method for method, _ in copies)
         if fingerprint is not None and len(methods) > 1:
@@ -118,10 +109,18 @@ def _select_distinctive(names: Mapping[str, Set[str]], method: str, other: str) 
     return (names[method] - names[other]) or names[method]
 
 
-def _list_folders(results: ResultsFile, depth: int = 0) -> set[str]:
-    """Return the folders in the paths of a file as method names: all of them, or the last `depth` of each path."""
+def _list_reachable(start: str, edges: Collection[tuple[str, str]]) -> set[str]:
+    """Return the nodes that directed edges lead to from `start`. Three models may be swapped in a circle."""
+    reached = {start}
+    while found := {target for source, target in edges if source in reached} - reached:
+        reached |= found
+    return reached
+
+
+def _list_folders(results: ResultsFile) -> set[str]:
+    """Return the folders in the paths of a file as method names."""
     parents = {path.rpartition("/")[0] for path in results.paths}
-    return {make_method_name(name) for parent in parents for name in re.findall(r"[^/]+", parent)[-depth:]}
+    return {make_method_name(name) for parent in parents for name in re.findall(r"[^/]+", parent)}
 
 
 def _join_files(names: Sequence[str]) -> str:

@@ -135,13 +135,13 @@ def test_an_earlier_release_import_stays_and_its_namesakes_get_a_warning(tmp_pat
         (("ours/base", "ours/ours"), False),
         (("base/original", "base/tuned"), False),
         (("data/original", "base/videos/tuned"), False),
-        (("data/original", "base/videos"), True),
+        (("data/original", "base/videos"), False),
         (("ours/60s/videos", "base/60s/videos"), True),
         (("ours", "base"), True),
-        (("base", "base"), True),
+        (("base", "base"), False),
     ],
 )
-def test_paths_in_another_models_folder_are_refused(tmp_path, folders, is_refused):
+def test_only_swapped_folders_are_refused(tmp_path, folders, is_refused):
     imports = [
         f"{model}={write_long_files(tmp_path / model, videos=videos)}"
         for model, videos in zip(("base", "ours"), folders, strict=True)
