@@ -66,10 +66,10 @@ class EarlierVideos:
         return record.key if is_same else ""
 
     def inherit_options(self, options: ScoreOptions, method: str) -> ScoreOptions:
-        """Fill in a model's earlier format and seams. A new model gets the format that all other models were given."""
+        """Fill in a model's earlier format and seams. A new model gets the format that all related models have."""
         own = [record for record in self.records if record.method == method]
         own = own or [record for (name, _), record in self._found.items() if name == method]
-        common = find_common_options(own or self.records)
+        common = find_common_options(own or self._select_related(self.records, options))
         sized = options if options.width else common
         inherited = replace(
             options,
@@ -99,7 +99,6 @@ class EarlierVideos:
         """Give each video its stored prompt, or the parts of it that the command omits.
 
         A new model without prompts gets those of the other models' files with the same names, if each has only one.
-        The default folder collects unrelated experiments, so only the models that the command names count there.
 
         Raises:
             ConfigError: Only some videos of a model would have a prompt.
@@ -130,12 +129,20 @@ class EarlierVideos:
         by_name = group_by(self.records, lambda record: Path(record.source).name)
         candidates = [by_name.get(Path(video.path).name, []) for video in videos]
         has_prompts = all(any(record.prompt.text for record in own) for own in candidates)
-        if has_prompts and absolute_path(options.out) == absolute_path(scoring_folder(options.profile)):
-            candidates = [[record for record in own if record.method in self._names.titles] for own in candidates]
+        if has_prompts:
+            candidates = [self._select_related(own, options) for own in candidates]
             if not all(candidates):
                 log_message(f"note: a new model in {options.out} gets no prompts from other commands. Pass --prompts")
         namesakes = list(map(_find_namesake, candidates))
         return namesakes if all(namesakes) else [None] * len(videos)
+
+    def _select_related(self, records: Sequence[Record], options: ScoreOptions) -> list[Record]:
+        """Return the records that a new model may inherit from.
+
+        The default folder collects unrelated experiments, so only the models that the command names count there.
+        """
+        is_default_folder = absolute_path(options.out) == absolute_path(scoring_folder(options.profile))
+        return [record for record in records if not is_default_folder or record.method in self._names.titles]
 
     def continue_seeds(self, assignments: Sequence[Assignment]) -> list[Assignment]:
         """Count the seeds of a prompt's videos past those of its stored samples that the command leaves out."""

@@ -139,6 +139,15 @@ def test_the_default_folder_lends_prompts_only_from_the_named_models(arguments, 
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("arguments", "is_inherited"), [("other", False), ("wan other", True)])
+def test_the_default_folder_lends_its_format_only_from_the_named_models(arguments, is_inherited):
+    options = ["--metrics", "scuts", "--executor", "serial"]
+    bench("score", "wan", "--frames", "6", *options)
+    bench("score", *arguments.split(), *options)
+    assert [record.num_frames == 6 for record in Store("results/scores").records()] == [True, True, is_inherited]
+
+
+@pytest.mark.slow
 def test_a_deleted_video_leaves_the_table_and_the_others_keep_their_scores():
     score("wan --prompts 'a fox'", metrics="scuts")
     Path("wan/0.mkv").unlink()
