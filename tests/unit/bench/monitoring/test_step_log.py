@@ -141,6 +141,23 @@ def test_other_prompts_stay_until_the_warning_s_advice_is_followed(log, world_si
     assert not log.describe_imbalance()
 
 
+@pytest.mark.parametrize("seed", [None, 0])
+@pytest.mark.parametrize(("before", "after"), [(["ab"], ["cd"]), (["a", "b"], ["c", "d"])])
+def test_a_restart_with_other_prompts_abandons_the_earlier_videos(log, before, after, seed):
+    launch(log, "old", before, seed=lambda rank: seed)
+    launch(log, "new", after, seed=lambda rank: seed)
+    assert [video.prompt for video in log.videos(latest_run=True)] == ["c", "d"]
+    assert "an earlier run: 'a', 'b'." in log.describe_imbalance()
+    assert len(stored(log)) == 4
+
+
+@pytest.mark.parametrize(("rank", "seed"), [(1, 0), (0, 1)])
+def test_scripts_with_their_own_rank_or_seed_share_a_step(log, rank, seed):
+    add(log, new_process("first"), "a", "rain", seed=0)
+    add(log, new_process("second", rank), "b", "snow", seed)
+    assert len(log.videos(latest_run=True)) == 2
+
+
 @pytest.mark.parametrize(("is_in_group", "kept"), [(False, ["old1a"]), (True, [])])
 def test_only_a_process_group_shows_that_the_other_ranks_have_restarted_too(log, is_in_group, kept):
     launch(log, "old", ["a", "a"])
