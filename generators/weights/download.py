@@ -188,7 +188,8 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
         return [name for name in selected if name not in intact and not _is_complete(folder / name, sizes[name])]
 
     to_download = sorted({*missing(), *(sizes.keys() & outdated)})
-    needed_bytes = sum((sizes[name] or 0) - count_downloaded_bytes(folder / name) for name in to_download)
+    to_store = [name for name in to_download if weights_dir or not _has_blob(folder, name, sizes[name], info)]
+    needed_bytes = sum((sizes[name] or 0) - count_downloaded_bytes(folder / name) for name in to_store)
     _check_disk_space(needed_bytes - sum((folder / name).stat().st_size for name in outdated), destination, entry)
     with _translate_errors(entry, destination, weights_dir), _hub_timeout(entry):
         if to_download:
@@ -221,6 +222,12 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     other_pinned = {name: digest for name, digest in entry.sha256.items() if name not in to_download}
     verify_checksums(folder, replace(entry, sha256=other_pinned))
     return folder
+
+
+def _has_blob(snapshot: Path, name: str, size: int | None, info: ModelInfo) -> bool:
+    """Return whether the Hub cache has a file's content from another commit. The client then only adds a link."""
+    digest = _list_published_hashes(info).get(name)
+    return digest is not None and _is_complete(snapshot.parents[1] / "blobs" / digest, size)
 
 
 def _list_outdated_files(folder: Path, entry: Weights, info: ModelInfo, weights_dir: str) -> list[str]:

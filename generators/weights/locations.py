@@ -99,12 +99,37 @@ def _list_snapshots(entry: Weights) -> list[Path]:
     After the entry's revision comes a download of the main branch, if that has the same tensors. Releases that did not
     pin the revision made such downloads. The cache names a large file by its SHA-256, so nothing has to be read.
     """
-    snapshots = [hub_snapshot(name, entry.revision) for name in entry.names]
+    if entry.read_by:  # A third-party package follows the branch itself.
+        snapshots = [hub_snapshot(name, entry.revision) for name in entry.names]
+    else:
+        snapshots = [folder for name in entry.names for folder in _list_branch_snapshots(name, entry.revision)]
     main = hub_snapshot(entry.repository, "main")
     hashes = {name: digest for name, digest in entry.sha256.items() if name.endswith(".safetensors")}
     if hashes and all(_read_blob_name(main / name) == digest for name, digest in hashes.items()):
         snapshots.append(main)
     return snapshots
+
+
+def _list_branch_snapshots(repository: str, revision: str) -> list[Path]:
+    """Return a revision's folder in the Hub cache, and then the earlier downloads that may stand in for it.
+
+    Any program that downloads one file of a new commit moves the branch to a nearly empty snapshot. An earlier snapshot
+    stands in unless it belongs to another branch, the new one has other weights, or `fetch` has begun to update it.
+    """
+    current = hub_snapshot(repository, revision)
+    if current.name == revision or incomplete_marker(current).exists():
+        return [current]
+    references = [file for file in (current.parents[1] / "refs").rglob("*") if file.is_file()]
+    named = {file.read_text(encoding="utf-8", errors="replace").strip() for file in references}
+    earlier = [folder for folder in current.parent.glob("*/") if folder.name not in named]
+    earlier.sort(key=lambda folder: folder.stat().st_mtime, reverse=True)
+    return [current, *(folder for folder in earlier if _list_weight_files(current) <= _list_weight_files(folder))]
+
+
+def _list_weight_files(folder: Path) -> set[tuple[str, Path]]:
+    """Return the name and the blob of each file of weights in a folder of the Hub cache."""
+    names = [name for name in list_repository_files(folder) if name.endswith(WEIGHT_EXTENSIONS)]
+    return {(name, (folder / name).resolve()) for name in names}
 
 
 def _read_blob_name(file: Path) -> str:
@@ -261,7 +286,7 @@ def _resolve_hub(name: str, weights_dir: str, explicit_revision: str, replaced: 
     missing: tuple[str, ...] = ()
     partial_copies: list[Path] = []
     own_copies = {Path(weights_dir, known) for known in entry.names} if entry and weights_dir else set()
-    for folder in _existing_folders(repository, entry, revision, weights_dir):
+    for folder in _existing_folders(repository, entry, revision, weights_dir, subpath):
         missing = () if subpath and (folder / subpath).exists() else missing_patterns(folder, patterns)
         if missing:
             continue
@@ -308,12 +333,16 @@ def _hf_download_command(repository: str, subpath: str, revision: str, weights_d
     return command + (f" --local-dir {_quote_folder(f'{weights_dir}/{repository}')}" if weights_dir else "")
 
 
-def _existing_folders(repository: str, entry: Weights | None, revision: str, weights_dir: str) -> list[Path]:
+def _existing_folders(
+    repository: str, entry: Weights | None, revision: str, weights_dir: str, subpath: str
+) -> list[Path]:
     """Return the existing folders of a repository, first those in `weights_dir` and then those in the Hub cache."""
     repositories = entry.names if entry else (repository,)
     below = [Path(weights_dir) / name for name in repositories] if weights_dir else []
     if entry is not None and revision == entry.revision:
         cached = _list_snapshots(entry)
     else:
-        cached = [hub_snapshot(name, revision) for name in repositories]
+        cached = [folder for name in repositories for folder in _list_branch_snapshots(name, revision)]
+    if len(cached) > 1:  # No pattern shows that a subfolder or an unlisted repository lacks its weights.
+        cached.sort(key=lambda folder: (folder / subpath).is_dir() and not _list_weight_files(folder / subpath))
     return [folder for folder in (*below, *cached) if folder.is_dir()]

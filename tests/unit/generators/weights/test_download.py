@@ -321,6 +321,17 @@ def test_a_changed_file_in_the_cache_does_not_reach_another_folder(hub, tmp_path
 UPDATE = {"config.json": b'{"steps": 50}', "model.safetensors": save_safetensors(400, 2), "model.ckpt": save_pickle(9)}
 
 
+def test_a_new_commit_with_the_same_files_needs_no_disk_space(hub, monkeypatch):
+    fetch_weights(SMALL_ENTRY)
+    hub.commit = "1" * 40
+    monkeypatch.setattr("shutil.disk_usage", lambda path: type("Usage", (), {"free": 0}))
+    assert read_files(fetch_weights(SMALL_ENTRY)) == PUBLISHED
+    hub.repositories["owner/name"] |= UPDATE
+    hub.commit = "2" * 40
+    with pytest.raises(MissingWeightsError, match="not enough disk space"):
+        fetch_weights(SMALL_ENTRY)
+
+
 @pytest.mark.parametrize("is_interrupted", [False, True])
 def test_after_an_update_on_the_hub_all_files_come_from_the_new_commit(hub, tmp_path, is_interrupted):
     folder = fetch_weights(SMALL_ENTRY, str(tmp_path))

@@ -263,3 +263,34 @@ def test_default_hub_weights_of_each_method_are_in_the_table(name: str) -> None:
     named = [f.default for f in fields if isinstance(f.default, str) and f.default.startswith("hub:")]
     repositories = {"/".join(location.removeprefix("hub:").split("/")[:2]) for location in named}
     assert repositories <= {entry.repository for entry in required_weights(name)}
+
+
+def move_branch(snapshot: Path, file: str) -> Path:
+    """Download one file of a new commit, as another program would."""
+    moved = snapshot.with_name("1" * 40)
+    (moved / file).parent.mkdir(parents=True)
+    (moved / file).write_text("{}")
+    (snapshot.parents[1] / "refs" / "main").write_text(moved.name)
+    return moved
+
+
+@pytest.mark.parametrize("is_listed", [True, False])
+@pytest.mark.parametrize("subpath", ["", "unet"])
+def test_weights_stay_if_another_program_moves_their_branch(tmp_path: Path, is_listed: bool, subpath: str) -> None:
+    entry = replace(locations.find_entry(SVD), repository=SVD if is_listed else "me/tuned")
+    snapshot = create_in_cache(tmp_path / "hub", entry)
+    move_branch(snapshot, "unet/config.json")
+    assert resolve_weights(f"hub:{entry.repository}/{subpath}") == snapshot / subpath
+    assert find_weights(entry) == snapshot
+
+
+@pytest.mark.parametrize("evidence", ["new weights", "another branch", "unfinished fetch"])
+def test_an_earlier_snapshot_does_not_stand_in_for_other_weights(tmp_path: Path, evidence: str) -> None:
+    entry = locations.find_entry(SVD)
+    snapshot = create_in_cache(tmp_path / "hub", entry)
+    moved = move_branch(snapshot, "unet/model.safetensors" if evidence == "new weights" else "README.md")
+    if evidence == "another branch":
+        (snapshot.parents[1] / "refs" / "v1").write_text(snapshot.name)
+    if evidence == "unfinished fetch":
+        locations.incomplete_marker(moved).touch()
+    assert find_weights(entry) is None
