@@ -38,7 +38,7 @@ import math
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import ClassVar, Literal, Protocol, TypeVar, get_args, runtime_checkable
+from typing import ClassVar, Literal, Protocol, TypeGuard, TypeVar, get_args, runtime_checkable
 
 import numpy as np
 from numpy.typing import NDArray
@@ -98,7 +98,7 @@ class PromptSchedule(str):
 
     Attributes:
         changes: The first frame and the text of each later prompt, in frame order. These frames delimit the segments
-            that are scored against each prompt.
+            that are scored against each prompt. Empty if one scoring prompt describes all segments.
         switch_frames: The frame at which each later prompt takes effect. Use it for anything measured at a switch. It
             defaults to the frames of `changes`. LongLive's segments start at 160, 320, ..., but it switches at 165,
             321, ..., because it generates frames in blocks.
@@ -125,7 +125,7 @@ class PromptSchedule(str):
         instance.changes = changes
         instance.cuts = tuple(cuts)
         instance.switch_frames = tuple(at for at, _ in changes) if switch_frames is None else tuple(switch_frames)
-        check_switches(len(changes), instance.switch_frames, instance.cuts)
+        check_switches(len(changes) or len(instance.switch_frames), instance.switch_frames, instance.cuts)
         return instance
 
     def __getnewargs__(self) -> tuple[object, ...]:  # type: ignore[override]
@@ -147,6 +147,11 @@ class PromptSchedule(str):
     def active_text_index(self, num_frames: int) -> list[int]:
         """Return, for each frame, the index in `texts` of the prompt that applies to it."""
         return [sum(at <= frame for at, _ in self.changes) for frame in range(num_frames)]
+
+
+def has_several_texts(prompt: str) -> TypeGuard[PromptSchedule]:
+    """Return whether the segments of a video are scored against different entries of a schedule."""
+    return isinstance(prompt, PromptSchedule) and bool(prompt.changes)
 
 
 def check_switches(num_changes: int, switch_frames: Sequence[int], cuts: Sequence[int]) -> None:

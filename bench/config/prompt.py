@@ -14,6 +14,7 @@ import unicodedata
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
+from itertools import cycle, islice
 
 from bench._system.console import normalize_nfc
 from generators.api import TextChange
@@ -29,7 +30,8 @@ class Prompt:
         text: The prompt at the start of the video.
         tags: Categories, such as "camera" or "two objects".
         changes: The later prompts, ordered by their first frame.
-        score_prompt: The prompt to score against, if it differs from the one that generated the video.
+        score_prompt: The prompt to score against, if it differs from the one that generated the video. If the
+            prompt changes, bars may separate one text per segment.
         style: The phrase in the prompt that names its style, such as "oil painting"; empty for none.
         cuts: The frames in `switch_frames` at which the prompt asks for a cut.
         exact_switches: The frame at which each of `changes` takes effect, or () if that is its `at`. Read it through
@@ -65,10 +67,11 @@ class Prompt:
 
         Models often extend a benchmark's prompts in their own ways. Their videos are paired by the shared original.
         """
-        if self.score_prompt:
-            return _hash_prompt(self.score_prompt)
-        nominal = tuple(map(TextChange, self.nominal_starts, self.texts[1:])) if self.nominal_starts else self.changes
-        return _hash_prompt(self.text, nominal)
+        if not self.changes:
+            return _hash_prompt(self.score_prompt or self.text)
+        first, *later = self._scored_texts
+        starts = self.nominal_starts or [change.at for change in self.changes]
+        return _hash_prompt(first, tuple(map(TextChange, starts, later)))
 
     @property
     def identity(self) -> str | list[object]:
@@ -80,10 +83,31 @@ class Prompt:
         """The prompt that metrics receive: a string that also carries the changes or the style."""
         if self.style:
             return StyledPrompt(self.score_prompt or self.text, self.style)
-        if self.score_prompt:
-            return self.score_prompt
-        changes = tuple((change.at, change.text) for change in self.changes)
-        return PromptSchedule(self.text, changes, self.cuts, self.switch_frames) if changes else self.text
+        if not self.changes:
+            return self.score_prompt or self.text
+        first, *later = self._scored_texts
+        changes = tuple((change.at, text) for change, text in zip(self.changes, later, strict=False))
+        return PromptSchedule(first, changes, self.cuts, self.switch_frames)
+
+    @property
+    def _scored_texts(self) -> tuple[str, ...]:
+        """The text that each segment is scored against, or one text for the whole video."""
+        if not self.score_prompt:
+            return self.texts
+        texts = split_score_prompt(self.score_prompt)
+        if len(texts) < 2:
+            return (self.score_prompt,)
+        return tuple(islice(cycle(texts), len(self.texts)))  # A generator may return to the start of its list.
+
+
+def split_score_prompt(text: str) -> tuple[str, ...]:
+    """Return the texts in the scoring prompt of a schedule: one for the whole video, or one per segment.
+
+    Example:
+        >>> split_score_prompt("rain | sun")
+        ('rain', 'sun')
+    """
+    return tuple(part.strip() for part in text.split("|") if part.strip())
 
 
 @lru_cache(maxsize=100_000)  # All models and seeds share the same prompts.

@@ -52,7 +52,7 @@ from bench.inputs.prompt_lists import (
 )
 from bench.inputs.prompt_schedules import Generator, TimedText, normalize_integer
 from bench.inputs.rank_repeats import drop_repeats_across_ranks
-from bench.inputs.schedule_checks import check_schedules, split_at_bars
+from bench.inputs.schedule_checks import check_schedules, check_score_prompt, split_at_bars
 from bench.inputs.skipped_videos import CommandFormatter, check_skipped_videos, format_plain_command
 from bench.inputs.switch_frames import SVI_MAX_CLIPS, find_svi_frames
 from bench.inputs.tables.columns import normalize_column_name
@@ -142,6 +142,8 @@ def collect(
     schedules = split_at_bars([video.texts or (TimedText("", video.prompt),) for video in videos], switch_every)
     literal = {video.prompt for video in videos if video.score_prompt or video.paired_by == BY_METADATA}
     check_schedules(schedules, switch_every, literal, get_list_file(prompts))
+    for video, schedule in zip(videos, schedules, strict=True):
+        check_score_prompt(video.score_prompt, len(schedule))
     return [
         replace(video, prompt=schedule[0].text, texts=schedule) if len(schedule) > 1 and not video.texts else video
         for video, schedule in zip(videos, schedules, strict=True)

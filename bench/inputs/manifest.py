@@ -31,7 +31,7 @@ from bench.inputs.prompt_schedules import (
     parse_schedule,
 )
 from bench.inputs.tables.columns import COLUMN_ALIASES, INPUT_COLUMN_WORDS, TableSchema, normalize_column_name
-from bench.inputs.tables.file_formats import PADDING_CHARS
+from bench.inputs.tables.file_formats import PADDING_CHARS, refuse_nul
 from bench.inputs.tables.reader import Row, Table, UnknownColumnsError, read_table
 from bench.inputs.tables.text_prompts import is_file_name
 from bench.inputs.unread_fields import read_video_rows
@@ -172,6 +172,7 @@ def _parse_row(row: Row, extra: Mapping[str, str]) -> VideoEntry:
     if "\0" in values["path"]:
         raise ConfigError(f"{row.where}: `path` contains a NUL byte, which is invalid in a file name. Remove it")
     schedule = parse_schedule(row.known, row.where)
+    refuse_nul([*(segment.text for segment in schedule), values.get("score_prompt", "")], row.where)
     return VideoEntry(
         path=values["path"],
         prompt=schedule[0].text.strip(PADDING_CHARS) if schedule else "",

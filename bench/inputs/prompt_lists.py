@@ -40,6 +40,7 @@ from bench.inputs.prompt_schedules import (
     Generator,
     Schedule,
     Switches,
+    TimedText,
     compute_text_changes,
     describe_default_interval,
     describe_short_prompts,
@@ -47,12 +48,12 @@ from bench.inputs.prompt_schedules import (
     parse_durations,
     parse_schedule,
 )
-from bench.inputs.schedule_checks import check_schedules, split_at_bars
+from bench.inputs.schedule_checks import check_schedules, check_score_prompt, split_at_bars
 from bench.inputs.schedule_rows import assemble_schedules
 from bench.inputs.tables.captions import Caption, parse_caption
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.comments import starts_with_hash
-from bench.inputs.tables.file_formats import decode_text, read_file_bytes
+from bench.inputs.tables.file_formats import decode_text, read_file_bytes, refuse_nul
 from bench.inputs.tables.reader import (
     MAX_TEXT_LENGTH,
     TABLE_EXTENSIONS,
@@ -188,6 +189,7 @@ def load_prompts(
                     "add a `prompt_index` column if these prompts belong to one video"
                 )
             prompt_id = f"{prompt_id}-{number}"  # Two different ids became equal when they were sanitized.
+        check_score_prompt(entry.score_prompt, len(entry.texts))
         changes = compute_text_changes(entry.texts, fps, switch_every, entry.where, num_frames)
         prompt = Prompt(prompt_id, entry.text, entry.tags, score_prompt=entry.score_prompt, style=entry.style)
         prompts[prompt_id] = Switches.of(entry.texts, changes).apply(prompt)
@@ -236,13 +238,15 @@ def list_lines_with_comments(label: str) -> list[str]:
 def attach_score_prompts(source: str | Sequence[str], entries: Sequence[EntryT], noun: str) -> list[EntryT]:
     """Give each entry the score prompt, tags, style and further columns from the same line of a second list.
 
+    The texts of a schedule in that list are joined with bars. Its times are not used.
+
     Args:
         source: the second list. If it is empty, the entries are returned unchanged.
         entries: prompts or videos.
         noun: "prompts" or "videos", for error messages.
 
     Raises:
-        ConfigError: the list cannot be read, has a different length, or contains a prompt schedule.
+        ConfigError: the list cannot be read, has a different length, or has a schedule for a single prompt.
     """
     if not source:
         return list(entries)
@@ -251,19 +255,35 @@ def attach_score_prompts(source: str | Sequence[str], entries: Sequence[EntryT],
         raise ConfigError(
             f"--score-prompt has {len(score_prompts)} prompts for {len(entries)} {noun}. Give exactly one for each"
         )
-    for prompt in score_prompts:
-        if len(prompt.texts) > 1:
-            raise ConfigError(f"{prompt.where}: --score-prompt does not support changing prompts. Give one per video")
+    for entry, prompt in zip(entries, score_prompts, strict=True):
+        if len(prompt.texts) > 1 and len(entry.texts) <= 1:
+            raise ConfigError(f"{prompt.where}: --score-prompt has several texts for a single prompt. Give only one")
     return [
         replace(
             entry,
-            score_prompt=prompt.text,
+            score_prompt=" | ".join(segment.text for segment in prompt.texts),
             tags=tuple(dict.fromkeys(entry.tags + prompt.tags)),
             style=prompt.style or entry.style,
             prompt_extra={**prompt.prompt_extra, **entry.prompt_extra},
         )
         for entry, prompt in zip(entries, score_prompts, strict=True)
     ]
+
+
+def replace_score_prompts(source: str | Sequence[str], prompts: Sequence[Prompt]) -> tuple[Prompt, ...]:
+    """Apply `attach_score_prompts` to the prompts of a results folder."""
+    if not source:
+        return tuple(prompts)
+    entries = []
+    for prompt in prompts:
+        schedule = tuple(TimedText("", text) for text in prompt.texts)
+        entries.append(ListedPrompt(schedule, tags=prompt.tags, style=prompt.style))
+    replaced = []
+    for prompt, entry in zip(prompts, attach_score_prompts(source, entries, "prompts"), strict=True):
+        num_listed = 1 + len(prompt.nominal_starts or prompt.changes)
+        check_score_prompt(entry.score_prompt, num_listed)
+        replaced.append(replace(prompt, score_prompt=entry.score_prompt, tags=entry.tags, style=entry.style))
+    return tuple(replaced)
 
 
 def _choose_label(source: str | Sequence[str], entries: Sequence[ListedPrompt]) -> str:
@@ -371,6 +391,7 @@ def _parse_row(row: Row, extra: Mapping[str, str]) -> ListedPrompt:
     schedule = tuple(replace(segment, text=segment.text.strip()) for segment in parsed)
     if not schedule:
         raise ConfigError(f"{row.where}: no `prompt`. Enter one, or delete the entry")
+    refuse_nul([*(segment.text for segment in schedule), str(row.known.get("score_prompt", ""))], row.where)
     tags = _parse_tags(row)
     style = _parse_style(row)
     if style and len(schedule) > 1:
@@ -477,6 +498,7 @@ def _read_caption_file(file: Path, has_interval: bool) -> tuple[Schedule, list[s
         return schedule, [], None
     name = f"caption file {escape_text(str(file))}"
     text = decode_text(read_file_bytes(file, name), name)
+    refuse_nul(text.splitlines(), name)
     if file.suffix.lower() in SETTINGS_EXTENSIONS:
         return *_read_settings_file(file, text, has_interval), None
     if len(text) > MAX_TEXT_LENGTH:

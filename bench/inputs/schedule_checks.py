@@ -14,6 +14,7 @@ from itertools import pairwise
 
 from bench._system.console import count_noun, escape_text, log_message
 from bench._system.portability import quote_argument
+from bench.config.prompt import split_score_prompt
 from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import SCHEDULE_ADVICE, Generator, Schedule, TimedText
 from bench.inputs.times import NUMBER, TIME_WITH_UNIT, UNIT
@@ -116,6 +117,16 @@ def check_schedules(schedules: Sequence[Schedule], every: str, literal: Collecti
         log_message(
             f"warning: {count_noun(len(suspects), 'prompt')} may contain further prompts, such as "
             f"{escape_text(markup)[:40]!r} in {escape_text(text)[:60]!r}. Each is read as one prompt. {advice}"
+        )
+
+
+def check_score_prompt(score_prompt: str, num_segments: int) -> None:
+    """Raise ConfigError unless the scoring prompt of a schedule has one text, or one per segment."""
+    num_texts = len(split_score_prompt(score_prompt))
+    if num_segments > 1 and num_texts > 1 and num_texts != num_segments:
+        raise ConfigError(
+            f"the scoring prompt {escape_text(score_prompt)[:60]!r} has {num_texts} texts for a video with "
+            f"{num_segments} prompts. Give one text for the whole video, or one per prompt, separated by bars"
         )
 
 

@@ -161,8 +161,8 @@ def _resolve_prompt_times(
             resolved.append(video)
             continue
         switches, messages = resolve_switches(video.texts, source, options.switch_every)
-        if video.score_prompt or video.style:
-            messages.append("warning: with a scoring prompt or a style, the metrics ignore the prompt switches")
+        if video.style:
+            messages.append("warning: with a style, the metrics ignore the prompt switches")
         for message in messages:
             names_by_message[message].append(source.name)
         resolved.append(replace(video, switches=switches))

@@ -11,7 +11,7 @@ from bench.config.profile import Profile, merge_overrides
 from bench.config.prompt import PromptSet
 from bench.config.protocol import get_requirements
 from bench.errors import ConfigError
-from bench.inputs.prompt_lists import load_prompts
+from bench.inputs.prompt_lists import load_prompts, replace_score_prompts
 from bench.planning.options import RunOptions
 from bench.store.store import open_store
 
@@ -40,7 +40,7 @@ def choose_prompts(
         return load(selection)
     folder = selection.removesuffix("run.json")
     if Path(selection).name == "run.json" and (run := open_store(folder, records=False).info_or_none()):
-        return PromptSet(run.prompt_set, run.prompts)
+        return PromptSet(run.prompt_set, replace_score_prompts(score_prompt, run.prompts))
     is_number = re.fullmatch(r"-?\d+", selection, re.ASCII) is not None
     if selection not in ("", "all") and not is_number:
         return _select_protocol_prompts(load(selection), profile)

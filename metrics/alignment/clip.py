@@ -16,7 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.alignment.languages import UNREADABLE_REASON, is_unreadable
-from metrics.api import Part, PromptSchedule, Score, mean_or_none, metric
+from metrics.api import Part, Score, has_several_texts, mean_or_none, metric
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, VideoInputs, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.per_frame import SeriesMean
@@ -116,7 +116,7 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
 def _compute_cosines(features: Arrays, prompt: str) -> tuple[NDArray[Any], dict[str, Part]]:
     """Return each frame's cosine similarity to the prompt that applies to it, and the details on prompt switches."""
     image, text = l2_normalize(features["image"]), l2_normalize(features["text"])
-    if not isinstance(prompt, PromptSchedule):
+    if not has_several_texts(prompt):
         return image @ text, {}
     active = prompt.active_text_index(len(image))
     cosine = (image * text[active]).sum(axis=-1)

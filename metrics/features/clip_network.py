@@ -18,7 +18,7 @@ from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 from torchvision.transforms.functional import InterpolationMode, center_crop, resize
 
-from metrics.api import Frames, PromptSchedule, StyledPrompt
+from metrics.api import Frames, StyledPrompt, has_several_texts
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, FramePass
 from metrics.features.hub_models import explain_unsupported, find_model_folder, get_display_name, needs_lowercase
@@ -224,9 +224,9 @@ class ClipFeaturesPass(FramePass):
     def arrays(self) -> Arrays:
         prompt = self._prompt
         network = self._network
-        texts = prompt.texts if isinstance(prompt, PromptSchedule) else (prompt,)
+        texts = prompt.texts if has_several_texts(prompt) else (prompt,)
         encoded, truncated = zip(*map(network.text, texts), strict=True)
-        text = torch.stack(encoded) if isinstance(prompt, PromptSchedule) else encoded[0]
+        text = torch.stack(encoded) if has_several_texts(prompt) else encoded[0]
         self._empty_shape = (0, text.shape[-1])
         arrays = {
             **super().arrays(),

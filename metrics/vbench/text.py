@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.alignment.languages import UNREADABLE_REASON, is_mostly_non_latin
-from metrics.api import Part, PromptSchedule, Score, Series, StyledPrompt, metric
+from metrics.api import Part, Score, Series, StyledPrompt, has_several_texts, metric
 from metrics.features.base import Arrays, Feature, VideoFacts, VideoInputs, to_json_list
 from metrics.features.clip import ClipSettings
 from metrics.features.networks import ViClipFeatures
@@ -57,13 +57,13 @@ class OverallConsistency(ResizingReader):
 
     def lacks_input(self, inputs: VideoInputs) -> bool:
         prompt = inputs.prompt
-        return not prompt.strip() or isinstance(prompt, PromptSchedule) or is_mostly_non_latin(prompt)
+        return not prompt.strip() or has_several_texts(prompt) or is_mostly_non_latin(prompt)
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         if not self.lacks_input(video.inputs):
             return super().read(tables, video)
         empty: Series = {"cosine": [], "frames": []}
-        if isinstance(video.prompt, PromptSchedule):
+        if has_several_texts(video.prompt):
             return Score(None, {}, empty, "the prompt changes during the video, and ViCLIP needs a single prompt")
         if video.prompt.strip():
             return Score(None, {}, empty, UNREADABLE_REASON)

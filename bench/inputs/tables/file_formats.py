@@ -130,6 +130,15 @@ def decode_text(content: bytes, name: str) -> str:
     return fence[1] + fence[2] if fence else text
 
 
+def refuse_nul(prompts: Iterable[str], where: str) -> None:
+    """Raise ConfigError if a prompt has a NUL that is not padding. UTF-16 has one after each Latin letter."""
+    if any("\0" in prompt.strip(PADDING_CHARS) for prompt in prompts):
+        raise ConfigError(
+            f"{where}: the prompt contains NUL characters. They appear if UTF-16 is appended to a UTF-8 file, as by "
+            "`>>` in Windows PowerShell. Write this prompt again, and save the file as UTF-8"
+        )
+
+
 # -- CSV ---------------------------------------------------------------------------------------------------------------
 
 

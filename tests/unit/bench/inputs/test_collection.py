@@ -11,9 +11,11 @@ import pytest
 import bench
 from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
+from bench.config.prompt import serialize_prompt
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
 from bench.inputs.manifest import VideoEntry
+from bench.inputs.prompt_lists import load_prompts
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 
@@ -28,6 +30,37 @@ def test_external_videos_accept_changing_prompts_and_scoring_prompts(tmp_path: P
     assert collect([], "", str(tmp_path / "m.csv"), str(short))[0].score_prompt == "weather"
     with pytest.raises(ConfigError, match="--score-prompt requires the generation prompts"):
         collect(["a.mp4"], "", "", str(short))
+
+
+@pytest.mark.parametrize(
+    ("line", "texts"),
+    [("weather", ("weather",)), ("wet | dry", ("wet", "dry")), ("wet[9s] | dry[9s]", ("wet", "dry"))],
+)
+def test_a_scoring_prompt_replaces_the_texts_of_a_schedule_and_keeps_its_switches(tmp_path: Path, line, texts) -> None:
+    (tmp_path / "short.txt").write_text(line)
+    (prompt,) = load_prompts(["rain[2s#] | sun[2s]"], score_prompt=str(tmp_path / "short.txt")).prompts
+    scored = prompt.scored_text
+    assert (scored.texts, scored.switch_frames, scored.cuts) == (texts, (20,), (20,))
+    (original,) = load_prompts(["wet[2s] | dry[2s]" if len(texts) > 1 else "weather"]).prompts
+    assert prompt.text_hash == original.text_hash, "the videos are paired with those of the original prompt"
+    assert serialize_prompt(scored) == serialize_prompt(original.scored_text)
+
+
+def test_a_scoring_prompt_with_another_number_of_texts_is_refused() -> None:
+    with pytest.raises(ConfigError, match="has 3 texts for a video with 2 prompts"):
+        collect(["a.mp4"], ["rain[2s] | sun[2s]"], "", ["wet | dry | hot"])
+    with pytest.raises(ConfigError, match="has 3 texts for a video with 2 prompts"):
+        load_prompts(["rain[2s] | sun[2s]"], score_prompt=["wet | dry | hot"])
+
+
+@pytest.mark.parametrize("name", ["list.txt", "manifest.csv", "a.txt"])
+def test_utf_16_that_was_appended_to_utf_8_is_refused(tmp_path: Path, name: str) -> None:
+    path, video = tmp_path / name, tmp_path / "a.mp4"
+    video.touch()
+    start = b"path,prompt\na.mp4," if name == "manifest.csv" else b"a red fox\r\n"
+    path.write_bytes(start + "a grey owl\r\n".encode("utf-16-le"))
+    with pytest.raises(ConfigError, match=f"{name}.*NUL characters"):
+        collect([str(path if name == "manifest.csv" else video)], str(path) if name == "list.txt" else "", "")
 
 
 def test_videos_named_after_their_scoring_prompt_are_paired(tmp_path: Path) -> None:
@@ -48,7 +81,7 @@ def test_scoring_prompt_list_needs_one_prompt_per_video(tmp_path: Path) -> None:
     (tmp_path / "s.jsonl").write_text('{"prompts": ["rain", "sun"]}\n')
     for words, manifest in ((["a.mp4"], ""), ([], str(tmp_path / "m.csv"))):
         prompts = ["a long text"] if words else ""
-        with pytest.raises(ConfigError, match="line 1: --score-prompt does not support changing prompts"):
+        with pytest.raises(ConfigError, match="line 1: --score-prompt has several texts for a single prompt"):
             collect(words, prompts, manifest, str(tmp_path / "s.jsonl"))
         with pytest.raises(ConfigError, match=r"--score-prompt has 2 prompts for 1 .*\. Give exactly one for each"):
             collect(words, prompts, manifest, ["a", "b"])
