@@ -1,6 +1,7 @@
 """Format the running command with other options, as advice that the user can paste."""
 
-from collections.abc import Iterator, Mapping, Sequence
+import re
+from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
 import click
@@ -8,9 +9,21 @@ import click
 from bench._system.portability import join_arguments
 from bench.errors import ConflictError
 
+REPLACED_SETTINGS = {
+    "frames": ("video.num_frames",),
+    "seeds": ("run.seeds",),
+    "metrics": ("run.metrics",),
+    "device": ("run.device",),
+    "prompts": ("run.num_prompts", "run.prompts"),
+}
+"""The settings that an option replaces. A command that gives them different values is refused."""
+
 
 def format_command(**changes: str | bool | Sequence[str]) -> str:
-    """Return the current command line, with new values for some of its options. "" removes an option."""
+    """Return the current command line, with new values for some of its options. "" removes an option.
+
+    The options and settings that the new values replace are left out.
+    """
     context = click.get_current_context()
     values = {
         name: value
@@ -18,6 +31,9 @@ def format_command(**changes: str | bool | Sequence[str]) -> str:
         if context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE
     }
     values |= {name: value or () for name, value in changes.items()}
+    values["overrides"] = _omit_settings(values.get("overrides", ()), list_replaced_settings(changes))
+    if str(changes.get("prompts")).endswith("run.json"):  # The folder's prompts have their own scoring prompts.
+        values.pop("score_prompt", None)
     words = ["python", "-m", "bench", str(context.command.name)]
     for parameter in context.command.params:
         given = values.get(str(parameter.name), ())
@@ -29,6 +45,18 @@ def format_command(**changes: str | bool | Sequence[str]) -> str:
             else:
                 words += [parameter.opts[0], str(value)]
     return join_arguments(words)
+
+
+def list_replaced_settings(options: Mapping[str, object]) -> set[str]:
+    """Return the settings that conflict with the values of these options."""
+    replaced = {key for name, value in options.items() if value for key in REPLACED_SETTINGS.get(name, ())}
+    if re.fullmatch(r"all|\d+", str(options.get("prompts"))):  # A number selects from the list in `run.prompts`.
+        replaced.remove("run.prompts")
+    return replaced
+
+
+def _omit_settings(assignments: Sequence[str], keys: Container[str]) -> list[str]:
+    return [text for text in assignments if text.partition("=")[0].strip() not in keys]
 
 
 def format_remedies(error: ConflictError) -> str:
@@ -45,8 +73,7 @@ def format_remedies(error: ConflictError) -> str:
 
 def _add_settings(settings: Mapping[str, object]) -> list[str]:
     """Return the values of the current command's `--set`, with further or other settings."""
-    given = click.get_current_context().params["overrides"]
-    kept = [text for text in given if text.partition("=")[0].strip() not in settings]
+    kept = _omit_settings(click.get_current_context().params["overrides"], settings)
     return [*kept, *(f"{key}={value if isinstance(value, str) else repr(value)}" for key, value in settings.items())]
 
 

@@ -1,7 +1,8 @@
 """Run the StreamingT2V ablations on the toy models and print their tables.
 
 The studies measure the contribution of short-term memory (CAM) and long-term memory (APM). An interrupted study
-resumes, and existing videos are reused. Unrecognized options are passed to `python -m bench run`.
+resumes, and existing videos are reused. Unrecognized options are passed to `python -m bench run`, and replace the
+study's own.
 
 Example:
     python -m bench.studies.ablations memories results/ablations --variant streaming_t2v_positions=FOLDER
@@ -27,6 +28,7 @@ import pandas as pd
 from bench import load
 from bench._system.console import log_message
 from bench.analysis.scores import Scores
+from bench.cli.advice import list_replaced_settings
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
@@ -93,9 +95,25 @@ DRIFT_FRAMES = 5 * FRAMES_PER_SECOND
 def run_and_load(arguments: Sequence[str], run: Path) -> Scores:
     """Generate and score any missing videos, then return the run's scores without those of failed videos."""
     command = ["-m", "bench", "run", "--profile", "mini", "--out", str(run), "--methods", *arguments]
-    subprocess.run([sys.executable, *command], check=True)  # noqa: S603 - runs this package
+    if code := subprocess.run([sys.executable, *command], check=False).returncode:  # noqa: S603 - runs this package
+        sys.exit(code)  # The command has printed its error.
     scores = load(run)
     return Scores(scores[scores.frames.notna()])
+
+
+def merge_options(defaults: Sequence[str], given: Sequence[str]) -> list[str]:
+    """Return the user's arguments, after those pairs of an option and its value in `defaults` that they do not replace.
+
+    Example:
+        >>> merge_options(["--prompts", "16", "--seeds", "0,1"], ["--set", "run.seeds=[2]"])
+        ['--prompts', '16', '--set', 'run.seeds=[2]']
+    """
+    names = {word.removeprefix("--set=").partition("=")[0] for word in given}
+    kept = []
+    for option, value in zip(defaults[::2], defaults[1::2], strict=True):
+        if names.isdisjoint([option, *list_replaced_settings({option.removeprefix("--"): value})]):
+            kept += [option, value]
+    return [*kept, *given]
 
 
 def choose_design(study: str, run: Path) -> str:
@@ -240,7 +258,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     if design == "forgetting":
         prompts = write_colorless_prompts(options.run / f"{options.run.name}.jsonl", NUM_COLORLESS_PROMPTS)
         run_arguments += ["--prompts", str(prompts)]
-    run_arguments += extra_arguments
+    run_arguments = merge_options(run_arguments, extra_arguments)
 
     runs = [run_and_load([methods, *run_arguments], options.run)]
     reference = methods.partition(",")[0]

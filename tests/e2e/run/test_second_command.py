@@ -115,6 +115,26 @@ def test_the_printed_command_replaces_the_whole_row_after_a_change(options, coun
 
 
 @pytest.mark.slow
+def test_the_printed_command_omits_the_settings_that_its_options_replace(capsys):
+    run()
+    Path("one.txt").write_text("a red circle bouncing up and down on grass")
+    Path("short.txt").write_text("a red circle")
+    samples = "--prompts 1 --score-prompt short.txt --set run.prompts=one.txt --set run.seeds=[1]"
+    run(f"--set methods.truth.chunk=4 {samples}", code=2)
+    command = re.search("To replace them: python -m bench (.*)", capsys.readouterr().err)[1]
+    assert call(*shlex.split(command)) == 0
+    assert load("out").video.nunique() == 4
+
+
+@pytest.mark.slow
+def test_the_prompts_of_a_folder_take_scoring_prompts():
+    run()
+    Path("short.txt").write_text("a first text\na second text")
+    run("--prompts out/run.json --score-prompt short.txt")
+    assert list(load("out").score_prompt) == ["a first text", "a second text"]
+
+
+@pytest.mark.slow
 def test_a_command_that_begins_before_the_first_has_a_video_hides_nothing(monkeypatch):
     def run_after_another_command(phases, *arguments):
         monkeypatch.setattr(Phases, "run", original)

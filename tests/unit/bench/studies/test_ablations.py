@@ -69,6 +69,21 @@ def test_the_study_runs_the_command_line(tmp_path: Path) -> None:
     assert ablations.run_and_load(arguments, tmp_path / "run").frames.tolist() == [17]
 
 
+def test_options_replace_those_of_the_study_and_a_refusal_has_no_traceback(monkeypatch: pytest.MonkeyPatch) -> None:
+    commands = []
+    monkeypatch.setattr("subprocess.run", lambda words, check: commands.append(words) or SimpleNamespace(returncode=2))
+    with pytest.raises(SystemExit, match="2"):
+        main(["memories", "run", "--prompts", "1", "--metrics=scuts", "--set", "run.seeds=[3]"])
+    assert commands[0][-6:] == [
+        ablations.STUDIES["memories"][0],
+        "--prompts",
+        "1",
+        "--metrics=scuts",
+        "--set",
+        "run.seeds=[3]",
+    ]
+
+
 def test_stored_study_expands_its_group_of_ablations(monkeypatch: pytest.MonkeyPatch) -> None:
     selections: list[str] = []
     monkeypatch.setattr(ablations, "load", lambda run, methods: selections.extend(methods.split(",")))
