@@ -261,6 +261,8 @@ def test_a_step_has_no_means_while_it_has_videos_of_an_abandoned_run(tmp_path, m
     assert "leaves out 1 stored video" in capsys.readouterr().err
     assert log("resumed", restart, 0, ["snow"]) == {"exposure": 0}
     assert load(tmp_path)["value"].tolist() == [0, 0]
+    assert log("with other prompts", time.time(), 120, ["hail"]) == {}
+    assert load(tmp_path)["prompt"].tolist() == ["hail"]
 
 
 @pytest.mark.usefixtures("in_process")
