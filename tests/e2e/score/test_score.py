@@ -445,13 +445,26 @@ def test_the_final_garbage_collection_is_kept_for_the_code_of_users(run_command,
     assert bool(calls) == skips
 
 
+LOGGING_PLUGIN = """
+from metrics import PerPair, metric
+
+LOG = open("plugin.log", "a")
+
+
+@metric(name="change", title="Change", unit="0..255", better="lower", version="1")
+class Change(PerPair):
+    def measure(self, previous, current):
+        print("measured", file=LOG)
+        return current.mean(axis=(1, 2, 3))
+"""
+
+
 @pytest.mark.slow
 def test_a_log_that_a_plugin_leaves_open_is_complete(here: Path) -> None:
-    plugin = here / "plugin.py"
-    plugin.write_text(f'{plugin.read_text()}\nLOG = open("plugin.log", "a")\nprint("imported", file=LOG)\n')
-    command = "-m bench score a.mkv --metrics brightness --plugin plugin.py --executor serial --no-cache"
+    (here / "change.py").write_text(LOGGING_PLUGIN)
+    command = "-m bench score a.mkv --metrics change --plugin change.py --executor serial"
     subprocess.run([sys.executable, *command.split()], check=True, capture_output=True)
-    assert "imported" in (here / "plugin.log").read_text()
+    assert "measured" in (here / "plugin.log").read_text()
 
 
 @pytest.mark.usefixtures("here")

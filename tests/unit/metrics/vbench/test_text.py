@@ -13,6 +13,7 @@ from metrics.alignment.clip import ClipScore
 from metrics.api import PromptSchedule, StyledPrompt
 from metrics.errors import WeightsError
 from metrics.features import viclip
+from metrics.features.base import VideoInputs
 from metrics.features.networks import ViClipFeatures
 from metrics.features.viclip import ViClip, ViClipConfig, sample_frame_indices
 from metrics.scoring import VideoScorer
@@ -68,6 +69,10 @@ def test_buffered_frames_are_spooled_to_disk(checkpoint, monkeypatch):
     running.update(make_moving_frames(3))
     assert not running._held
     assert running._waiting._rolled
+
+
+def test_one_scoring_prompt_is_enough_for_a_video_with_switches(checkpoint):
+    assert not OverallConsistency(checkpoint).lacks_input(VideoInputs(PromptSchedule("rain", (), (), [4]), 8.0))
 
 
 @pytest.mark.parametrize(
