@@ -12,7 +12,7 @@ from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.identity.comparison import Fingerprints, shorten_outside_path
 from bench.planning.changed_files import Change, StoredResults
 from bench.planning.grid import Grid
-from bench.planning.reuse.unkeyed_settings import INTERPRETER
+from bench.planning.reuse.unkeyed_settings import INTERPRETER, OTHER_ENVIRONMENT
 from bench.store.records import Record
 from bench.store.run_info import AcceptedChange
 from bench.store.store import Store
@@ -50,13 +50,18 @@ def _note_changes(sections: Mapping[str, Sequence[Change]], store: Store) -> Non
     entries = []
     for section, changes in sections.items():
         if files := {name for change in changes for name in (*change.files, *change.source_files)}:
-            names = tuple(sorted(map(shorten_outside_path, files)))
+            names = tuple(sorted(map(_omit_local_paths, files)))
             entries.append(AcceptedChange(section, names, len({change.key for change in changes}), info.latest))
             log_message(escape_text(f"note: accepted the change of {abbreviate(names)} for {section}"))
     if entries:
         store.update_info(
             lambda now: replace(now or info, accepted_changes=(*(now or info).accepted_changes, *entries))
         )
+
+
+def _omit_local_paths(change: str) -> str:
+    """Return the name of a change for run.json, which a bundle publishes."""
+    return OTHER_ENVIRONMENT if change.startswith(OTHER_ENVIRONMENT) else shorten_outside_path(change)
 
 
 def _with_files(fingerprints: Fingerprints, interpreter: str | None, record: Record) -> Record:

@@ -24,6 +24,8 @@ from generators.supervision.redaction import HIDDEN, redact_settings
 INTERPRETER = "interpreter"
 """The entry of `Record.unkeyed_settings` for the file that an external program's `python` has led to."""
 
+OTHER_ENVIRONMENT = "its Python environment"
+
 
 def select_unkeyed_settings(cls: type[Any], settings: Settings) -> dict[str, str]:
     """Return the value of `Record.unkeyed_settings` for a method's new videos. Secrets are hidden."""
@@ -54,7 +56,7 @@ def describe_other_environment(record: Record, grid: Grid) -> str:
         earlier = _find_interpreter(python, grid.methods[record.method])
     if earlier == current or not is_other_environment(grid, earlier, current):
         return ""
-    return f"its Python environment ({earlier}, now {current})"
+    return f"{OTHER_ENVIRONMENT} ({earlier}, now {current})"
 
 
 def note_changed_settings(grid: Grid, store: Store) -> Iterator[str]:

@@ -255,6 +255,7 @@ def test_another_environment_is_refused_but_not_an_alias_or_a_moved_one():
     with pytest.raises(ConfigError, match="its Python environment"):
         use("envs/new/bin/python", seeds=[0, 1])
     use("envs/new/bin/python", accept_changes=True)
+    assert [change.files for change in Store("out").info().accepted_changes] == [("its Python environment",)]
     use("envs/new/bin/python")
     Path("envs/new").rename("envs/moved")
     use("envs/moved/bin/python")
