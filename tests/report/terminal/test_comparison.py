@@ -116,7 +116,7 @@ def test_a_short_video_and_an_untested_loss_reach_the_screen_beside_many_other_l
 
 def test_the_legend_explains_the_motion_only_if_the_table_shows_it(tmp_path):
     comparison = compare_onsets(tmp_path, [None] * 8, [3.0] * 8)
-    assert "≥: some videos end before failing. Times cover 12.0 s." in show(comparison)
+    assert "≥: some videos end before failing. Times cover 12 s." in show(comparison)
     motion = Change("relative_motion", "not worse", 50, 100, 50, videos=8, title="Relative motion", better="higher")
     table = pd.DataFrame([*comparison.table.to_dict("records"), motion._asdict()])
     lines = show(replace(comparison, table=table, overview=replace(comparison.overview, motion=2.0)))
