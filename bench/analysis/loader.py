@@ -112,7 +112,7 @@ class LoadedResults:
 
     def tabulate(self, sources: Sources) -> Results:
         """Return the DataFrames of one of the steps, including scores over time. This imports the plugins."""
-        uncut = {record.key: record for record in self.uncut or self.stored.records}
+        uncut = {record.key: record for record in self.stored.records}
         classes = self._load_metric_classes()
         return Results(sources, classes, self._method_infos, exclusions=self.exclusions, uncut=uncut)
 

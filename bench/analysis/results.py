@@ -43,7 +43,7 @@ class Results:
         method_infos: The installed methods. They supply the descriptions and notes that run.json lacks.
         output: The kind of comparison, whose rules give `exclusions`.
         exclusions: The exclusions, if they are already known.
-        uncut: The records before they were shortened, by key. Failures are found in these.
+        uncut: The records before the cut to their common duration, by key. Failures are found in these.
 
     Attributes:
         records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with

@@ -46,7 +46,7 @@ def build_breaks_table(
         records: The videos.
         shared: Returns the length of a video's shared first chunk.
         metrics: The metrics of the run.
-        uncut: The records before they were shortened, by key.
+        uncut: The records before the cut to their common duration, by key.
     """
     rows = []
     for video, record in enumerate(records):
