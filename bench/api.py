@@ -66,7 +66,7 @@ def _reject_misplaced_urls(function: Callable[P, T]) -> Callable[P, T]:
 def run(
     methods: Names = "all",
     prompts: str | int | Path | Sequence[str] = "",
-    profile: str | Path = "mini",
+    profile: str | Path = "",
     *,
     frames: int | None = None,
     seeds: int | Sequence[int] = (),
@@ -81,6 +81,7 @@ def run(
     switch_every: str = "",
     score_prompt: str | Path | Sequence[str] = "",
     reference: str = "",
+    join: str | Path = "",
 ) -> Scores:
     """Generate and score videos, and return all scores in the results folder.
 
@@ -90,7 +91,7 @@ def run(
     Args:
         methods: The models to run: names, a group such as "ablations", or "all".
         prompts: A prompt file, a list of prompts, a built-in prompt set, N for the profile's first N prompts, or "all".
-        profile: A built-in profile or a .toml file.
+        profile: A built-in profile or a .toml file. Defaults to "mini", or to the joined table's built-in profile.
         frames: Frames per video, including the first chunk. Defaults to the profile's value.
         seeds: One video is generated per seed. Defaults to the profile's seeds.
         metrics: Metric names or groups. Defaults to the profile's metrics.
@@ -108,6 +109,8 @@ def run(
             ("10s") or frames ("160").
         score_prompt: Prompts to score against, instead of the prompts that generate the videos.
         reference: A model whose videos are compared frame by frame with those of all other models.
+        join: A bundle or results folder whose table the models join. It is not changed. Its prompts, seeds, format,
+            metrics and first chunks are used, and its rows are copied to `out`.
 
     Returns:
         A DataFrame with one row per video and metric, as from `load`.
@@ -138,6 +141,7 @@ def run(
         accept_changes=accept_changes,
         shard=shard,
         reference=reference,
+        join=str(join),
     )
     work = prepare_run(options)
     log_planned_warnings(work)

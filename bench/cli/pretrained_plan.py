@@ -70,9 +70,9 @@ class PretrainedPlan:
         self._largest_gpu_gb = self._machine.largest_gpu_gb if self._machine else None
         self._too_large = list(filter(self._is_too_large, pending_methods))
         unfinished = [cell for cell in unfinished if cell.method not in self._too_large]
-        needs_start = {
-            cell.method for cell in unfinished if cell.start_key and not work.store.first_chunks.exists(cell.start_key)
-        }
+        starts = {cell.start_key for cell in unfinished if cell.start_key and work.table is None}
+        self._missing_starts = {key for key in starts if not work.store.first_chunks.exists(key)}
+        needs_start = {cell.method for cell in unfinished if cell.start_key in self._missing_starts}
         methods = dict.fromkeys(cell.method for cell in unfinished)
         self._downloads = find_downloads(self._grid, work.catalog, methods, needs_start)
         self._incomplete_programs = program_skip_reasons(self._grid, work.catalog).keys()
@@ -199,8 +199,7 @@ class PretrainedPlan:
         if not self._assumed_hours:
             return 0.0
         models = {cell.method for cell in cells} & self._assumed_hours.keys()
-        starts = {cell.start_key for cell in cells if cell.start_key}
-        num_missing = sum(not self._store.first_chunks.exists(key) for key in starts)
+        num_missing = len(self._missing_starts.intersection(cell.start_key for cell in cells))
         num_loaded = len(models) + bool(num_missing)
         return (num_loaded * LOADING_MINUTES + num_missing * FIRST_CHUNK_MINUTES) / 60
 

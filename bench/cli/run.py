@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     examples=[
         "run --methods all",
         "run --methods still,pan --prompts 2 --frames 32",
+        "run --methods ours --join table1.zip --out results/ours",
         "run --profile paper --methods svd --prompts prompts.txt --dry-run",
     ],
 )
@@ -62,7 +63,14 @@ if TYPE_CHECKING:
 )
 @click.option("--seeds", default="", metavar="0,1", help="One video is generated per seed. Default: from the profile.")
 @click.option("--metrics", default="", metavar="A,B", help=METRICS_HELP)
-@profile_option("mini", "The settings of the run.")
+@profile_option("", "The settings of the run. Default: mini, or the joined table's built-in profile.")
+@click.option(
+    "--join",
+    default="",
+    metavar="TABLE",
+    help="Add the models to the table of a bundle or results folder, which is not changed. Its prompts, seeds, format, "
+    "metrics and first chunks are used, and its rows are copied to --out.",
+)
 @click.option(
     "--out", default="", metavar="DIR", help="The results folder, or s3://BUCKET/RUN. Default: results/PROFILE-HASH."
 )
@@ -104,7 +112,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
     with after_redo():
         _log_advice(work, summary)
         bundle = work.grid.profile.whole_table
-        if bundle and not run_options.prompts and Path(bundle).is_file():
+        if bundle and not run_options.prompts and work.table is None and Path(bundle).is_file():
             command = f"python -m bench report {quote_argument(bundle)} --out page"
             log_message(f"For precomputed results on all prompts: {command}")
         if not quiet and (table := _format_table(work, screen, requested)):

@@ -62,7 +62,7 @@ class StoredResults:
         store = self._store
         stored = [*store.list_earlier_records(store.info()), *store.records_without_series()]
         records = [*(record for record in stored if record.key in self.planned), *list_kept_records(self._grid, store)]
-        return {record.key: record for record in records if record.status == "ok"}
+        return {record.key: record for record in records if record.status == "ok" and not record.joined_from}
 
     def is_kept(self, key: str) -> bool:
         """Return whether the command neither generates a video again, nor computes all of its scores again."""

@@ -7,17 +7,20 @@ from bench.config.profile import Overrides
 from bench.config.prompt import PromptSet
 from bench.errors import ConfigError
 
+DEFAULT_RUN_PROFILE = "mini"
+
 
 @dataclass(frozen=True, kw_only=True)
 class RunOptions:
     """The options of `run`. See `bench.run` for a description of each.
 
-    `overrides` change settings of the profile; see `bench.config.profile.load_profile`.
+    `overrides` change settings of the profile; see `bench.config.profile.load_profile`. An empty `profile` stands for
+    that of the joined table, or else for `DEFAULT_RUN_PROFILE`.
     """
 
     methods: str = "all"
     prompts: str | Sequence[str] | PromptSet = ""
-    profile: str = "mini"
+    profile: str = ""
     overrides: Overrides = ()
     frames: int | None = None
     seeds: Sequence[int] = ()
@@ -30,6 +33,7 @@ class RunOptions:
     accept_changes: bool = False
     shard: str = ""
     reference: str = ""
+    join: str = ""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -43,8 +43,12 @@ from bench.planning.devices import (
 from bench.planning.external import plan_external
 from bench.planning.grid import Grid, first_chunk_class, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.ignored_settings import refuse_ignored_run_settings
+from bench.planning.joining.inputs import choose_profile, take_table_options
+from bench.planning.joining.metrics import check_table_metrics
+from bench.planning.joining.models import check_results_folder, leave_out_table_models
+from bench.planning.joining.table import Table, find_table_to_join
 from bench.planning.native_formats import describe_cropped_files, with_native_formats
-from bench.planning.options import RunOptions, ScoreOptions
+from bench.planning.options import DEFAULT_RUN_PROFILE, RunOptions, ScoreOptions
 from bench.planning.planned_run import PlannedRun, default_folder
 from bench.planning.programs import describe_incomplete_programs
 from bench.planning.prompt_selection import note_default_prompts
@@ -95,6 +99,7 @@ class PreparedWork:
         shard: This command's 1-based shard number, and the number of shards.
         scale_workers: Whether the number of worker processes may adapt to the machine and the amount of work.
         table_advice: How to join the table of other models, in this or another results folder, or "".
+        table: The table that the command joins, or None.
     """
 
     grid: Grid
@@ -103,6 +108,7 @@ class PreparedWork:
     shard: tuple[int, int] = (1, 1)
     scale_workers: bool = False
     table_advice: str = ""
+    table: Table | None = None
 
     @cached_property
     def pairs(self) -> ReferencePairs:
@@ -136,12 +142,18 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     shard = parse_shard(options.shard)
 
     # 1. Load the plugins and the profile, and list the videos.
-    options = replace(options, plugins=_absolute_paths(options.plugins))
+    named_store = open_store(out) if out else None
+    table = find_table_to_join(options.join, named_store)
+    profile = options.profile or (choose_profile(table) if table else DEFAULT_RUN_PROFILE)
+    options = replace(options, profile=profile, plugins=_absolute_paths(options.plugins))
     plugins = find_plugins(options.plugins)
     overrides = resolve_overrides(options.overrides, plugins, options.profile)
     options = replace(options, metrics=find_metric_names(options.metrics, plugins), overrides=overrides)
+    given = options
     repair = None
-    if redo == "mixed":
+    if table is not None:
+        options, plugins = take_table_options(table, options, plugins)
+    elif redo == "mixed":
         options = replace(options, out=out or _find_default_folder(options))
         repair = Repair(options, plugins, open_store(options.out))
         options = repair.restore_options()
@@ -154,7 +166,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     earlier_plans = list(plan_with_inheritance(planned, plan_run))
     selection = planned.catalog.find_method_names(split_commas(options.methods))
     folder = options.out or _find_folder_to_resume([planned, *earlier_plans], selection)
-    store = open_store(folder or default_folder(planned.grid, planned.catalog))
+    store = named_store or open_store(folder or default_folder(planned.grid, planned.catalog))
     grid, catalog, settings, notes = keep_inherited_settings(planned, earlier_plans, store, plan_run)
     settings = select_variant(settings, catalog, store.info_or_none(), options.overrides, use_fetched=True)
     if not options.metrics and has_default_metrics(settings, options.profile, options.overrides):
@@ -162,6 +174,11 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     settings = with_usable_detector_device(settings, catalog)
     settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
+    if table is not None:
+        check_results_folder(table, store)
+        grid, model_notes = leave_out_table_models(table, grid, catalog, selection)
+        table, metric_notes = check_table_metrics(table, grid, catalog)
+        notes += [*model_notes, *metric_notes]
 
     # 3. Adopt the keys of stored videos that are still valid, although a limit, a path or the release has changed.
     grid, catalog, release_notes = adopt_stored_videos(grid, catalog, store)
@@ -176,19 +193,22 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     check_device_names(grid, catalog)
     refuse_unusable_loras(grid, store)
     if repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
-        refuse_ignored_run_settings(options, grid)
+        refuse_ignored_run_settings(given, planned.grid)
         check_run(grid, catalog, store, list_acceptable_methods(grid, catalog, store))
     refuse_changed_files(grid, catalog, store)
     notes += note_edited_plugins(grid, catalog, store)
-    notes += _note_missing_complete_model(selection, grid, store)
+    if table is None or ABLATED_MODEL not in table.rows:
+        notes += _note_missing_complete_model(selection, grid, store)
     table_advice = ""
     reuse_notes: tuple[str, ...] = ()
-    if not out:
+    if not out and table is None:
         table_advice = advise_joining_table(grid, catalog, store)
         reuse_notes = note_reusable_run(grid, store, table_advice) if redo != "all" else ()
-    elif repair is None and (table_advice := advise_matching_folder(grid, store)):
+    elif repair is None and table is None and (table_advice := advise_matching_folder(grid, store)):
         notes.append(table_advice)
     grid, format_notes = with_native_formats(grid, catalog, store)
+    if table is not None:
+        grid = replace(grid, start_format=table.start_format)
     for note in (*format_notes, *notes, *note_if_too_short(grid, catalog), *release_notes, *reuse_notes):
         log_message(f"note: {note}")
     grid = replace(grid, unsupported_sizes=find_unsupported_sizes(grid, catalog))
@@ -197,7 +217,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     for warning in (*describe_load_problems(grid.methods, grid), *describe_incomplete_programs(grid, catalog, options)):
         log_message(f"warning: {warning}")
     _check_plugins(grid, catalog)
-    return PreparedWork(grid, catalog, store, shard, table_advice=table_advice)
+    return PreparedWork(grid, catalog, store, shard, table_advice=table_advice, table=table)
 
 
 def _note_missing_complete_model(selection: Collection[str], grid: Grid, store: Store) -> list[str]:

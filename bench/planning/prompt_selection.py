@@ -41,13 +41,21 @@ def choose_prompts(
     folder = selection.removesuffix("run.json")
     if Path(selection).name == "run.json" and (run := open_store(folder, records=False).info_or_none()):
         return PromptSet(run.prompt_set, replace_score_prompts(score_prompt, run.prompts))
-    is_number = re.fullmatch(r"-?\d+", selection, re.ASCII) is not None
-    if selection not in ("", "all") and not is_number:
+    if not is_prompt_count(selection):
         return _select_protocol_prompts(load(selection), profile)
     prompt_set = _select_protocol_prompts(load(profile.run.prompts), profile)
+    return take_first_prompts(prompt_set, selection, profile.run.num_prompts)
+
+
+def is_prompt_count(selection: str) -> bool:
+    """Return whether `--prompts` only says how many prompts to use: a number, "all", or "" for the default."""
+    return selection in ("", "all") or re.fullmatch(r"-?\d+", selection, re.ASCII) is not None
+
+
+def take_first_prompts(prompt_set: PromptSet, selection: str, default_count: int) -> PromptSet:
+    """Return as many prompts of a list as `--prompts` asks for. A `default_count` of 0 stands for all."""
     available = len(prompt_set.prompts)
-    default_count = available if selection == "all" else profile.run.num_prompts or available
-    count = int(selection) if is_number else default_count
+    count = available if selection == "all" else int(selection or default_count or available)
     if not 1 <= count <= available:
         raise ConfigError(f"--prompts {selection or count}: choose 1 to {available} prompts from {prompt_set.label}")
     if count == available:

@@ -24,7 +24,7 @@ BUNDLE_FORMAT = "longvideo-bench bundle 1"
 """The value of `format` in bundle.json."""
 
 MAX_UNPACKED_BYTES = 4 * 2**30
-"""The largest allowed unpacked size. A report with hundreds of previews needs about a tenth of it."""
+"""The most that a bundle may grow when it is unpacked. A report with hundreds of previews needs about a tenth of it."""
 
 ALWAYS_ALLOWED_BYTES = 128 * 2**20
 """The unpacked size that is always allowed, however small the bundle is.
@@ -61,8 +61,8 @@ def open_runs(runs: Sequence[str], out: str | None) -> Iterator[list[Store]]:
         ]
 
 
-def open_records(run: str) -> Store:
-    """Open a folder, URL or bundle in order to read its records. The videos of a bundle are not unpacked."""
+def open_records(run: str, *, whole: bool = False) -> Store:
+    """Open a folder, URL or bundle in order to read its records. Only `whole` unpacks the other files of a bundle."""
     if not is_bundle(run):
         store = open_store(run)
         store.reads_scores_only = True
@@ -70,7 +70,7 @@ def open_records(run: str) -> Store:
     require_local_input(run)
     folder, remove = create_local_folder()
     with remove:
-        store = unpack(Path(run), folder, records_only=True)
+        store = unpack(Path(run), folder, records_only=not whole)
         weakref.finalize(store, remove.pop_all().close)  # The folder now lives as long as the store.
     return store
 
@@ -78,6 +78,11 @@ def open_records(run: str) -> Store:
 def is_bundle(run: str) -> bool:
     """Return whether a path or address names a bundle."""
     return run.endswith(".zip") or is_file(Path(run))  # A results folder is never a file.
+
+
+def is_unpacked_bundle(store: Store) -> bool:
+    """Return whether a store has the files of a bundle, and therefore no videos."""
+    return is_file(store.path / LISTING_FILE)
 
 
 def unpack(bundle: Path, into: Path, records_only: bool = False) -> Store:
@@ -89,9 +94,8 @@ def unpack(bundle: Path, into: Path, records_only: bool = False) -> Store:
     unpacked = into / "unpacked"
     try:
         with zipfile.ZipFile(bundle) as archive:
-            size_limit = min(
-                MAX_UNPACKED_BYTES, max(ALWAYS_ALLOWED_BYTES, MAX_COMPRESSION_RATIO * bundle.stat().st_size)
-            )
+            size = bundle.stat().st_size
+            size_limit = min(size + MAX_UNPACKED_BYTES, max(ALWAYS_ALLOWED_BYTES, MAX_COMPRESSION_RATIO * size))
             if sum(entry.file_size for entry in archive.infolist()) > size_limit:
                 raise StoreError(f"{bundle}: unpacks to more than {size_limit / 2**20:.0f} MiB, too much for its size")
             names = [name for name in archive.namelist() if not records_only or RECORD_FILES.search(name)]

@@ -164,7 +164,9 @@ def _open_decoder(path: Path, content: bytes | None = None) -> Iterator[Iterator
     import av
 
     try:
-        with av.open(str(path) if content is None else io.BytesIO(content)) as container:
+        # The content may come from a bundle. With a fixed format, it cannot be a playlist that names other files.
+        opened = av.open(str(path)) if content is None else av.open(io.BytesIO(content), format="matroska")
+        with opened as container:
             container.streams.video[0].codec_context.thread_count = DECODER_THREADS
             yield container.decode(video=0)
     except (av.error.FFmpegError, OSError, IndexError) as cause:

@@ -13,8 +13,9 @@ file is never unpacked. Any writer can finish for one that was killed, and a cor
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -31,6 +32,9 @@ START_FORMAT = 1
 """The current value of `format` in a first chunk's JSON file. Files without this field have format 1."""
 
 PENDING_PREFIX = "starts/.pending-"
+
+SHARED_FIELDS = ("format", "release", "sha256", "base_sha256", "base_differs")
+"""The only fields of a first chunk's JSON file that a bundle contains."""
 
 
 @dataclass(frozen=True)
@@ -83,8 +87,35 @@ class FirstChunks:
 
     def list_digests(self) -> list[str]:
         """Return the SHA-256 of each first chunk's frames, without reading the frames."""
-        digests = [self.read_metadata(key).get("sha256") for key in self.list_keys()]
-        return [digest for digest in digests if isinstance(digest, str)]
+        return list(self.read_digests().values())
+
+    def read_digests(self) -> dict[str, str]:
+        """Like `list_digests`, but by key."""
+        digests = {key: self.read_metadata(key).get("sha256") for key in self.list_keys()}
+        return {key: digest for key, digest in digests.items() if isinstance(digest, str)}
+
+    def export(self, key: str, new_key: str) -> dict[str, Callable[[], bytes]]:
+        """Return a function that reads each file of a first chunk, by the file's name in a bundle.
+
+        Raises:
+            CorruptFileError: The first chunk is missing or corrupt.
+        """
+        self.load(key)
+        metadata = {name: value for name, value in self.read_metadata(key).items() if name in SHARED_FIELDS}
+        _, video_name, base_name = _name_files(key)
+        new_metadata_name, new_video_name, new_base_name = _name_files(new_key)
+        readers: dict[str, Callable[[], bytes]] = {
+            new_metadata_name: partial(encode_json, metadata),
+            new_video_name: partial(self._read_file, video_name),
+        }
+        if metadata.get("base_differs"):
+            readers[new_base_name] = partial(self._read_file, base_name)
+        return readers
+
+    def _read_file(self, name: str) -> bytes:
+        with self._files.temporary_copy(name):
+            self._files.fetch(name)
+            return read_bytes(self._files.path / name)
 
     def load(self, key: str) -> tuple[InitialChunk, str]:
         """Return a first chunk and the SHA-256 of its frames. Raise CorruptFileError if it is missing or corrupt."""

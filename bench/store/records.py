@@ -245,6 +245,7 @@ class Record:
             if it is unknown.
         outdated: What was generated or measured differently than today, such as `OUTDATED_PEAKS`.
         earlier_weights: The hash of the model's toy weights if they have been retrained since, and otherwise "".
+        joined_from: The name of the table from which `run --join` copied the record without its video, or "".
     """
 
     key: Key
@@ -302,6 +303,7 @@ class Record:
     outdated: tuple[str, ...] = ()
     earlier_weights: str = ""
     frozen_spans: tuple[tuple[Count, Count], ...] | None = None
+    joined_from: str = ""
 
     @property
     def cell_name(self) -> str:

@@ -42,6 +42,7 @@ from bench.store.files import (
 from bench.store.first_chunks import FirstChunks
 from bench.store.folder import Folder, ObjectStorage
 from bench.store.index import INDEX_FILE, Index
+from bench.store.joined_previews import JoinedPreviews
 from bench.store.migrations.score_folders import EarlierScores, holds_earlier_scores
 from bench.store.migrations.shared_folders import restore_displaced_scores
 from bench.store.migrations.stored_run import StoredRun
@@ -75,6 +76,7 @@ class Store:
     Attributes:
         coordination: The locks and the files through which writers tell each other what they are doing.
         first_chunks: The shared first chunks.
+        joined_previews: The previews of the records that `run --join` has copied.
         remote_report: The report, if the run is in object storage.
         checks_video_sizes: Whether a record counts as corrupt if its generated video is missing or truncated. A command
             that cannot regenerate the video turns this off, so that the record keeps its scores.
@@ -87,6 +89,7 @@ class Store:
         self._index = Index(self.path / INDEX_FILE if files is None else None)
         self.coordination = Coordination(self._files)
         self.first_chunks = FirstChunks(self._files)
+        self.joined_previews = JoinedPreviews(self._files)
         self.remote_report = RemoteReport(self._files)
         self.redactor = RecordRedactor()
         self.checks_video_sizes = True
@@ -396,7 +399,13 @@ class Store:
 
     def _check_size(self, record: Record | None) -> None:
         """Raise CorruptFileError if a record's generated video is missing or has the wrong size."""
-        if record is None or record.status != "ok" or record.source or not self.checks_video_sizes:
+        if (
+            record is None
+            or record.status != "ok"
+            or record.source
+            or record.joined_from
+            or not self.checks_video_sizes
+        ):
             return
         if mismatch := self.describe_size_mismatch(record):
             raise CorruptFileError(mismatch)
@@ -486,6 +495,8 @@ class Store:
 
     def has_video_file(self, record: Record) -> bool:
         """Return whether the file of a video is accessible on this machine or in the bucket. A bundle has none."""
+        if record.joined_from:
+            return False
         if self.is_remote and not record.source:
             return self._files.stat(_file_name(record, ".mkv")) is not None
         return video_state(self.video_path(record)) == "present"
@@ -504,6 +515,8 @@ class Store:
 
         Call this inside `temporary_video`, or a generated video from object storage stays on the local disk.
         """
+        if record.joined_from:
+            raise StoreError(escape_text(f"{record.title}: its videos stayed in the joined table {record.joined_from}"))
         if record.source:
             try:
                 return verify_external_video(replace(record, source=str(self.video_path(record))))

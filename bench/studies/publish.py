@@ -1,7 +1,7 @@
 """Pack a run into a bundle that is small enough to commit to a repository.
 
-The result opens like a bundle from `report --bundle`. It contains every score, rounded series, and previews for a few
-prompts. Timings are omitted, because large runs often share their machine with other work.
+The result opens like a bundle from `report --bundle`. It contains every score, rounded series, all first chunks, and
+previews for a few prompts. Timings are omitted, because large runs often share their machine with other work.
 
 Example:
     python -m bench.studies.publish results/RUN FILE.zip
@@ -19,7 +19,7 @@ from tempfile import TemporaryDirectory
 from bench.analysis.loader import load_results
 from bench.analysis.records.sources import Sources
 from bench.errors import ConfigError
-from bench.reporting.export.bundle import encode_json, round_series, write_zip
+from bench.reporting.export.bundle import collect_first_chunks, encode_json, round_series, write_zip
 from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import write_previews
@@ -66,7 +66,7 @@ def publish(run: str, prompts: int, target: Path, showcase: str = "") -> None:
         previews = write_previews(sources, select_preview_videos(sources, prompts, showcase), folder)
         for preview in previews.by_key.values():
             files[f"report/{preview.file}"] = (folder.path / preview.file).read_bytes()
-    write_zip(files, sources.info.name, target, zipfile.ZIP_LZMA)
+    write_zip({**files, **collect_first_chunks(sources)}, sources.info.name, target, zipfile.ZIP_LZMA)
 
 
 def main() -> None:

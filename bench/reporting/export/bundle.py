@@ -1,31 +1,34 @@
 """Pack a report and its records into one ZIP file for sharing.
 
 A bundle is a results folder without the full-size videos. It holds the page, figures, previews, tables, `run.json`, the
-records and people's answers. `bundle.json` lists the SHA-256 of every file. The page works wherever the bundle is
-unpacked, and `report` reads a bundle like a folder. Paths of external videos and plugins are reduced to file names.
-The user's own columns and people's comments stay local, and people get aliases.
+records, the shared first chunks and people's answers. `bundle.json` lists the SHA-256 of every file. The page works
+wherever the bundle is unpacked, `report` reads a bundle like a folder, and `run --join` adds models to its table. Paths
+of external videos and plugins are reduced to file names. The user's own columns and people's comments stay local, and
+people get aliases.
 
 A compact bundle is small enough to attach to a message. It keeps only the text files and contact sheets of the report,
-and rounds the series of each score.
+omits the first chunks, and rounds the series of each score.
 """
 
 import hashlib
 import io
 import json
 import zipfile
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
 import pandas as pd
 from PIL import Image
 
+from bench._system.console import log_message
 from bench.analysis.dataframes.videos import EXTRA_PREFIX
 from bench.analysis.human_eval.judgements import load_exports
 from bench.analysis.human_eval.shared_answers import anonymize_exports
 from bench.analysis.records.reviews import read_stored_reviews
 from bench.analysis.records.sources import Sources
 from bench.analysis.scorecard.review import ReviewSummary
+from bench.errors import CorruptFileError
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.redact_paths import PathRedactor, create_redactor
@@ -54,6 +57,9 @@ COMPACT_DIGITS = 6
 
 SHARED_COLUMNS = ("id", "tags", PUBLIC_URL, NONFINITE_MARK[0])
 """The only names in `Record.extra` that a bundle contains."""
+
+Content = bytes | Callable[[], bytes]
+"""The content of a file, or a function that reads it. All first chunks together may not fit into memory."""
 
 
 def write_bundle(
@@ -85,7 +91,27 @@ def write_bundle(
         files[f"judgements/{name}"] = json.dumps(content, indent=1).encode()
     for review in anonymize_reviews(read_stored_reviews(sources)).values():
         files[review.file_name] = review.to_json().encode()
-    write_zip(files, sources.info.name, target)
+    write_zip(files if is_compact else {**files, **collect_first_chunks(sources)}, sources.info.name, target)
+
+
+def collect_first_chunks(sources: Sources) -> dict[str, Content]:
+    """Return the files of the first chunks that the videos continue. A corrupt one is left out with a warning."""
+    continued = {record.start for record in sources.records}
+    files: dict[str, Content] = {}
+    digests: dict[str, str] = {}
+    for store in sources.folders.values():
+        for key, digest in store.first_chunks.read_digests().items():
+            # Two machines round differently, so their folders can have different frames under one key.
+            new_key = key if digests.get(key, digest) == digest else digest[:16]
+            if digest not in continued or new_key in digests:
+                continue
+            try:
+                files |= store.first_chunks.export(key, new_key)
+            except CorruptFileError as error:
+                log_message(f"warning: the bundle lacks a first chunk, which `run --join` needs. {error}")
+            else:
+                digests[new_key] = digest
+    return files
 
 
 def anonymize_summary(summary: ReviewSummary, sources: Sources) -> ReviewSummary:
@@ -153,7 +179,7 @@ def round_series(record: Record, digits: int) -> Record:
     return replace(record, scores=scores)
 
 
-def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: int = zipfile.ZIP_DEFLATED) -> None:
+def write_zip(files: Mapping[str, Content], run: str, target: Path, compression: int = zipfile.ZIP_DEFLATED) -> None:
     """Write files and a list of their hashes to a ZIP file.
 
     Args:
@@ -165,15 +191,19 @@ def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: i
     Raises:
         StoreError: The ZIP file cannot be written.
     """
-    digests = {name: hashlib.sha256(content).hexdigest() for name, content in files.items()}
+    digests = {name: hashlib.sha256(_read(content)).hexdigest() for name, content in files.items()}
     listing = json.dumps({"format": BUNDLE_FORMAT, "run": run, "files": digests}, indent=1, ensure_ascii=False)
-    entries = {"bundle.json": listing.encode(), **files}
+    entries: dict[str, Content] = {"bundle.json": listing.encode(), **files}
     with atomic_seekable_write(target) as temporary, zipfile.ZipFile(temporary, "w") as bundle:
         for name, content in entries.items():
             entry = zipfile.ZipInfo(name, FIXED_TIMESTAMP)
             entry.external_attr = 0o644 << 16  # The upper bits hold the Unix permissions.
-            is_compressed = name.endswith((".mp4", ".png", ".jpg", ".parquet"))
-            bundle.writestr(entry, content, zipfile.ZIP_STORED if is_compressed else compression)
+            is_compressed = name.endswith((".mp4", ".mkv", ".png", ".jpg", ".parquet"))
+            bundle.writestr(entry, _read(content), zipfile.ZIP_STORED if is_compressed else compression)
+
+
+def _read(content: Content) -> bytes:
+    return content() if callable(content) else content
 
 
 def encode_json(part: RunInfo | Record, *, compact: bool = False) -> bytes:

@@ -186,8 +186,8 @@ def warn_of_missing(kind: str, errors: Mapping[str, str]) -> None:
 
 
 def _is_from_bundle(record: Record) -> bool:
-    """Return whether an external video is known only by its file name."""
-    return bool(record.source) and not parse_stored_path(record.source).is_absolute()
+    """Return whether a video belongs to a joined table, or is external and known only by its file name."""
+    return bool(record.joined_from) or (bool(record.source) and not parse_stored_path(record.source).is_absolute())
 
 
 def find_earlier_preview(sources: Sources, record: Record, folder: ReportFolder) -> Path | None:
@@ -199,7 +199,7 @@ def find_earlier_preview(sources: Sources, record: Record, folder: ReportFolder)
     if path is None or folder.can_reuse(path.parents[1], f"videos/{path.name}"):
         return path
     store, stored = sources.places[record.key]
-    is_only_copy = not store.is_remote and not store.has_video_file(stored)
+    is_only_copy = stored.joined_from or (not store.is_remote and not store.has_video_file(stored))
     return path if is_only_copy and not list_report_files(path.parents[1]) else None
 
 

@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from bench._system.console import count_noun, escape_text
 from bench._system.portability import join_arguments
 from bench.config.profile import packaged_profiles
+from bench.store.bundles import is_unpacked_bundle
 from bench.store.records import Record
 from bench.store.store import Store
 
@@ -23,12 +24,13 @@ def find_mixed_videos(store: Store) -> list[Record]:
     """Return the listed videos whose first chunk was replaced. No frames are read.
 
     Videos whose first chunk was deleted are not reported, as long as all videos of that prompt have the same chunk.
+    Neither are the rows of a bundle or of a joined table, which cannot be repaired here.
     """
-    if not store.first_chunks.list_digests():
+    if is_unpacked_bundle(store) or not store.first_chunks.list_digests():
         return []
     by_prompt = defaultdict(list)
     for record in store.records_without_series():
-        if record.status == "ok" and record.start:
+        if record.status == "ok" and record.start and not record.joined_from:
             by_prompt[record.prompt.text, record.seed, record.height, record.width].append(record)
     digests = store.first_chunks.list_digests()  # After the records, because other writers may add both.
     stored = set(digests)

@@ -98,6 +98,8 @@ def verify(store: Store) -> Verification:
             unfinished.discard(cell)
             if record.source and record.method in methods and cell not in listed:
                 continue  # Another video has replaced this one in the run, possibly at the same path.
+            if record.joined_from:
+                continue
             if record.status == "ok" and record.source and video_state(store.video_path(record)) == "missing":
                 name = escape_text(record.source)
                 moved = "moved or deleted. Its scores are intact; pass its new path to `score`"
