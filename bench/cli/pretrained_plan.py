@@ -59,6 +59,7 @@ class PretrainedPlan:
     def __init__(self, work: PreparedWork, pending: PendingWork, estimate: TimeEstimate) -> None:
         self._grid = work.part
         self._store = work.store
+        self._catalog = work.catalog
         self._all_shards_gb = len(work.grid.cells) * video_gb(work.grid) if work.is_shard else 0.0
         run = self._grid.profile.run
         self._machine = None  # A cluster's hardware is unknown here.
@@ -100,6 +101,7 @@ class PretrainedPlan:
     def describe(self) -> Iterator[str]:
         """Yield one labelled sentence for each thing that the run needs."""
         yield f"prompts: {_describe_prompts(self._grid)}"
+        yield from _describe_own_first_frames(self._grid, self._catalog)
         for pipeline in self._pipelines.values():
             yield pipeline.format_for_plan(self._largest_gpu_gb)
         if self._too_large:
@@ -281,6 +283,17 @@ def _describe_prompts(grid: Grid) -> str:
     if protocol is not None and protocol.own_prompts:  # A plain list would lack the dimension of each prompt.
         advice = "Pass `--prompts VBench_full_info.json`"
     return f"{text}. These are {'ours, ' if is_packaged else ''}not {' or '.join(accepted.values())}. {advice}"
+
+
+def _describe_own_first_frames(grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield a sentence for each model that continues the shared first chunk only on request, as FreeNoise does."""
+    for name in grid.methods:
+        plugin = catalog.methods[name]
+        if hasattr(plugin.cls, "continues_start_with") and not plugin.info.continues_start:
+            yield (
+                f"first frames: {grid.titles[name]} generates its own. To make it continue the shared first chunk, "
+                f"pass --set methods.{name}.shared_start=continue"
+            )
 
 
 def _describe_gpus(machine: Machine | None) -> str:

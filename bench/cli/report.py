@@ -62,7 +62,10 @@ def _parse_lengths(
     "files into models, and may also stand for a folder, as in '{model}/{prompt}-{seed}'. Default: detected.",
 )
 @click.option(
-    "--methods", default="", metavar="A,B=TITLE", help="Models to show, in order, with optional titles. Default: all."
+    "--methods",
+    default="",
+    metavar="A,B=TITLE",
+    help="Models to show, in order, with optional titles, or groups such as table1. Default: all.",
 )
 @click.option(
     "--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in order, with optional titles. Default: all."

@@ -78,7 +78,8 @@ def _select_models(report: Report, options: ReportOptions) -> tuple[TableRow, li
     option = f"--baseline {escape_text(options.baseline)}"
     if baseline is None:
         problem = "not among the models of --methods" if options.methods else "unknown model"
-        raise ConfigError(f"{option}: {problem}. Available: {', '.join(row.method for row in rows)}")
+        names = [name if title == name else f"{name} ({escape_text(title)})" for name, title in titles]
+        raise ConfigError(f"{option}: {problem}. Available: {', '.join(names)}")
     if not baseline.ok:
         raise ConfigError(f"{option}: this model has no finished video. Finish its run, or choose another baseline")
 

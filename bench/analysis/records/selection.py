@@ -11,8 +11,10 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import normalize_nfc
+from bench._system.containers import group_by
 from bench.analysis.records.results_folder import RunRecords
 from bench.analysis.titles import list_column_titles
+from bench.config.catalog import PAPER_MODELS, TABLE_1_GROUP
 from bench.config.prompt import Prompt
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
@@ -22,23 +24,30 @@ from bench.store.records import Record
 from bench.store.run_info import RunInfo, list_aliases, settings_of_runs
 from metrics.api import MetricInfo
 from metrics.names import Titles, find_name, join_split_titles, pair_aliases
-from metrics.registry import BUILT_IN
+from metrics.registry import BUILT_IN, GROUPS
 
 
-def parse_selection(text: str, titles: Titles, aliases: Titles, option: str) -> dict[str, str]:
+def parse_selection(
+    text: str, titles: Titles, aliases: Titles, option: str, groups: Mapping[str, Sequence[str]] | None = None
+) -> dict[str, str]:
     """Parse a selection into an ordered mapping from names to new titles ("" keeps the current title).
 
     Args:
         text: Comma-separated names or titles, each optionally followed by "=TITLE". Quote a new title that has a comma.
         titles, aliases: The names to choose from. See `metrics.names.find_name`.
         option: The command-line option, for error messages.
+        groups: The members of each group. A group selects those that are among the names to choose from.
     """
     known = dict.fromkeys(name for name, _ in (*titles, *aliases))
-    new_titles = {}
+    new_titles: dict[str, str] = {}
     for entry, (name, title) in _read_entries(text, titles, aliases).items():
-        if name not in known:
-            raise ConfigError(f"{option} {entry}: unknown name. Available: {', '.join(known) or 'none'}")
-        new_titles[name] = title
+        if name in known:
+            new_titles[name] = title
+        elif members := [member for member in (groups or {}).get(entry, ()) if member in known]:
+            new_titles |= {member: new_titles.get(member, "") for member in members}
+        else:
+            problem = "the results have no member of this group" if entry in (groups or {}) else "unknown name"
+            raise ConfigError(f"{option} {entry}: {problem}. Available: {', '.join(known) or 'none'}")
     return new_titles
 
 
@@ -115,7 +124,8 @@ def select_models(
     aliases = [*((name, alias) for name, alias in published if alias not in taken), *own_aliases]
     titles = {}
     published_titles = {}
-    for name, title in parse_selection(text, list_model_titles(info, records), aliases, "--methods").items():
+    selection = parse_selection(text, list_model_titles(info, records), aliases, "--methods", _list_groups(info))
+    for name, title in selection.items():
         if name in info.methods:
             titles[name] = title
         else:
@@ -138,6 +148,13 @@ def select_models(
     if published_titles:
         info = replace(info, settings=_filter_published_models(info.settings, published_titles))
     return info, tuple(shown)
+
+
+def _list_groups(info: RunInfo) -> dict[str, Sequence[str]]:
+    """Return the groups that `run --methods` accepts, with the models that the results have of each."""
+    described = [name for name in info.methods if name in info.method_infos]
+    groups = group_by(described, lambda name: info.method_infos[name].group)
+    return {TABLE_1_GROUP: PAPER_MODELS, **groups, "all": info.methods}
 
 
 def _list_published_models(info: RunInfo) -> Iterator[str]:
@@ -187,7 +204,7 @@ def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple
         )
     selected: dict[str, MetricInfo] = {}
     column_titles = {}
-    for name, title in parse_selection(text, titles, column_aliases, "--metrics").items():
+    for name, title in parse_selection(text, titles, column_aliases, "--metrics", GROUPS).items():
         metric_name = name if name in metrics else columns[name].metric
         if metric_name in metrics and metric_name not in selected:
             metric = metrics[metric_name]

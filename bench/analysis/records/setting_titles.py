@@ -26,6 +26,7 @@ class RowDefinition(NamedTuple):
         video_format: The length, resolution and frame rate of the videos.
         is_titled: Whether a report has already added labels to `title`, as in a bundle.
         stored_name: The model's name in the stored records. The rows of a sweep share it.
+        has_own_title: Whether the row is a variant whose section of the profile gives it a `title`.
     """
 
     method: str
@@ -34,6 +35,7 @@ class RowDefinition(NamedTuple):
     video_format: Mapping[str, float]
     is_titled: bool
     stored_name: str
+    has_own_title: bool = False
 
 
 def define_rows(info: RunInfo, records: Sequence[Record], earlier: Sequence[HiddenVideo]) -> dict[str, RowDefinition]:
@@ -50,8 +52,9 @@ def define_rows(info: RunInfo, records: Sequence[Record], earlier: Sequence[Hidd
             method = str(settings.get(CLASS_KEY, stored.method))
             method_info = info.method_infos.get(stored.method)
             is_titled = method_info is not None and stored.title.startswith(f"{method_info.title} (")
+            has_own_title = CLASS_KEY in settings and method_info is not None and method_info.title != stored.method
             definitions[row] = RowDefinition(
-                method, stored.title, settings, formats.get(row, {}), is_titled, stored.method
+                method, stored.title, settings, formats.get(row, {}), is_titled, stored.method, has_own_title
             )
     return definitions
 
@@ -85,12 +88,21 @@ def add_settings_to_titles(records: Sequence[Record], rows: Mapping[str, RowDefi
 
 
 def _title_siblings(siblings: Mapping[str, RowDefinition], stored_titles: Mapping[str, str]) -> dict[str, str]:
-    """Return the titles of those rows of one method that differ from the others in their format or settings."""
+    """Return the titles of those rows of one method that differ from the others in their format or settings.
+
+    A variant keeps the title that the user has given it, unless another row has the same. If all variants keep theirs,
+    so does their parent.
+    """
+    counts = Counter(row.title for row in siblings.values())
+    unlabelled = {name for name, row in siblings.items() if row.has_own_title and counts[row.title] == 1}
+    if all(name in unlabelled or name == row.method for name, row in siblings.items()):
+        return {}
     setting_labels = label_settings([row.settings for row in siblings.values()])
     labels = {
         name: {**_label_format(row, siblings), **dict(sorted(own_labels.items()))}
         for (name, row), own_labels in zip(siblings.items(), setting_labels, strict=True)
     }
+    labels |= {name: {} for name in unlabelled}
     named = _choose_named_settings(list(labels.values()))
     titles = {
         name: _append_labels(row.title, row, labels[name], named) for name, row in siblings.items() if labels[name]

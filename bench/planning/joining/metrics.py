@@ -38,7 +38,7 @@ FILE_SETTINGS = (*WEIGHT_SETTINGS, "reference")
 """The endings of the names of a built-in metric's settings that may be paths."""
 
 TOY_WEIGHTS = re.compile(r"mini:\w+(/\w+)*")
-HUB_WEIGHTS = re.compile(r"hub:(?P<repository>[^@]+)(@\w+)?")
+HUB_WEIGHTS = re.compile(r"hub:(?P<repository>[\w.-]+/[\w.-]+)(@\w+)?(/(?P<file>.+))?")
 
 
 def select_safe_settings(table: Table, metric: str) -> Settings:
@@ -52,16 +52,18 @@ def select_safe_settings(table: Table, metric: str) -> Settings:
     return {
         name: value
         for name, value in section.items()
-        if name != "device" and all(is_built_in and _is_safe(name, text) for text in list_strings(value))
+        if name != "device" and all(is_built_in and is_safe_setting(name, text) for text in list_strings(value))
     }
 
 
-def _is_safe(setting: str, text: str) -> bool:
+def is_safe_setting(setting: str, text: str) -> bool:
     """Return whether a built-in metric's setting is a plain option, or names our bundled or published weights."""
     if not setting.endswith(FILE_SETTINGS):
         return re.fullmatch(r"[\w-]*", text) is not None
     if match := HUB_WEIGHTS.fullmatch(text):
-        return match["repository"] in {*PINNED_REVISIONS, *(entry.repository for entry in weights_table())}
+        published: set[tuple[str, str | None]] = {(repository, None) for repository in PINNED_REVISIONS}
+        published |= {(entry.repository, file) for entry in weights_table() for file in (None, *entry.files)}
+        return (match["repository"], match["file"]) in published
     names = {name for entry in weights_table() if "/" in entry.known_as for name in entry.known_as.split("/")}
     is_model_name = setting.endswith(("model", "pretrained")) and text in (*names, *LABELS)
     return text == "" or is_model_name or TOY_WEIGHTS.fullmatch(text) is not None

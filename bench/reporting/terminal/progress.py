@@ -8,7 +8,7 @@ from bench._system.console import log_message, print_output, stderr_is_terminal
 from bench.analysis.leaderboard.content import Report
 from bench.reporting.progress import ReportProgress
 from bench.reporting.terminal.screen import Screen
-from bench.reporting.terminal.summary import format_summary
+from bench.reporting.terminal.summary import format_summary, without_hidden_notes
 
 LOGGED_EVERY = 10
 """Without a terminal, a step logs one line per this many files."""
@@ -37,7 +37,7 @@ class TerminalProgress(ReportProgress):
 
     def show_summary(self, report: Report) -> None:
         requested = [column.name for column in report.columns] if report.has_column_order else []
-        text = "" if self._quiet else format_summary(report, self._screen, requested)
+        text = "" if self._quiet else format_summary(without_hidden_notes(report), self._screen, requested)
         if not text:
             return
         self.has_summary = True

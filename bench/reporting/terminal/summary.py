@@ -28,7 +28,14 @@ def format_run_summary(
     store: Store, screen: Screen = PIPE, requested: Collection[str] = (), table_advice: str = ""
 ) -> str:
     """Return the summary of everything in a results folder. See `format_summary`."""
-    return format_summary(build_run_report(load_results([store])), screen, requested, table_advice=table_advice)
+    report = without_hidden_notes(build_run_report(load_results([store])))
+    return format_summary(report, screen, requested, table_advice=table_advice)
+
+
+def without_hidden_notes(report: Report) -> Report:
+    """Return a report without its notes on hidden videos, for a command that logs them once itself."""
+    logged = report.results.sources.hidden_notes
+    return replace(report, notes=tuple(note for note in report.notes if note.text not in logged))
 
 
 def format_partial_table_1(store: Store, methods: Collection[str], screen: Screen) -> str:
@@ -37,7 +44,7 @@ def format_partial_table_1(store: Store, methods: Collection[str], screen: Scree
     if not present:
         return ""
     report = build_run_report(load_results([store], Selection(methods=",".join(present))))
-    return to_text([build_table_1(report)], screen) if report.has_table_1 else ""
+    return to_text([build_table_1(without_hidden_notes(report))], screen) if report.has_table_1 else ""
 
 
 class InterimSummary:
@@ -59,7 +66,7 @@ class InterimSummary:
             return ""
         self._shown_first |= first
         self._shown_leaders |= leaders
-        return format_summary(report, self._screen, self._requested)
+        return format_summary(without_hidden_notes(report), self._screen, self._requested)
 
 
 def format_summary(

@@ -18,7 +18,7 @@ from bench._system.portability import join_arguments
 from bench.store.external_videos import video_may_exist
 from bench.store.migrations.shared_folders import may_be_displaced
 from bench.store.records import Record
-from bench.store.run_info import RunInfo, VideoSet, generated_methods, list_video_sets
+from bench.store.run_info import RunInfo, VideoSet, generated_methods, list_video_sets, select_video_settings
 from bench.store.setting_labels import find_differing_settings, label_settings
 from bench.store.store import Store
 
@@ -143,6 +143,7 @@ class _ModelHistory:
     def __init__(self, info: RunInfo, method: str, listed: Sequence[Record], taken_names: set[str]) -> None:
         self._method = method
         self._listed = listed
+        self._first_chunk = select_video_settings(info.settings, method)["first_chunk"]
         self._taken_names = taken_names
         video_sets = [video_set for video_set in list_video_sets(info) if video_set.method == method]
         self._set_by_key = {key: video_set for video_set in video_sets for key in video_set.keys}
@@ -174,10 +175,15 @@ class _ModelHistory:
                 hidden.append(HiddenVideo(record, difference, self._method, title))
             else:
                 row = self._find_row(record, variant, video_set)
-                settings = video_set.settings if video_set else None
+                settings = self._describe(video_set) if video_set else None
                 changed = tuple(name for name, _ in variant.settings)
                 hidden.append(HiddenVideo(record, difference, row.name, row.title, settings, changed))
         return hidden[::-1]
+
+    def _describe(self, video_set: VideoSet) -> Mapping[str, Any]:
+        """Return a row's settings. Current first chunks are described as in run.json, which knows a joined table's."""
+        is_current = video_set.settings.get("first_chunk") == self._current.settings.get("first_chunk")
+        return {**video_set.settings, "first_chunk": self._first_chunk} if is_current else video_set.settings
 
     def _find_variant(self, record: Record) -> _Variant:
         if record.source:

@@ -45,6 +45,13 @@ def test_one_fetch_command_covers_table_1(bench):
     assert not Path("results").exists()
 
 
+def test_the_plan_says_how_freenoise_continues_the_first_chunk(run_command, workdir):
+    command = "run --profile table1 --methods freenoise,freenoise_animatediff --prompts 1 --dry-run"
+    (advice,) = [line for line in run_command(command).out.splitlines() if line.startswith("first frames:")]
+    assert "FreeNoise generates its own" in advice
+    assert "first frames:" not in run_command(f"{command} {advice.partition('pass ')[2]}").out
+
+
 def test_the_plan_follows_the_selection(bench):
     plan = bench("run --profile table1 --dry-run --methods svd --prompts 24 --frames 120 --shard 1/2 --metrics scuts")
     assert "`python -m bench fetch first_chunk svd`" in plan

@@ -96,7 +96,8 @@ def test_one_command_sweeps_a_plugin():
     Path("gray.py").write_text(PLUGIN)
     write_profile('dim = {class = "gray", level = 50}\nlight = {class = "gray", level = 200, title = "Light"}')
     run("--profile sweep.toml --plugin gray.py --methods gray,dim,light")
-    assert titles("out") == {"Gray (level=10)", "dim (level=50)", "Light (level=200)"}
+    assert titles("out") == {"Gray (level=10)", "dim (level=50)", "Light"}
+    assert titles("out", methods="gray,light") == {"Gray (level=10)", "Light"}
     assert load("out").drop_duplicates("method").video.map(lambda video: Path(video).read_bytes()).nunique() == 3
 
 
@@ -111,6 +112,19 @@ def test_earlier_row_shows_its_value_once_it_has_a_sibling_also_in_a_bundle():
     assert titles("out", methods="Rendered truth,short=Ours") == {"Rendered truth (chunk=8)", "Ours"}
     assert call("report", "out", "--bundle", "bundle.zip") == 0
     assert titles("bundle.zip") == expected
+
+
+@pytest.mark.slow
+def test_variants_keep_their_own_titles_and_are_selected_by_their_group():
+    sections = [
+        f'{name} = {{class = "truth", chunk = {len(name)}, title = "{name}!", group = "g"}}' for name in ("a", "bc")
+    ]
+    lines = "\n".join(sections)
+    run(f"--profile {write_profile(lines)} --methods truth,g")
+    assert titles("out") == {"Rendered truth", "a!", "bc!"}
+    assert titles("out", methods="bc=B,g") == {"a!", "B"}
+    with pytest.raises(ConfigError, match="table1: the results have no member"):
+        load("out", methods="table1")
 
 
 CHECKPOINT_PLUGIN = PLUGIN.replace("level: int = 10", "level: int = 10\n    checkpoint: str = ''")
