@@ -151,6 +151,19 @@ def test_add_a_method(run_command) -> None:
     assert "MAWE" in comparison
 
 
+@pytest.mark.usefixtures("shared_imports")
+def test_a_method_and_its_variants_join_a_table(run_command) -> None:
+    page = "docs/guides/add-a-method.md"
+    follow(page, skip="bench (report|compare)")
+    table = "run --methods streaming_t2v --prompts 1 --frames 18 --metrics scuts --executor serial --out results/toy"
+    run_command(table, "--set=methods.streaming_t2v.num_inference_steps=1", "--set=first_chunk.num_inference_steps=1")
+    for line in re.findall(r"^python .*results/mine.*", (REPOSITORY / page).read_text("utf-8"), re.MULTILINE):
+        run_options = " --plugin baselines/zoom.py --executor serial" if " run " in line else ""
+        run_command(*split_command(line + run_options))
+    rows = re.findall(r"(?m)^(\w[\w ]*?) +&", Path("ablation/ablation.tex").read_text("utf-8"))
+    assert rows[-3:] == ["Zoom", "Short chunks", "Long chunks"]
+
+
 def test_add_a_metric(run_command) -> None:
     write_models("videos")
     Path("prompts.txt").write_text("a red circle on grass\na fox in the snow\n")
