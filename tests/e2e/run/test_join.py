@@ -1,6 +1,7 @@
 """`run --join` adds models to another table, at the cost of their own videos."""
 
 import json
+import re
 import shutil
 import zipfile
 from pathlib import Path
@@ -14,6 +15,7 @@ from bench.config.resolved_settings import metric_settings
 from bench.planning.joining.metrics import is_safe_setting
 from bench.reporting.export.bundle import write_zip
 from bench.store.files import file_digest
+from bench.store.first_chunks import SHARED_FIELDS
 from bench.store.store import Store, open_store
 from bench.studies.publish import publish
 from generators.first_chunk import FirstChunk
@@ -148,6 +150,20 @@ def test_a_joined_folder_is_an_ordinary_one_and_can_be_joined_in_turn(run, share
     assert len(list(Path("third/joined/videos").glob("*-1.mp4"))) == 3
     run("report mine --bundle compact.zip --compact")
     assert "no first chunks" in refuse(run, f"{JOIN} --join compact.zip --out other")
+
+
+@pytest.mark.slow
+def test_a_bundle_of_two_machines_has_the_first_chunks_of_both_and_continues_the_usual_one(run):
+    for gpu, (folder, methods) in enumerate((("odd", "pan"), ("usual", "a,b"))):
+        run.gpu = gpu
+        variants = "--set methods.a.class=pan --set methods.b.class=pan"
+        run(f"{TABLE} --methods {methods} {variants} --prompts 1 --metrics scuts --out {folder}")
+    run("report odd usual --out both --bundle theirs.zip")
+    with zipfile.ZipFile("theirs.zip") as bundle:
+        chunks = [json.loads(bundle.read(name)) for name in bundle.namelist() if re.match(r"starts/.*json", name)]
+    assert [sorted(chunk) for chunk in chunks] == [sorted(SHARED_FIELDS)] * 2
+    assert "--redo mixed" not in run(JOIN)
+    assert describe_row("mine", "still") == describe_row("usual", "a") != describe_row("odd", "pan")
 
 
 @pytest.mark.slow

@@ -108,7 +108,7 @@ def test_five_prompts_give_a_difference_but_no_interval_and_no_star():
 @pytest.mark.parametrize(
     ("options", "problem"),
     [
-        ({"baseline": "bsae"}, "unknown model. Available: base, ours"),
+        ({"baseline": "bsae"}, r"unknown model. Available: base \(Base\), ours \(Ours\)"),
         ({"baseline": "base", "methods": "ours"}, "not among the models of --methods"),
         ({"baseline": "base", "methods": "base"}, "no other model"),
     ],
