@@ -156,10 +156,11 @@ def _bench(folder: Path, *arguments: str) -> None:
 
 
 def _without_pictures(whole: Path, small: Path) -> None:
-    """Copy a bundle without its images and videos, which make up most of its size."""
+    """Copy a bundle without its images and previews, which make up most of its size."""
     with zipfile.ZipFile(whole) as old, zipfile.ZipFile(small, "w", zipfile.ZIP_DEFLATED) as new:
         about = json.loads(old.read("bundle.json"))
-        about["files"] = {n: digest for n, digest in about["files"].items() if n.endswith((".json", ".csv", ".md"))}
+        kept = (".json", ".csv", ".md", ".mkv")  # The first chunks are small.
+        about["files"] = {n: digest for n, digest in about["files"].items() if n.endswith(kept)}
         new.writestr("bundle.json", json.dumps(about))
         for name in about["files"]:
             new.writestr(name, old.read(name))
