@@ -160,7 +160,7 @@ def test_a_method_and_its_variants_join_a_table(run_command) -> None:
     for line in re.findall(r"^python .*results/mine.*", (REPOSITORY / page).read_text("utf-8"), re.MULTILINE):
         run_options = " --plugin baselines/zoom.py --executor serial" if " run " in line else ""
         run_command(*split_command(line + run_options))
-    rows = re.findall(r"(?m)^(\w[\w ]*?) +&", Path("ablation/ablation.tex").read_text("utf-8"))
+    rows = re.findall(r"(?m)^(\w[\w ]*?) +&", Path("zoom-ablation/ablation.tex").read_text("utf-8"))
     assert rows[-3:] == ["Zoom", "Short chunks", "Long chunks"]
 
 
