@@ -112,15 +112,21 @@ def unpack(bundle: Path, into: Path, records_only: bool = False) -> Store:
             if inner not in digests:
                 raise StoreError(f"{bundle}: {str(name)!r} does not belong in a bundle. Remove it from the ZIP.")
             if digests.pop(inner) not in ("", file_digest(path)):
-                raise StoreError(f"{bundle}: {inner!r} does not match its hash. Get a new copy of the bundle.")
+                raise StoreError(
+                    f"{bundle}: {_describe_file(inner)} does not match its hash. Get a new copy of the bundle."
+                )
         if missing := [name for name in digests if not records_only or RECORD_FILES.search(name)]:
-            raise StoreError(f"{bundle}: {missing[0]!r} is missing. Get a new copy of the bundle.")
+            raise StoreError(f"{bundle}: {_describe_file(missing[0])} is missing. Get a new copy of the bundle.")
         (unpacked / outer).rename(folder)
     except (OSError, zipfile.BadZipFile, ValueError, EOFError, NotImplementedError, RuntimeError) as cause:
         raise StoreError(
             f"{bundle}: not a report bundle ({cause}). Create one with `report --bundle FILE.zip`"
         ) from cause
     return Store(folder)
+
+
+def _describe_file(name: str) -> str:
+    return f"the first chunk {name!r}" if name.startswith("starts/") else repr(name)
 
 
 def read_bundled_digests(report: Path) -> dict[str, str]:

@@ -75,8 +75,7 @@ class Store:
 
     Attributes:
         coordination: The locks and the files through which writers tell each other what they are doing.
-        first_chunks: The shared first chunks.
-        joined_previews: The previews of the records that `run --join` has copied.
+        first_chunks, joined_previews: The shared first chunks, and the previews that `run --join` has copied.
         remote_report: The report, if the run is in object storage.
         checks_video_sizes: Whether a record counts as corrupt if its generated video is missing or truncated. A command
             that cannot regenerate the video turns this off, so that the record keeps its scores.
@@ -495,8 +494,6 @@ class Store:
 
     def has_video_file(self, record: Record) -> bool:
         """Return whether the file of a video is accessible on this machine or in the bucket. A bundle has none."""
-        if record.joined_from:
-            return False
         if self.is_remote and not record.source:
             return self._files.stat(_file_name(record, ".mkv")) is not None
         return video_state(self.video_path(record)) == "present"

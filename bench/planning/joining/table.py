@@ -12,7 +12,7 @@ from bench.config.catalog import FIRST_CHUNK
 from bench.config.profile import VideoSettings
 from bench.config.prompt import Prompt
 from bench.config.sections import Settings, find_table
-from bench.errors import ConfigError, CorruptFileError
+from bench.errors import ConfigError, CorruptFileError, StoreError, TransientStorageError
 from bench.identity.comparison import without_local_paths
 from bench.store.bundles import open_records
 from bench.store.findings.hidden_videos import find_foreign_records
@@ -94,11 +94,16 @@ def find_table_to_join(source: str, out: Store | None) -> Table | None:
     """Return the table that `--join` names. Without that option, a results folder keeps the table that it has joined.
 
     Raises:
-        ConfigError: The table has no generated video, or one of its first chunks is missing or damaged.
-        StoreError: It cannot be read.
+        ConfigError: The table cannot be opened, has no generated video, or lacks an intact first chunk.
+        StoreError: One of its records is corrupt.
     """
     if source:
-        store = open_records(source, whole=True)
+        try:
+            store = open_records(source, whole=True)
+        except TransientStorageError:
+            raise
+        except StoreError as error:  # The argument is invalid, and no results folder has been opened for writing.
+            raise ConfigError(f"--join {error}") from error
         if not store.exists():
             raise ConfigError(f"--join {escape_text(source)}: no results found. Pass a bundle or a results folder")
         return _read_table(escape_text(source), store, store.records(), is_results_folder=False)

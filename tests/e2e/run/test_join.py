@@ -198,6 +198,10 @@ def test_a_missing_or_damaged_first_chunk_is_refused(run, share, damage):
     video = f"starts/{Store('theirs').first_chunks.list_keys()[0]}.mkv"
     edit_bundle(lambda name, content: damage(content) if name == video else content)
     assert "1 missing or damaged first chunk" in refuse(run, JOIN)
+    with zipfile.ZipFile("theirs.zip") as bundle, zipfile.ZipFile("cut.zip", "w") as cut:
+        for name in (name for name in bundle.namelist() if not name.startswith("starts/")):
+            cut.writestr(name, bundle.read(name))
+    assert "the first chunk 'starts/" in refuse(run, f"{JOIN} --join cut.zip")
 
 
 @pytest.mark.slow
