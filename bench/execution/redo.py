@@ -13,8 +13,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from bench._system.console import abbreviate
+from bench.identity.current_files import CurrentIdentity
 from bench.identity.keys import content_key
-from bench.identity.plugin import Identity
 from bench.planning.grid import Grid
 from bench.planning.prepare import PreparedWork
 from bench.store.coordination import REDO_PREFIX, Redo
@@ -122,7 +122,7 @@ def _group_by_redo(work: PreparedWork) -> dict[str, list[Record]]:
 
 def _has_method_changed(records: Sequence[Record], grid: Grid, work: PreparedWork) -> bool:
     generated = {record.method for record in records if record.fingerprints}
-    identities = {name: Identity(work.catalog.methods[name].cls, grid.methods[name]) for name in generated}
+    identities = {name: CurrentIdentity(work.catalog.methods[name].cls, grid.methods[name]) for name in generated}
     process_key = _identify_process()
     return any(
         (record.method in grid.placement.uses_caller_state and record.redo_id.endswith(process_key))

@@ -1,11 +1,11 @@
-"""Collect the files that identify a method or metric with given settings, and compare them with stored fingerprints."""
+"""Collect the files that identify a method or metric with given settings, and record their fingerprints."""
 
 from __future__ import annotations
 
 import dataclasses
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import AbstractContextManager, nullcontext
 from functools import cached_property
 from pathlib import Path, PurePosixPath
@@ -19,8 +19,8 @@ from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.conflicts import explain_failed_import, find_conflicts
 from bench.config.importing.file_events import pause_recording, trace_children
 from bench.config.importing.file_log import WEIGHT_EXTENSIONS, FileLog, normalize_path
-from bench.config.importing.file_versions import UNKNOWN, FileVersion, has_same_content
-from bench.config.importing.hub_cache import BRANCH_NAME, HUB_PREFIX, BranchFile, get_default_cache
+from bench.config.importing.file_versions import FileVersion
+from bench.config.importing.hub_cache import HUB_PREFIX, get_default_cache
 from bench.config.importing.local_imports import find_local_imports, is_local, list_imports, list_strings
 from bench.config.importing.modules import LIBRARIES, RESERVED_PACKAGES, changed_since_start, get_file
 from bench.config.importing.scopes import get_scope, list_program_modules
@@ -29,17 +29,11 @@ from bench.errors import ConfigError
 from bench.identity.comparison import (
     IGNORED,
     LOCATION_SEPARATOR,
-    PLACEHOLDERS,
     WRITTEN,
-    Fingerprints,
     is_checkpoint,
-    is_inside,
-    list_differences,
     strip_location,
 )
-from bench.identity.keys import content_key
 from bench.identity.named_files import (
-    CONFIGURATION_EXTENSIONS,
     find_hub_files,
     find_metric_weights,
     find_program_files,
@@ -50,8 +44,8 @@ from bench.identity.named_files import (
 )
 from bench.identity.program_libraries import select_program_libraries
 from bench.identity.unloaded_files import Evidence, add_command_files, has_unseen_script
-from bench.identity.updated_files import is_updated_by, remember_update
-from generators.paths import exists, is_dir
+from bench.identity.updated_files import remember_update
+from generators.paths import is_dir
 from metrics.api import MetricInfo
 
 MAX_HASHED_BYTES = 2**37
@@ -68,8 +62,8 @@ IN_HUB_CACHE = "$HF_HUB_CACHE"
 class Identity:
     """The local code and files of a method, a metric or the first-chunk model. Built-in code is left out.
 
-    The planner calls `list_changes`. A worker calls `start` before it constructs the class, runs the instance inside
-    `activate`, and stores `get_fingerprints` with each result.
+    A worker calls `start` before it constructs the class, runs the instance inside `activate`, and stores
+    `get_fingerprints` with each result. The planner compares them; see `bench.identity.current_files`.
 
     Args:
         cls: The class of the method or metric.
@@ -89,8 +83,6 @@ class Identity:
         self._started: dict[str, Path] = {}  # The result of `find_files` when the class was constructed.
         self._folder_names: dict[str, str] = {}
         self._has_unseen_script = False
-        self._current: dict[Path, str] = {}  # Fingerprints of the files as they are now.
-        self._changes: dict[frozenset[tuple[str, str]], list[str]] = {}
         self._checked_folders: list[Path] | None = None
 
     def activate(self) -> AbstractContextManager[None]:
@@ -180,6 +172,13 @@ class Identity:
         """The local file that defines the class, if there is one."""
         file = None if self._scope is None else get_file(self._scope.modules.get(self._cls.__module__))
         return [] if file is None else [file]
+
+    @cached_property
+    def _own_code(self) -> list[str]:
+        """The names of the plugin's file, or of the Python files of its package. Their hash is part of its keys."""
+        source = self._log.source
+        code = {name: path for name, path in self.files.items() if path.suffix == ".py"}
+        return [name for name, path in code.items() if source is not None and path.is_relative_to(source)]
 
     def _list_literal_weights(self) -> list[str]:
         """Return the safetensors files that the source names, except as defaults. Any library may open them."""
@@ -402,145 +401,6 @@ class Identity:
     def _program_folder(self) -> Path:
         """The working directory of an external program, without links, as the program itself sees it."""
         return Path(os.path.expanduser(self._settings["cwd"])).resolve()  # noqa: PTH111
-
-    # -- the files as they are now -------------------------------------------------------------------------------------
-
-    def list_changes(self, stored: Fingerprints) -> list[str]:
-        """Return the files whose content differs from stored fingerprints, apart from the plugin's own source.
-
-        A file that is not on this machine is skipped, unless another checkpoint in its folder may take its place.
-        """
-        key = frozenset(stored.items())
-        if key not in self._changes:
-            others = {name: fingerprint for name, fingerprint in stored.items() if name not in self._own_code}
-            current = self._compute_current(others)
-            names = list_differences(others, current)
-            if not any(map(is_checkpoint, current)):
-                names = [name for name in names if not name.endswith(" (removed)")]
-            outputs = {strip_location(name) for name in others if self._is_own_output(name, names)}
-            self._changes[key] = [self._show_weights_dir(name) for name in names if name not in outputs]
-        return self._changes[key]
-
-    def _is_own_output(self, name: str, changed: Sequence[str]) -> bool:
-        return strip_location(name) in changed and is_updated_by(self.class_name, self._locate(name))
-
-    def list_source_changes(self, stored: Fingerprints) -> list[str]:
-        """Return the plugin's file, or the Python files of its package, that were edited, added or removed."""
-        current = self._compute_current(stored)
-        own = [name for name in self._own_code if stored.get(name, IGNORED) != IGNORED]
-        changes = [name for name in own if not has_same_content(stored[name], current.get(name, ""))]
-        package = next(iter(self._list_package_files()), "")
-        if package in stored:
-            changes += [f"{name} (new)" for name in self._own_code if name not in stored]
-            modules = [name for name in stored if is_inside(name, package) and name.endswith(".py")]
-            changes += [f"{name} (removed)" for name in modules if name not in self._own_code]
-        return sorted(changes)
-
-    def hash_source(self, stored: Fingerprints | None = None) -> str:
-        """Return a hash of the plugin's file or of its package's Python files, as stored or as they are now."""
-        if stored is None:
-            stored = self._compute_current(dict.fromkeys(self._own_code, UNKNOWN))
-        package = next(iter(self._list_package_files()), None)
-        names = (
-            [name for name in stored if name.endswith(".py") and is_inside(name, package)]
-            if package
-            else self._own_code
-        )
-        return content_key({name: stored.get(name) for name in names})
-
-    def accept_changes(self, stored: Fingerprints) -> dict[str, str]:
-        """Return stored fingerprints as if the current files had produced the result."""
-        current = self._compute_current(stored)
-        accepted = dict(stored)
-        for name, fingerprint in stored.items():
-            now = current.pop(strip_location(name), None)
-            if now is None:
-                is_removed = any(is_inside(strip_location(name), strip_location(other)) for other in stored)
-                accepted[name] = IGNORED if is_removed else fingerprint
-            elif fingerprint not in PLACEHOLDERS and not has_same_content(fingerprint, now):
-                # Both versions of a method's source find its video, so it must differ from neither.
-                accepted[name] = IGNORED if name in self._own_code and not self._is_metric else now
-        return accepted | dict.fromkeys(filter(is_checkpoint, current), IGNORED)
-
-    def follow_weights_dir(self, stored: Fingerprints, earlier_dir: str) -> Fingerprints:
-        """Return fingerprints that refer to the current `weights_dir`, although they were stored with another one."""
-        if self._weights_dir is None or earlier_dir == self._settings[WEIGHTS_DIR]:
-            return stored
-        earlier_folder = normalize_path(os.path.expanduser(earlier_dir))  # noqa: PTH111
-        followed = dict(stored)
-        for name in stored:
-            path = self._locate(name)
-            if LOCATION_SEPARATOR not in name or name.startswith(IN_WEIGHTS_DIR) or path.suffix == ".py":
-                continue
-            folders = [folder for folder in path.parents if folder == earlier_folder]
-            if (
-                not earlier_dir and path.suffix not in CONFIGURATION_EXTENSIONS
-            ):  # The plugin has chosen a folder itself.
-                folders = list(reversed(path.parents))
-            for relative in (path.relative_to(folder).as_posix() for folder in folders):
-                if exists(self._weights_dir / relative):
-                    followed[f"{IN_WEIGHTS_DIR}/{relative}"] = followed.pop(name)
-                    break
-        return followed
-
-    @cached_property
-    def _own_code(self) -> list[str]:
-        """The names of the plugin's file, or of the Python files of its package. Their hash is part of its keys."""
-        source = self._log.source
-        code = {name: path for name, path in self.files.items() if path.suffix == ".py"}
-        return [name for name, path in code.items() if source is not None and path.is_relative_to(source)]
-
-    def _show_weights_dir(self, name: str) -> str:
-        is_in_weights_dir = self._weights_dir is not None and name.partition("/")[0] == WEIGHTS_DIR
-        return name.replace(WEIGHTS_DIR, self._settings[WEIGHTS_DIR].rstrip("/"), 1) if is_in_weights_dir else name
-
-    def _locate(self, name: str) -> Path:
-        """Return the path that a stored name has now."""
-        if name in self.files:
-            return self.files[name]
-        if name.startswith(IN_WEIGHTS_DIR):
-            return normalize_path(f"{self._weights_dir or Path.cwd()}{name.removeprefix(IN_WEIGHTS_DIR)}")
-        location, _, relative = name.rpartition(LOCATION_SEPARATOR)
-        if location and BRANCH_NAME.fullmatch(relative):
-            cache = get_default_cache() if location == IN_HUB_CACHE else self._home / location
-            return _find_successor(BranchFile(cache, relative).locate())
-        folders = [self._home] if location else [self._home, Path()]
-        candidates = [normalize_path(folder / form) for form in _list_module_forms(name) for folder in folders]
-        return next(filter(read_state, candidates), candidates[0])
-
-    def _compute_current(self, stored: Fingerprints) -> dict[str, str]:
-        """Return the current fingerprints of stored files. Other files that the plugin may load are `UNKNOWN`."""
-        current = dict.fromkeys(self.files, UNKNOWN)
-        for name in (name for name in stored if LOCATION_SEPARATOR in name and "/*" in name):  # A search's pattern.
-            depth = name.count("/*")
-            folder = self._locate(name).parents[depth - 1]
-            found = (path.relative_to(folder) for path in folder.glob(name[name.index("/*") + 1 :]))
-            current |= {str(PurePosixPath(strip_location(name)).parents[depth - 1] / path): UNKNOWN for path in found}
-        files = {strip_location(name): self._locate(name) for name in stored if stored[name] not in PLACEHOLDERS}
-        missing = {name: path for name, path in files.items() if path not in self._current}
-        self._current |= {path: version.fingerprint for path, version in read_versions(missing).items()}
-        self._current |= {path: path.resolve().name for path in missing.values() if is_dir(path)}
-        for name, path in files.items():
-            current.pop(name, None)
-            if self._current.get(path) and (path.suffix != ".py" or is_local(path)):
-                current[name] = self._current[path]
-        return current
-
-
-def _list_module_forms(name: str) -> list[str]:
-    """Return a stored name, followed by the names that its module has if it has become a package, or the reverse."""
-    stem = name.removesuffix(".py")
-    if stem == name:
-        return [name]
-    package = stem.removesuffix("/__init__").removesuffix("/__main__")
-    return [name, f"{package}.py"] if package != stem else [name, f"{stem}/__main__.py", f"{stem}/__init__.py"]
-
-
-def _find_successor(file: Path) -> Path:
-    """Return a file of a Hub snapshot or, if the snapshot lacks that checkpoint, one that has taken its place."""
-    if exists(file) or not is_checkpoint(file.name):
-        return file
-    return min((other for other in file.parent.glob("*") if is_checkpoint(other.name)), default=file)
 
 
 def _has_no_source(module: object) -> bool:

@@ -16,7 +16,8 @@ from bench.config.plugin import is_from_plugin_file, strip_file_hash
 from bench.config.settings import matches_settings, score_settings
 from bench.errors import Remedies
 from bench.identity.comparison import WRITTEN, Fingerprints, ignore_written
-from bench.identity.plugin import WEIGHTS_DIR, Identity
+from bench.identity.current_files import CurrentIdentity
+from bench.identity.plugin import WEIGHTS_DIR
 from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.reuse.finished_table import conflict, count_videos, list_kept_records, select_samples
 from bench.planning.reuse.moved_project import relocate_fingerprints
@@ -78,7 +79,7 @@ class StoredResults:
 
     def find_changed_videos(self, method: str) -> list[Change]:
         """Return the changes behind the videos of a method's row."""
-        identity = Identity(self._catalog.methods[method].cls, self._grid.methods[method])
+        identity = CurrentIdentity(self._catalog.methods[method].cls, self._grid.methods[method])
         earlier_paths = self._grid.earlier_paths.get(method, {})
         stored = {}
         for record in self.list_row(method) if identity.may_have_files else ():
@@ -99,7 +100,7 @@ class StoredResults:
         keys = {cell.start_key for cell in grid.cells if cell.start_key}
         if not keys:
             return []
-        identity = Identity(first_chunk_class(self._catalog, grid.profile), grid.first_chunk)
+        identity = CurrentIdentity(first_chunk_class(self._catalog, grid.profile), grid.first_chunk)
         if not identity.may_have_files:
             return []
         digests = {record.start for method in grid.methods for record in self.list_row(method)}
@@ -111,7 +112,7 @@ class StoredResults:
     def find_changed_scores(self, metric: str) -> list[Change]:
         """Return the changes behind the listed scores that have a metric's planned settings and declared version."""
         plugin, settings = self._catalog.metrics[metric], self._grid.metrics[metric]
-        identity = Identity(plugin.cls, settings, self._grid.profile.run.weights_dir)
+        identity = CurrentIdentity(plugin.cls, settings, self._grid.profile.run.weights_dir)
         if not identity.may_have_files:
             return []
         wanted = score_settings(plugin, settings)
@@ -124,7 +125,7 @@ class StoredResults:
         return list(_compare(identity, stored))
 
 
-def _compare(identity: Identity, stored: Sequence[tuple[str, Fingerprints]]) -> Iterator[Change]:
+def _compare(identity: CurrentIdentity, stored: Sequence[tuple[str, Fingerprints]]) -> Iterator[Change]:
     compared = zip(dict(stored), ignore_written([fingerprints for _, fingerprints in stored]), strict=True)
     originals = dict(stored)
     for results in group_by(compared, lambda result: frozenset(result[1].items())).values():

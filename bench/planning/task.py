@@ -22,7 +22,7 @@ from bench.config.settings import get_color_conversion, matches_settings, reads_
 from bench.errors import CorruptFileError
 from bench.failures.policy import decide, is_loss, is_retried, merge_failures, needs_new_process
 from bench.formats.common_format import exceeds_frame_limit
-from bench.identity.plugin import Identity
+from bench.identity.current_files import CurrentIdentity
 from bench.planning.grid import Grid, empty_record, failed_record
 from bench.planning.metric_weights import can_compute_optional_part
 from bench.planning.programs import program_skip_reasons
@@ -190,7 +190,8 @@ class TaskPlanner:
         self._infos = {name: catalog.metrics[name].info for name in metrics}
         self.settings = {name: score_settings(catalog.metrics[name], settings) for name, settings in metrics.items()}
         self._identities = {
-            name: Identity(catalog.metrics[name].cls, settings, weights_dir) for name, settings in metrics.items()
+            name: CurrentIdentity(catalog.metrics[name].cls, settings, weights_dir)
+            for name, settings in metrics.items()
         }
         self._series_revisions = {
             name: getattr(catalog.metrics[name].cls, SERIES_REVISION, 0)

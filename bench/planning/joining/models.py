@@ -15,7 +15,7 @@ from bench.config.sections import CLASS_KEY, Settings, as_section
 from bench.config.settings import drop_added_defaults, list_unkeyed_names
 from bench.errors import ConfigError, ConflictError, Remedy
 from bench.identity.comparison import IGNORED, list_differences, shorten_outside_path
-from bench.identity.plugin import Identity
+from bench.identity.current_files import CurrentIdentity
 from bench.planning.grid import Grid
 from bench.planning.joining.inputs import MACHINE_SETTINGS, JoinedChunks
 from bench.planning.joining.metrics import read_own_fingerprints
@@ -113,7 +113,9 @@ def _list_differences(name: str, table: Table, grid: Grid, catalog: Catalog) -> 
         for setting in sorted(names - ignored)
         if not are_equal_as_stored({setting: ours.get(setting)}, {setting: theirs.get(setting)})
     ]
-    return differences + _list_changed_files(row, Identity(plugin.cls, grid.methods[name]), grid.sources[name].code)
+    return differences + _list_changed_files(
+        row, CurrentIdentity(plugin.cls, grid.methods[name]), grid.sources[name].code
+    )
 
 
 def _as_published(settings: Settings) -> Settings:
@@ -123,7 +125,7 @@ def _as_published(settings: Settings) -> Settings:
     return published
 
 
-def _list_changed_files(row: Sequence[Record], identity: Identity, code: bytes) -> list[str]:
+def _list_changed_files(row: Sequence[Record], identity: CurrentIdentity, code: bytes) -> list[str]:
     """Return the code and checkpoints in which a row differs. `code` is the content of a plugin file, or empty."""
     stored = row[-1].fingerprints
     if stored is None:  # An earlier release did not record them.

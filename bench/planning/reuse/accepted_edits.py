@@ -15,8 +15,8 @@ from bench.config.plugin import find_section
 from bench.config.sections import Settings
 from bench.config.settings import cache_key_settings, drop_added_defaults
 from bench.config.typed_values import get_defaults
+from bench.identity.current_files import CurrentIdentity
 from bench.identity.keys import content_key
-from bench.identity.plugin import Identity
 from bench.planning.grid import Grid
 from bench.planning.reuse.finished_table import conflict
 from bench.planning.reuse.moved_project import follow_move, restore_stored_paths
@@ -90,8 +90,8 @@ class _History:
         return matches[-1] if matches else None
 
     @cached_property
-    def _identity(self) -> Identity:
-        return Identity(self.catalog.methods[self.method].cls, self.grid.methods[self.method])
+    def _identity(self) -> CurrentIdentity:
+        return CurrentIdentity(self.catalog.methods[self.method].cls, self.grid.methods[self.method])
 
     @cached_property
     def code(self) -> str:

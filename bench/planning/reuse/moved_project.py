@@ -13,8 +13,8 @@ from typing import Any
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.sections import Settings
 from bench.identity.comparison import Fingerprints
+from bench.identity.current_files import CurrentIdentity
 from bench.identity.environments import are_other_environments
-from bench.identity.plugin import Identity
 from bench.planning.grid import Grid, first_chunk_class, identify_generator, resolve_start_settings, with_keys
 from bench.store.run_info import EarlierPaths, RunInfo, VideoSet, list_video_sets, without_limits
 from bench.store.store import Store
@@ -118,14 +118,14 @@ def _has_moved(grid: Grid, moved: Grid, catalog: Catalog, store: Store, video_se
     paths, start_paths = _trace_moves(grid, video_set)
     stored = [*store.list_earlier_records(store.info()), *store.records_without_series()]
     finished = [record for record in stored if record.key in keys and record.status == "ok"]
-    identity = Identity(catalog.methods[method].cls, grid.methods[method])
+    identity = CurrentIdentity(catalog.methods[method].cls, grid.methods[method])
     if not _has_same_files(grid, identity, paths, video_set, [record.fingerprints or {} for record in finished]):
         return False
     start_keys = {cell.start_key for cell in moved.cells if cell.method == method and cell.start_key}
     start_keys = set(filter(store.first_chunks.exists, start_keys))
     if not start_paths or not start_keys:
         return True
-    identity = Identity(first_chunk_class(catalog, grid.profile), grid.first_chunk)
+    identity = CurrentIdentity(first_chunk_class(catalog, grid.profile), grid.first_chunk)
     start_fingerprints = [store.first_chunks.read_fingerprints(key) for key in start_keys]
     return _has_same_files(grid, identity, start_paths, video_set, start_fingerprints)
 
@@ -141,7 +141,7 @@ def _trace_paths(current: Settings, stored: Any, earlier_paths: EarlierPaths) ->
 
 
 def _has_same_files(
-    grid: Grid, identity: Identity, paths: EarlierPaths, video_set: VideoSet, stored: Sequence[Fingerprints]
+    grid: Grid, identity: CurrentIdentity, paths: EarlierPaths, video_set: VideoSet, stored: Sequence[Fingerprints]
 ) -> bool:
     """Return whether the paths that have moved since the latest command lead to the files of a stored result.
 

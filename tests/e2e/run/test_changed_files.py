@@ -14,8 +14,8 @@ from bench.cli import cli
 from bench.config.catalog import find_plugins
 from bench.config.importing import file_versions, local_imports
 from bench.errors import ConfigError
+from bench.identity.current_files import CurrentIdentity
 from bench.identity.named_files import find_program_files
-from bench.identity.plugin import Identity
 from bench.store.store import Store
 from generators.weights import required_weights, resolve_weights
 from tests.support.commands import override
@@ -309,10 +309,10 @@ def test_the_weights_that_a_metric_selects_by_name_are_watched():
         Path(folder, "torchvision").mkdir(parents=True)
         Path(folder, "torchvision", entry.files[0]).write_text(str(folder == "tuned"))
     cls, settings = find_plugins().metrics["mawe"].cls, {"flow": "raft_large", "flow_weights": ""}
-    identity = Identity(cls, settings, "stock")
+    identity = CurrentIdentity(cls, settings, "stock")
     identity.start()
-    assert not Identity(cls, settings, "copy").list_changes(identity.get_fingerprints())
-    (changed,) = Identity(cls, settings, "tuned").list_changes(identity.get_fingerprints())
+    assert not CurrentIdentity(cls, settings, "copy").list_changes(identity.get_fingerprints())
+    (changed,) = CurrentIdentity(cls, settings, "tuned").list_changes(identity.get_fingerprints())
     assert changed.endswith(entry.files[0])
 
 
