@@ -5,14 +5,15 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.human_eval.judgements import load_saved_judgements
+from bench.analysis.human_eval.exports import list_counted_answers
+from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT, load_exports, load_saved_judgements
 from bench.analysis.records.sources import gather
 from bench.store.reviews import REVIEW_FORMAT
 from tests.support import stores
 from tests.support.commands import call
+from tests.support.reports import save_judgements
 
 
-@pytest.mark.usefixtures("workdir")
 @pytest.mark.parametrize(
     ("name", "content"),
     [
@@ -21,12 +22,54 @@ from tests.support.commands import call
         ("late.json", json.dumps({"format": REVIEW_FORMAT, "reviewer": "late", "answers": []})),
     ],
 )
-def test_a_judge_without_answers_does_not_block_the_others(name, content, monkeypatch, capsys):
-    monkeypatch.setattr("bench.reporting.write_report", lambda store, **options: "index.html")
-    store = stores.run(Path("out"), stores.info("out", ["oak", "elm"]), {"oak": 1.0, "elm": 2.0})
+def test_a_judge_without_answers_does_not_block_the_others(name, content, store, capsys):
     Path("early.csv").write_text("a,b,answer\noak-fox-24,elm-fox-24,b\n")
     Path(name).write_text(content)
     assert call("judge", "early.csv", name, "--run", "out") == 0
     assert f"warning: {name} has no answers" in capsys.readouterr().err
     judgements, _ = load_saved_judgements(gather([store]))
     assert [judgement.answer for judgement in judgements] == ["b"]
+
+
+def write_export(judge, numbers, taken_back):
+    """Write an export of the page, always to the same path. Earlier releases list no retractions."""
+    answers = [{"id": f"{number:016x}", "a": "oak-fox-24", "b": "elm-fox-24", "answer": "a"} for number in numbers]
+    content = {"format": JUDGEMENT_FORMAT, "run": "out", "judge": judge, "answers": answers}
+    if taken_back is not None:
+        content["taken_back"] = " ".join(f"{number:016x}" for number in taken_back)
+    Path("judgements.json").write_text(json.dumps(content))
+    return "judgements.json"
+
+
+@pytest.fixture
+def store(workdir, monkeypatch):
+    monkeypatch.setattr("bench.reporting.write_report", lambda store, **options: "index.html")
+    return stores.run(Path("out"), stores.info("out", ["oak", "elm"]), {"oak": 1.0, "elm": 2.0})
+
+
+def test_judge_says_whose_answers_it_read_and_how_many_a_file_takes_back(store, capsys):
+    for export, note in (
+        (("", [1, 2], []), "Answered by (no name). Takes back 0 stored answers\n"),
+        (("Zoë\x1b", [3, 4], [1, 9]), "Answered by Zoë\\x1b. Takes back 1 stored answer of (no name)\n"),
+        (("Ann", [5, 6, 7], []), "Answered by Ann. Takes back 0 stored answers\n"),
+        (("Ann", [5], [6, 7]), "Answered by Ann. Takes back 2 stored answers of Ann\n"),
+        (("Ann", [5], [6, 7]), "Answered by Ann. Takes back 0 stored answers\n"),
+    ):
+        assert call("judge", write_export(*export), "--run", "out") == 0
+        assert note in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "counted"),
+    [
+        pytest.param(([1, 2], []), ([1], []), [1, 2], id="older"),
+        pytest.param(([1], [2]), ([1, 2], []), [1], id="older, before an undo"),
+        pytest.param(([1, 3], []), ([1, 2], None), [1, 2, 3], id="older, from an earlier release"),
+        pytest.param(([1, 2], None), ([1], None), [1], id="an earlier release's undo"),
+        pytest.param(([1, 2], []), ([1, 3], []), [1, 3], id="an earlier release's undo under a new name"),
+    ],
+)
+def test_an_export_replaces_the_one_from_its_path_unless_it_is_older(store, first, second, counted):
+    for export in (first, second):
+        save_judgements(Path(write_export("Ann", *export)), gather([store]), store.path)
+    assert sorted(int(answer.id, 16) for answer in list_counted_answers(load_exports(gather([store])))) == counted
