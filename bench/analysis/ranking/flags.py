@@ -158,7 +158,9 @@ FLAGS: Mapping[FlagKind, Flag] = {
         "them.",
     ),
     FlagKind.PROMPT_TRUNCATED: Flag(
-        "text cut {count}", "for {videos}, {detail} read only part of the prompt: the rest exceeds its token limit."
+        "text cut {count}",
+        "for {videos}, {detail} read only part of the prompt: the rest exceeds its token limit.",
+        precise_word="a metric read only part of the prompt for {videos}",
     ),
     FlagKind.FIRST_PROMPT_ONLY: Flag(
         "first text only",
@@ -266,6 +268,7 @@ def _fill_flag(kind: FlagKind, **fields: object) -> Flag:
         unranked=template.unranked.format(**fields),
         compared=template.compared,
         kind=kind,
+        precise_word=template.precise_word.format(**fields),
     )
 
 

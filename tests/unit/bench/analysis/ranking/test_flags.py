@@ -291,6 +291,7 @@ def test_a_flag_counts_truncated_prompts() -> None:
     others = [record("beta", prompt, 1.0, scores={"match": whole}) for prompt in PROMPTS]
     data = make_report(run_info(("alpha", "beta"), Path("none")), [*made, *others])
     assert [[flag.word for flag in row.flags] for row in data.rows] == [["text cut 2/3"], []]
+    assert data.rows[0].flags[0].label == "a metric read only part of the prompt for 2 of its 3 videos"
     assert any(
         note.startswith("Alpha: for 2 of its 3 videos, `match` read only part of the prompt")
         for note in read_notes(data)
