@@ -28,6 +28,7 @@ from bench.store.store import Store
 from generators.api import MethodInfo
 from metrics.api import MetricInfo
 from tests.support import sample_run
+from tests.support.curve_runs import describe_run, make_video
 from tests.support.stable_runs import stability_run, stability_scores
 
 if TYPE_CHECKING:
@@ -67,7 +68,9 @@ UNUSED_FEATURES = (
 
 def skip_or_fail(what: str) -> None:
     """Skip the test because a tool is missing. With `CI=true`, fail instead."""
-    sentence = f"{what} is not here: run tests/browser/install (Debian: chromium, chromium-driver, axe-core)"
+    sentence = (
+        f"{what} is not here: run tests/browser/install (Debian: chromium, chromium-driver, poppler-utils, axe-core)"
+    )
     if os.environ.get("CI") == "true":
         pytest.fail(sentence)
     pytest.skip(sentence)
@@ -130,6 +133,21 @@ def study(tmp_path_factory: pytest.TempPathFactory) -> Path:
     for number, record in enumerate(records):
         store.save(sample_run.write_video(store, replace(record, prompt=prompts[record.prompt.id]), blue=10 * number))
     return write_report(store, options=ReportOptions(review_prompts=3))
+
+
+@pytest.fixture(scope="session")
+def table_1_page(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The page of three models that opens with Table 1."""
+    store = Store(tmp_path_factory.mktemp("table-1") / "run")
+    methods = ("svd", "dynamicrafter_xl", "a_model_of_the_user_with_a_long_name")
+    videos = [make_video(method, error=10.0**number, num_frames=FRAMES) for number, method in enumerate(methods)]
+    outliers = zip(sample_run.PROMPTS[1:], (1.0, 500.0), strict=True)
+    videos += [make_video("svd", error=error, num_frames=FRAMES, prompt=prompt) for prompt, error in outliers]
+    videos += [make_video(methods[1], num_frames=FRAMES, prompt=prompt) for prompt in sample_run.PROMPTS[1:]]
+    store.open(replace(describe_run(videos), plugins=(), settings={}))
+    for number, video in enumerate(videos):
+        store.save(write_video(store, replace(video, fps=FPS, height=32, width=32), number))
+    return write_report(store)
 
 
 @pytest.fixture(scope="session")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import random
 import shutil
 from contextlib import contextmanager
 
@@ -40,11 +41,19 @@ def results(study, tmp_path):
 
 
 def start(browser, url, name="Ann", **window):
-    page = open_study(browser, url, "#judge", **window)
-    click(page, "#judge-name")
+    return enter_name(open_study(browser, url, "#judge", **window), name)
+
+
+def enter_name(page, name):
+    click(page, wait_until(lambda: find(page, "#judge-name").is_displayed() and "#judge-name"))
     press(page, name)
-    click(page, "#judge-start")
+    click(page, "#judge-start button")
     return page
+
+
+def hand_over(page, name):
+    click(page, "#judge-change")
+    enter_name(page, name)
 
 
 def answer(page, *choices):
@@ -69,11 +78,19 @@ def export(page, results):
     return path
 
 
-def import_answers(page, results):
-    """Import the page's export, and return all answers that now count."""
-    save_exports([export(page, results)], gather([results]), results.path)
+def import_file(path, results):
+    """Import an export, and return all judgements that now count."""
+    save_exports([path], gather([results]), results.path)
     judgements, _ = load_saved_judgements(gather([results]))
-    return sorted(judgement.answer for judgement in judgements)
+    return judgements
+
+
+def import_answers(page, results):
+    return sorted(judgement.answer for judgement in import_file(export(page, results), results))
+
+
+def import_by_judge(page, results):
+    return sorted((judgement.judge, judgement.answer) for judgement in import_file(export(page, results), results))
 
 
 @contextmanager
@@ -94,6 +111,7 @@ def test_the_report_exports_blind_answers_under_a_name_that_survives_a_reload(br
     assert not any(name in find(page, "#judge-stage").text for name in ("StreamingT2V", "FreeNoise", "Mine"))
     answer(page, "a", "tie", "b")
     page.refresh()
+    wait_until(lambda: read_count(page) == "3 answered")
     with download(page, tmp_path / "judgements.json"):
         click(page, "#judge-export")
     content = json.loads((tmp_path / "judgements.json").read_text())
@@ -108,7 +126,6 @@ def test_the_report_exports_blind_answers_under_a_name_that_survives_a_reload(br
 
 def test_the_archive_takes_one_answer_per_double_click_or_repeated_key(browser, archives, locate, results):
     page = open_study(browser, locate(archives["comparison"]))
-    click(page, "#judge-name")
     press(page, "Abbot", ENTER)
     wait_for_script(page, ACCEPTS_ANSWER)
     act(page).double_click(find(page, "[data-answer=a]")).perform()
@@ -127,12 +144,11 @@ def test_keys_answer_only_a_pair_in_view(browser, study):
     wait_for_script(page, ACCEPTS_ANSWER)
     reveal(page, "header")
     press(page, "a")
-    click(page, "#judge-name")
-    press(page, "a")
     click(page, "#judge summary")
     press(page, "a")
     click(page, "#judge summary")
     assert read_count(page) == "0 answered"
+    wait_for_script(page, ACCEPTS_ANSWER)
     reveal(page, "#judge-a")
     press(page, "a")
     assert read_count(page) == "1 answered"
@@ -160,21 +176,88 @@ def test_delete_all_takes_back_the_imported_answers_of_the_same_judge(browser, a
     page.switch_to.alert.dismiss()
     assert read_count(page) == "2 answered"
     delete_all(page)
-    answer(page, "b", "b", "b")
-    assert import_answers(page, results) == ["b", "b", "b"]
+    assert "your next export takes them back" in find(enter_name(page, " ANN"), "#judge-advice").text
+    answer(page, "b")
+    assert import_answers(page, results) == ["b"]
 
-    click(page, "#judge-name")
-    press(page, "a's colleague")
+
+def test_after_delete_all_the_page_needs_a_name_and_the_first_judge_still_counts(browser, archives, results):
+    page = start(browser, archives["comparison"])
+    answer(page, "a")
+    assert import_answers(page, results) == ["a"]
     delete_all(page)
-    answer(page, "tie")
-    assert import_answers(page, results) == ["b", "b", "b", "tie"]
+    for blank in ("", " "):
+        press(page, blank, ENTER)
+        assert texts(page, "#judge button") == ["Start"]
+    answer(enter_name(page, "Bob"), "b")
+    assert import_by_judge(page, results) == [("ann", "a"), ("bob", "b")]
+
+
+def test_a_new_name_starts_a_new_judge_and_the_page_says_so(browser, archives, results):
+    page = start(browser, archives["comparison"])
+    answer(page, "a")
+    click(page, "#judge-change")
+    press(page, "Ann")
+    assert texts(page, "#judge-name-note") == ["You continue with the 1 answer of “Ann”."]
+    press(page, "e")
+    assert find(page, "#judge-name-note").text.startswith(
+        "“Anne” starts as a new judge. This browser keeps the answers of “ann”"
+    )
+    press(page, ENTER)
+    assert read_count(page) == "0 answered"
+    answer(page, "b")
+    assert import_by_judge(page, results) == [("anne", "b")]
+
+
+def test_a_double_click_on_undo_removes_one_answer(browser, archives):
+    page = start(browser, archives["comparison"])
+    answer(page, "a", "b")
+    act(page).double_click(find(page, "#judge-undo")).perform()
+    assert read_count(page) == "1 answered"
+
+
+def test_three_judges_share_a_browser_and_no_import_changes_the_answers_of_another(browser, archives, results):
+    generator = random.Random(0)
+    given = {"ann": [], "bob": [], "cy": []}
+    turns = generator.sample([*given] * 2, 6)
+    page = open_study(browser, archives["comparison"])
+    exports = []
+    for name in turns:
+        press(page, generator.choice([name, name.upper()]), ENTER)
+        for step in generator.sample(["answer", "answer", "undo", "reload", "export", "export"], 5):
+            if step == "answer" and len(given[name]) < 3:
+                given[name].append(generator.choice(["a", "b", "tie"]))
+                answer(page, given[name][-1])
+            elif step == "undo" and given[name]:
+                given[name].pop()
+                find(page, "#judge-undo").click()
+            elif step == "reload":
+                page.refresh()
+            elif step == "export" and find(page, "#judge-export").is_enabled():
+                exports.append((name, sorted(given[name]), export(page, results).read_bytes()))
+        assert read_count(page).startswith(f"{len(given[name])} answered")
+        find(page, "#judge-change").click()
+    assert {name for name, _, _ in exports} == set(given)
+    assert any(json.loads(content)["taken_back"] for _, _, content in exports)
+
+    # Whatever the order and the paths of the imports, each judge counts with their latest export so far.
+    for _ in range(5):
+        shutil.rmtree(results.path / "judgements", ignore_errors=True)
+        imported = []
+        for number in generator.choices(range(len(exports)), k=2 * len(exports)):
+            path = results.path.parent / generator.choice(["first.json", "second.json"])
+            path.write_bytes(exports[number][2])
+            imported.append(number)
+            latest = {name: answers for name, answers, _ in (exports[index] for index in sorted(imported))}
+            counted = sorted((judgement.judge, judgement.answer) for judgement in import_file(path, results))
+            assert counted == sorted((name, choice) for name, answers in latest.items() for choice in answers)
 
 
 def test_two_tabs_answer_each_pair_once(browser, archives, locate, results):
     url = locate(archives["comparison"])
     page = start(browser, url)
     with second_tab(browser) as (first, second):
-        click(open_page(browser, url), "#judge-start")
+        enter_name(open_page(browser, url), "Ann")
         answer(page, "b", "b")
         browser.switch_to.window(first)
         wait_until(lambda: read_count(page) == "2 answered")
@@ -186,16 +269,43 @@ def test_two_tabs_answer_each_pair_once(browser, archives, locate, results):
         assert import_answers(page, results) == ["a", "b"]
 
 
-def test_a_pair_that_an_earlier_page_stored_twice_is_exported_once(browser, archives, results):
-    page = start(browser, archives["comparison"])
-    answer(page, "a")
-    assert import_answers(page, results) == ["a"]
-    page.execute_script("""
-        const [key] = Object.keys(localStorage).sort();
-        const [first] = JSON.parse(localStorage[key]);
-        localStorage[key] = JSON.stringify([first, { ...first, id: "0123456789abcdef", answer: "tie" }]);
-    """)
-    assert import_answers(page, results) == ["tie"]
+def store_as_earlier_release(browser, archive, answers, others=()):
+    """Open a page with the storage of an earlier release. `answers` has the id, the pair and the choice of each."""
+    page = open_study(browser, archive)
+    data = json.loads(find(page, "#judge-data").get_attribute("textContent"))
+    rows = []
+    for answer_id, pair, choice in answers:
+        a, b = (video["id"] for video in data["groups"][pair])
+        rows.append({"id": answer_id, "a": a, "b": b, "answer": choice, "seconds": 1})
+    for suffix, value in {"": rows, **dict(others)}.items():
+        key = f"longvideo-bench judgements of {data['study']}{suffix}"
+        page.execute_script("localStorage.setItem(...arguments)", key, json.dumps(value))
+    page.refresh()
+    return page
+
+
+def read_export(page, results):
+    content = json.loads(export(page, results).read_text())
+    return [row["id"] for row in content["answers"]], content["taken_back"]
+
+
+def test_the_answers_of_an_earlier_release_stay_with_their_judges(browser, archives, results):
+    others = {", judge": "Bob", ", taken back": ["3", "4"], ", exported by": {"1": "ann", "3": "ann", "4": ""}}
+    page = store_as_earlier_release(browser, archives["comparison"], [("1", 0, "a"), ("2", 1, "b")], others)
+    assert not find(page, "#judge-claim").is_displayed()
+    assert read_export(enter_name(page, "Bob"), results) == (["2"], "")
+    hand_over(page, "Ann")
+    assert read_export(page, results) == (["1"], "3")
+
+
+def test_unnamed_answers_of_an_earlier_release_wait_for_their_judge(browser, archives, results):
+    answers = [("1", 0, "a"), ("2", 0, "tie"), ("3", 1, "b")]  # Two tabs could answer the same pair.
+    page = store_as_earlier_release(browser, archives["comparison"], answers, {", taken back": ["4"]})
+    assert read_count(enter_name(page, "Bob")) == "0 answered"
+    click(page, "#judge-change", "#judge-claim")
+    assert read_export(enter_name(page, "Ann"), results) == (["2", "3"], "4 1")
+    click(page, "#judge-change")
+    assert not find(page, "#judge-claim").is_displayed()
 
 
 def test_an_archive_without_its_videos_takes_no_answer(browser, archives, tmp_path):
@@ -218,9 +328,14 @@ def test_start_shows_each_video_above_its_button(browser, study, width, height):
 
 
 @pytest.mark.usefixtures("blank_figures")
-def test_the_strengths_have_two_decimals(browser, study, results):
+def test_the_summary_links_to_the_strengths_and_counts_the_judges(browser, study, results):
     page = start(browser, study)
-    answer(page, "tie")
-    import_answers(page, results)
-    page = open_page(browser, write_report(results), "#judge")
+    for name in ("Bob", "Cy"):
+        answer(page, "tie")
+        import_answers(page, results)
+        hand_over(page, name)
+    page = open_page(browser, write_report(results), width=390, height=664)
+    assert texts(page, "#people") == ["People’s answers: blind comparison (2 pairwise judgements by 2 judges)."]
+    click(page, "#people a")
+    assert is_in_window(page, find(page, "[aria-label=Strengths]"))
     assert texts(page, "[aria-label=Strengths] td:first-of-type") == ["0.00", "0.00"]

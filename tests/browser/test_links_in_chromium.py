@@ -17,8 +17,21 @@ from bench.reporting import write_report
 from bench.reporting.html.transcode import encode_preview, wrap_rgb_frames
 from bench.store.files import file_digest
 from bench.store.store import Store
-from tests.browser.conftest import open_page
-from tests.support.browser import act, click, find, is_in_window, reveal, texts, wait_for_script, wait_until
+from tests.browser.conftest import open_page, serve
+from tests.support.browser import (
+    ENTER,
+    SPACE,
+    act,
+    click,
+    download,
+    find,
+    is_in_window,
+    press,
+    reveal,
+    texts,
+    wait_for_script,
+    wait_until,
+)
 from tests.support.series.events import FPS, JOINS, LENGTH, make_jumping_run
 
 pytestmark = pytest.mark.slow
@@ -143,3 +156,45 @@ def test_a_model_without_failures_opens_its_stagnant_videos(browser, study):
     click(page, ".lane[data-method=steady]")
     assert texts(page, ".further-finding .file") == ["steady/steady-p1.mkv", "steady/steady-p2.mkv"]
     assert texts(page, ".further-finding .said + span") == ["frame 8"] * 2
+
+
+def test_a_finding_leads_the_keyboard_to_its_player_and_names_its_frame_also_after_a_reload(browser, study, locate):
+    def assert_at_players():
+        assert page.switch_to.active_element == find(page, "#play")
+        assert is_in_window(page, find(page, "#play"))
+        assert is_in_window(page, find(page, ".player[data-method=steady] video"))
+
+    page = open_page(browser, locate(study), width=390, height=400)
+    find(page, ".lane[data-method=steady]").send_keys(ENTER)
+    link = find(page, ".further-finding a[href^='#compare']")
+    link.send_keys(ENTER)
+    wait_until(lambda: texts(page, "#around") == ["around frame 8"])
+    assert_at_players()
+    page.refresh()
+    assert texts(page, "#time") == ["4.0 s, frame 8"]
+    assert_at_players()
+    press(page, SPACE)
+    assert page.execute_script("return compareClock.playing")
+
+
+def test_back_from_a_video_keeps_the_order_of_a_sorted_table(browser, external):
+    page = open_page(browser, external, "#videos")
+    unsorted = texts(page, "#videos tbody th")
+    click(page, *["#videos thead button"] * 2)
+    order = texts(page, "#videos tbody th")
+    assert order != unsorted
+    click(page, page.find_element("link text", "original"))
+    wait_until(lambda: page.current_url.endswith(".mp4"))
+    page.back()
+    wait_until(lambda: texts(page, "#videos tbody th"))
+    assert texts(page, "#videos tbody th") == order
+    assert find(page, "#videos [aria-sort]").get_attribute("aria-sort") == "descending"
+    assert page.switch_to.active_element.text == "original"
+
+
+def test_a_served_page_downloads_its_markdown_table(browser, table_1_page, tmp_path):
+    with serve(table_1_page) as url:
+        page = open_page(browser, url)
+        with download(page, tmp_path / "table.md"):
+            click(page, page.find_element("link text", "Markdown"))
+    assert (tmp_path / "table.md").read_bytes() == (table_1_page.parent / "table1.md").read_bytes()

@@ -85,7 +85,9 @@ def read_frame(page):
     times = read_settled_times(page, "#compare video")
     frame = int(find(page, "#scrub").get_property("value"))
     assert times == pytest.approx([(frame + 0.5) / FPS] * len(times))
-    assert float(find(page, "#time").text.removesuffix(" s")) == pytest.approx(frame / FPS, abs=0.051)
+    seconds, named_frame = find(page, "#time").text.split(" s, frame ")
+    assert float(seconds) == pytest.approx(frame / FPS, abs=0.051)
+    assert int(named_frame) == frame
     assert not page.execute_script(IS_PLAYING)
     return frame
 

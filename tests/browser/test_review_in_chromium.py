@@ -104,7 +104,7 @@ def test_a_review_by_keyboard_is_blind_and_survives_undo_and_a_reload(browser, s
         press(page, "e")
     videos = json.loads(page.find_element("id", "review-data").get_attribute("textContent"))["prompts"]
 
-    page.find_element("id", "review-reviewer").click()
+    page.find_element("id", "review-change").click()
     assert enter(page, "Bob", ENTER) == "Finished prompts: 0 of 3 · video 1 of 2"
 
     review = read_review(tmp_path / "review.json")
@@ -203,6 +203,41 @@ def test_a_disagreement_with_the_checks_plays_its_video(browser, study, tmp_path
     assert sorted(starts) == pytest.approx([0, 8.5])  # Three seconds before the earlier failure.
 
 
+@pytest.mark.usefixtures("blank_figures")
+def test_a_phone_shows_every_comment_and_tells_the_review_from_the_checks(browser, study, tmp_path):
+    page = open_study(browser, study, "#review")
+    comments = ["one", "two", "an unfinished prompt"]
+    press(page, "Cy", ENTER, *(key for comment in comments for key in ("n", "c", comment, ENTER)))
+    export(page, tmp_path)
+    shutil.copytree(study.parents[1], tmp_path / "run", ignore=shutil.ignore_patterns("report"))
+    import_review(read_review(tmp_path / "review.json"), gather([Store(tmp_path / "run")]))
+    page = open_page(browser, write_report(Store(tmp_path / "run")), width=390, height=664)
+    click(page, "#people a")
+    assert is_in_window(page, find(page, "#reviewed h2"))
+    assert texts(page, "table.review .unit")[:4] == ["review", "review", "checks", "checks"]
+    assert texts(page, "#comments q") == comments
+
+
+def test_after_other_the_keys_write_the_comment(review, tmp_path):
+    for choose in (
+        lambda: press(review, "o"),
+        lambda: click(review, "[data-kind=other]"),
+        lambda: act(review).double_click(find(review, "[data-kind=other]")).perform(),
+    ):
+        press(review, HOME)
+        choose()
+        press(review, "a blue fox", ENTER)
+    assert export(review, tmp_path) == [("other", 0, "a blue fox")] * 3
+
+
+def test_a_double_click_undoes_one_answer_but_steps_two_frames(review):
+    press(review, *["n", ENTER] * 4)
+    act(review).double_click(find(review, "#review-undo")).perform()
+    assert enter(review, HOME) == "Finished prompts: 1 of 3 · video 2 of 2"
+    act(review).double_click(find(review, "[data-step='1']")).perform()
+    assert read_frame(review) == 2
+
+
 def test_without_storage_the_review_warns_and_still_exports(browser, archives, tmp_path):
     page = open_study(browser, archives["review"])
     page.execute_script("Storage.prototype.setItem = () => { throw new DOMException('denied'); }")
@@ -233,3 +268,4 @@ def test_the_video_and_the_buttons_fit_on_a_phone(browser, archives, width, heig
     controls = page.find_elements("css selector", "#review video, #review-player button, #review-answer button")
     assert len(controls) == 21
     assert [control.text for control in controls if not is_in_window(page, control)] == []
+    assert "Mark the third cut or jump" in texts(page, "#review-kinds span")

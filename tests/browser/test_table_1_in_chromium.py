@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -15,31 +14,16 @@ from bench.store.store import Store
 from tests.browser.conftest import FPS, FRAMES, open_page, write_video
 from tests.support.browser import click, find, texts, wait_for_script
 from tests.support.curve_runs import describe_run, make_video
-from tests.support.sample_run import PROMPTS
 from tests.support.table_1 import TERMINAL, find_row
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.fixture(scope="module")
-def page_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    store = Store(tmp_path_factory.mktemp("table-1") / "run")
-    methods = ("svd", "dynamicrafter_xl", "a_model_of_the_user_with_a_long_name")
-    videos = [make_video(method, error=10.0**number, num_frames=FRAMES) for number, method in enumerate(methods)]
-    outliers = zip(PROMPTS[1:], (1.0, 500.0), strict=True)
-    videos += [make_video("svd", error=error, num_frames=FRAMES, prompt=prompt) for prompt, error in outliers]
-    videos += [make_video(methods[1], num_frames=FRAMES, prompt=prompt) for prompt in PROMPTS[1:]]
-    store.open(replace(describe_run(videos), plugins=(), settings={}))
-    for number, video in enumerate(videos):
-        store.save(write_video(store, replace(video, fps=FPS, height=32, width=32), number))
-    return write_report(store)
-
-
 @pytest.mark.parametrize(
     ("width", "figure"), [(390, "curves-narrow.svg"), (768, "curves-narrow.svg"), (1400, "curves.svg")]
 )
-def test_no_column_is_cut_off_and_the_curves_suit_the_width(browser, page_file, width, figure):
-    page = open_page(browser, page_file, width=width)
+def test_no_column_is_cut_off_and_the_curves_suit_the_width(browser, table_1_page, width, figure):
+    page = open_page(browser, table_1_page, width=width)
     table = page.execute_script("return document.querySelector('.table1').getBoundingClientRect()")
     answer = page.execute_script("return document.querySelector('#table-1 .answer').getBoundingClientRect()")
     assert answer["top"] < 200
@@ -56,10 +40,10 @@ def test_no_column_is_cut_off_and_the_curves_suit_the_width(browser, page_file, 
     assert page.get_log("browser") == []
 
 
-def test_the_videos_play_while_they_are_visible_until_the_user_pauses_them(browser, page_file):
+def test_the_videos_play_while_they_are_visible_until_the_user_pauses_them(browser, table_1_page):
     from selenium.webdriver.support.wait import WebDriverWait
 
-    page = open_page(browser, page_file, width=390)
+    page = open_page(browser, table_1_page, width=390)
 
     def scroll_to(element: str) -> None:
         page.execute_script("document.getElementById(arguments[0]).scrollIntoView()", element)
@@ -96,15 +80,15 @@ def test_every_output_has_the_ranked_mawe_with_the_same_digits(browser, tmp_path
     assert re.findall(r"(?m)^MAWE ↓ +50.00 +(\S+)", comparison) == [number, number]
 
 
-def test_the_videos_of_a_row_line_up_below_titles_of_any_length(browser, page_file):
-    page = open_page(browser, page_file, width=900)
+def test_the_videos_of_a_row_line_up_below_titles_of_any_length(browser, table_1_page):
+    page = open_page(browser, table_1_page, width=900)
     titles, videos = (page.find_elements("css selector", f".player {tag}") for tag in ("h3", "video"))
     assert len({title.size["height"] for title in titles}) == 2
     assert len({video.location["y"] for video in videos}) == 1
 
 
-def test_the_play_button_draws_its_icon(browser, page_file):
-    page = open_page(browser, page_file, width=1400)
+def test_the_play_button_draws_its_icon(browser, table_1_page):
+    page = open_page(browser, table_1_page, width=1400)
     button = page.find_element("id", "play")
     icons = {}
     for action in ("play", "pause"):  # The browser outlives this test, and must not keep playing.
@@ -116,8 +100,8 @@ def test_the_play_button_draws_its_icon(browser, page_file):
     assert button.get_attribute("textContent").strip() == ""
 
 
-def test_the_slider_names_a_model_that_lacks_the_prompt(browser, page_file):
-    page = open_page(browser, page_file)
+def test_the_slider_names_a_model_that_lacks_the_prompt(browser, table_1_page):
+    page = open_page(browser, table_1_page)
     click(page, "#wipe-box summary", "#wipe-a option[value^=a_model]")
     wait_for_script(page, "return document.querySelectorAll('#wipe video').length === 2")
     assert find(page, "#wipe-note").text == ""

@@ -65,7 +65,7 @@ def download(page, path):
     with TemporaryDirectory(dir=path.parent) as folder:
         page.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": folder})
         yield
-        (file,) = wait_until(lambda: [file for file in Path(folder).glob("*.json") if file.stat().st_size])
+        (file,) = wait_until(lambda: [file for file in Path(folder).glob(f"*{path.suffix}") if file.stat().st_size])
         file.rename(path)
 
 

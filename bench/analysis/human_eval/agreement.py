@@ -41,10 +41,30 @@ class HumanEvaluation:
 
 
 class HumanStudy(NamedTuple):
-    """The result of each question, and the number of saved judgements of videos that are not in the table."""
+    """The result of all pairwise judgements.
+
+    Attributes:
+        evaluations: The result of each question.
+        others: The number of saved judgements of videos that are not in the table.
+        num_judges: The number of names among the judgements that count.
+        num_unnamed: The number of these judgements that have no name.
+    """
 
     evaluations: Sequence[HumanEvaluation]
     others: int
+    num_judges: int = 0
+    num_unnamed: int = 0
+
+    @property
+    def scope(self) -> str:
+        """The size of the study, such as "12 pairwise judgements by 3 judges"."""
+        total = count_noun(sum(evaluation.judgements for evaluation in self.evaluations), "pairwise judgement")
+        if not self.num_judges:
+            return f"{total} by unnamed judges" if self.num_unnamed else total
+        judges = count_noun(self.num_judges, "judge")
+        if self.num_unnamed:
+            return f"{total}: {self.num_unnamed} without a name, and the rest by {judges}"
+        return f"{total} by {judges}"
 
 
 def summarize_judgements(report: Report) -> HumanStudy | None:
@@ -57,7 +77,8 @@ def summarize_judgements(report: Report) -> HumanStudy | None:
     for question in sorted(by_question):
         heading = f"Question: {question or 'not stated'}" if len(by_question) > 1 else ""
         evaluations.append(_evaluate_question(report, by_question[question], heading))
-    return HumanStudy(evaluations, others)
+    judges = [judgement.judge for judgement in judgements]
+    return HumanStudy(evaluations, others, len(set(judges) - {""}), judges.count(""))
 
 
 def _evaluate_question(report: Report, judgements: Sequence[Judgement], heading: str) -> HumanEvaluation:

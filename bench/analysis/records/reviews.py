@@ -70,11 +70,13 @@ class Reviews:
         videos: The videos of the finished prompts.
         num_unfinished: The number of answers that do not count, because their reviewer has not finished the prompt.
         num_partial: The number of answers that do not count, because the page showed only the start of the video.
+        comments: Every answer with a comment, after its video and its reviewer, whether or not it counts.
     """
 
     videos: tuple[ReviewedVideo, ...] = ()
     num_unfinished: int = 0
     num_partial: int = 0
+    comments: tuple[tuple[Record, str, Answer], ...] = ()
 
     @property
     def num_prompts(self) -> int:
@@ -128,10 +130,13 @@ def combine_reviews(
     lengths = {record.key: limits.get(record.key, record.num_frames) for videos in prompts for record in videos}
     counted: dict[str, dict[str, Answer]] = {}  # By record key and reviewer.
     num_unfinished = num_partial = 0
+    comments = []
     for review in reviews:
         by_video = {answer.video: answer for answer in review.answers if answer.kind != WITHDRAWN}
         for videos in prompts:
             given = {record.key: answer for record in videos if (answer := by_video.get(identify_video(record)))}
+            commented = [record for record in videos if record.key in given and given[record.key].comment]
+            comments += [(record, review.reviewer, given[record.key]) for record in commented]
             complete = [key for key, answer in given.items() if answer.frames >= MIN_WATCHED_FRACTION * lengths[key]]
             num_partial += len(given) - len(complete)
             if len(complete) < len(videos):
@@ -145,7 +150,7 @@ def combine_reviews(
         if answers := counted.get(record.key):
             watched = min(answer.frames for answer in answers.values())
             reviewed.append(ReviewedVideo(record, answers, min(watched, lengths[record.key])))
-    return Reviews(tuple(reviewed), num_unfinished, num_partial)
+    return Reviews(tuple(reviewed), num_unfinished, num_partial, tuple(comments))
 
 
 def build_reviewed_sources(sources: Sources, videos: Collection[ReviewedVideo]) -> Sources:

@@ -121,7 +121,7 @@ def anonymize_summary(summary: ReviewSummary, sources: Sources) -> ReviewSummary
     for item in summary.compared:
         answers = {reviews[name].reviewer: replace(answer, comment="") for name, answer in item.video.answers.items()}
         compared.append(replace(item, video=replace(item.video, answers=dict(sorted(answers.items())))))
-    return replace(summary, compared=tuple(compared))
+    return replace(summary, reviews=replace(summary.reviews, comments=()), compared=tuple(compared))
 
 
 def _collect_report(

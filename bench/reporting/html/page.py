@@ -39,7 +39,10 @@ from bench.store.records import describe_status
 from metrics.api import MetricInfo
 from metrics.cards import MetricCard, load_cards
 
-SCRIPTS = ("tables.js", "players.js", "failures.js", "compare.js", "storage.js", "judge.js", "review.js", "links.js")
+STUDY_SCRIPTS = ("storage.js", "people.js", "earlier_answers.js", "judge.js", "review.js")
+"""The scripts of the blind studies, which need `players.js`."""
+
+SCRIPTS = ("tables.js", "print.js", "players.js", "failures.js", "compare.js", *STUDY_SCRIPTS, "links.js")
 """The page's scripts in execution order. They are not ES modules, which browsers do not load from disk."""
 
 MAX_TABLE_ROWS = 500
@@ -152,7 +155,8 @@ def render_page(
 def render_protocol_page(report: Report, title: str) -> str:
     """Return the HTML of a page that has only a protocol's table. Without a `title`, it has the run's name."""
     variables = {"report": report, "tables": build_page_tables(report), "title": title or report.info.name}
-    return _render("result_files.html.j2", {**variables, "css": _read_asset("page.css")})
+    assets = {"css": _read_asset("page.css"), "print_script": _read_asset("print.js")}
+    return _render("result_files.html.j2", {**variables, **assets})
 
 
 def _render(template: str, variables: Mapping[str, object]) -> str:
@@ -162,7 +166,7 @@ def _render(template: str, variables: Mapping[str, object]) -> str:
 def render_study_page(study: Literal["review", "judge"], form: Mapping[str, object]) -> str:
     """Return the HTML of a page that has only the blind review or the blind comparison, given its form's variables."""
     template = create_environment().get_template("study.html.j2")
-    scripts = [_read_asset(script) for script in ("players.js", "storage.js", f"{study}.js")]
+    scripts = [_read_asset(script) for script in ("players.js", *STUDY_SCRIPTS)]
     return template.render(study=study, css=_read_asset("page.css"), scripts=scripts, review_sample=None, **form)
 
 

@@ -1,4 +1,4 @@
-"""Lay out the result of a blind review for the page: its notes, and the disagreements with the checks."""
+"""Lay out the result of a blind review for the page: its notes, comments and disagreements with the checks."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -11,7 +11,26 @@ from bench.analysis.scorecard.review import ComparedVideo, ReviewSummary
 from bench.analysis.sentences.outcomes import name_cause
 from bench.reporting.html.previews import Preview, Previews
 from bench.store.records import Record
-from bench.store.reviews import REVIEW_KINDS
+from bench.store.reviews import REVIEW_KINDS, Answer
+
+
+@dataclass(frozen=True)
+class QuotedAnswer:
+    """One reviewer's answer on one video.
+
+    Attributes:
+        record: The video.
+        reviewer: The reviewer's name.
+        mark: The answer in words.
+        frame: The marked frame, or 0 if the video has no failure.
+        comment: The reviewer's own words, or "".
+    """
+
+    record: Record
+    reviewer: str
+    mark: str
+    frame: int
+    comment: str
 
 
 @dataclass(frozen=True)
@@ -22,7 +41,7 @@ class Disagreement:
         record: The video.
         reviewed: The combined answer in words.
         automatic: The automatic verdict in words.
-        answers: The name, the answer and the comment of each reviewer.
+        answers: The answer of each reviewer.
         preview: The files that show the video, or None.
         link: The URL of the full-size video, or "".
         start: The second at which playback starts, just before the earlier failure.
@@ -31,7 +50,7 @@ class Disagreement:
     record: Record
     reviewed: str
     automatic: str
-    answers: list[tuple[str, str, str]]
+    answers: list[QuotedAnswer]
     preview: Preview | None
     link: str
     start: float
@@ -40,9 +59,10 @@ class Disagreement:
 def describe_review_results(report: Report, previews: Previews, links: Mapping[str, str]) -> dict[str, object]:
     """Return the variables of `reviewed.html.j2`. `links` has the URLs of the full-size videos."""
     review = report.review
-    if review is None or not review.rows:
-        return {}
+    if review is None:
+        return {"review_comments": []}
     return {
+        "review_comments": [_quote_answer(*comment) for comment in review.reviews.comments],
         "review_notes": _write_notes(review),
         "disagreements": [_describe_disagreement(video, previews, links) for video in review.disagreements],
     }
@@ -69,10 +89,6 @@ def _write_notes(review: ReviewSummary) -> list[str]:
 def _describe_disagreement(compared: ComparedVideo, previews: Previews, links: Mapping[str, str]) -> Disagreement:
     record = compared.video.record
     reviewed, automatic = compared.reviewed, compared.automatic
-    answers = []
-    for reviewer, answer in compared.video.answers.items():
-        seconds = None if answer.frame is None else answer.frame / record.fps
-        answers.append((reviewer, _describe_answer(answer.kind, seconds), to_one_line(answer.comment)))
     automatic_text = "no failure found"
     if automatic.onset is not None:
         automatic_text = f"{name_cause(automatic)} at {automatic.onset:.1f} s"
@@ -80,11 +96,16 @@ def _describe_disagreement(compared: ComparedVideo, previews: Previews, links: M
         record=record,
         reviewed=_describe_answer(reviewed.cause, reviewed.onset),
         automatic=automatic_text,
-        answers=answers,
+        answers=[_quote_answer(record, *item) for item in compared.video.answers.items()],
         preview=previews.by_key.get(record.key),
         link=links.get(record.key, ""),
         start=max(0.0, min(reviewed.stable_seconds, automatic.stable_seconds) - CONTEXT_SECONDS),
     )
+
+
+def _quote_answer(record: Record, reviewer: str, answer: Answer) -> QuotedAnswer:
+    mark = _describe_answer(answer.kind, None if answer.frame is None else answer.frame / record.fps)
+    return QuotedAnswer(record, reviewer, mark, answer.frame or 0, to_one_line(answer.comment))
 
 
 def _describe_answer(kind: str, seconds: float | None) -> str:

@@ -13,8 +13,10 @@ if (pageData) {
   let items = [];
   let sliderItems = [];
   let userInteracted = false;
+  let chosenVideo = null; // The video of the link or the mark that the reader followed last.
 
   const titles = pageData.methods.map((method) => [method.name, method.title]);
+  const findChosenItem = () => items.find((item) => item.video === chosenVideo);
   const listOpenStrips = () => [...document.querySelectorAll(".filmstrips[open] .filmstrip")];
   const createItem = (video) => ({ video, element: createVideoElement(video, pageData.methods[video.method].title) });
 
@@ -198,9 +200,16 @@ if (pageData) {
     $("wipe").querySelector(".line").style.left = `${edge}%`;
   }
 
+  // Findings count the frames of their own video, so the clock does too. Another video may have a higher frame rate.
+  function showTime(frame) {
+    const nameFrame = (at) => `frame ${findChosenItem() ? toVideoFrame(chosenVideo, at) : at}`;
+    $("time").textContent = `${(frame / clock.fps).toFixed(1)} s, ${nameFrame(frame)}`;
+    $("around").textContent = clock.loopRange ? `around ${nameFrame(clock.loopRange.center)}` : "";
+  }
+
   function onFrame(frame) {
     $("scrub").value = frame;
-    $("time").textContent = `${(frame / clock.fps).toFixed(1)} s`;
+    showTime(frame);
     for (const [line, video] of playheads) {
       const videoFrame = toVideoFrame(video, frame) + 0.5;
       line.setAttribute("x1", videoFrame);
@@ -215,6 +224,7 @@ if (pageData) {
   function saveToUrl() {
     const methods = [...state.methods].join(",");
     const params = new URLSearchParams({ p: state.promptIndex, s: state.seed, m: methods, k: state.metric, f: clock.frame });
+    if (findChosenItem()) params.set("c", chosenVideo.key);
     if ($("wipe-box").open) params.set("w", [$("wipe-a").value, $("wipe-b").value, $("edge").value].join(","));
     history.replaceState(history.state, "", `#compare?${params}`);
   }
@@ -240,17 +250,23 @@ if (pageData) {
     } else if (!video) {
       $("wipe-box").open = false;
     }
+    chosenVideo = video ?? pageData.videos.find((v) => v.key === params.get("c"));
     draw();
     // Links that name a video count that video's frames. URLs written by saveToUrl count the clock's frames.
     const frame = Number(params.get("f")) || 0;
     clock.pause(video ? toClockFrame(video, frame) : frame);
     saveToUrl();
     if (params.has("around")) clock.playAround(Number(params.get("around")));
-    const strip = video && listOpenStrips().find((candidate) => candidate.dataset.key === video.key);
-    if (strip && params.has("around")) items.find((item) => item.video === video).element.scrollIntoView({ block: "center" });
-    else $("compare").scrollIntoView();
-    for (const other of document.querySelectorAll(".filmstrip")) other.classList.toggle("chosen", other === strip);
+    $("compare").scrollIntoView();
+    goToPlayers();
     return true;
+  }
+
+  // Bring the chosen video, or else the first one, into view, and let the keys control the players.
+  function goToPlayers() {
+    for (const strip of document.querySelectorAll(".filmstrip")) strip.classList.toggle("chosen", strip.dataset.key === chosenVideo?.key);
+    (findChosenItem() ?? items[0])?.element.parentElement.scrollIntoView({ block: "nearest" });
+    $("play").focus({ preventScroll: true });
   }
 
   // Play the videos while they are on the screen, until the user takes over.
@@ -321,9 +337,10 @@ if (pageData) {
     const { key } = link.closest("[data-key]").dataset;
     const video = pageData.videos.find((candidate) => candidate.key === key);
     userInteracted = true;
+    chosenVideo = video;
     clock.pause(toClockFrame(video, Number(link.dataset.frame)));
     saveToUrl();
-    items.find((item) => item.video === video)?.element.parentElement.scrollIntoView({ block: "nearest" });
+    goToPlayers();
   });
   addEventListener("hashchange", restoreFromUrl);
   window.compareClock = clock;

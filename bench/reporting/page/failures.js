@@ -26,7 +26,8 @@ function playLink(link) {
   loadVideo(video, link.href);
   const item = link.closest("li");
   (item ?? videoDialog).append(playback);
-  if (!item) videoDialog.showModal();
+  if (item) video.focus({ preventScroll: true });
+  else videoDialog.showModal();
 }
 
 videoDialog.addEventListener("close", () => videoDialog.querySelector(".playback")?.remove());

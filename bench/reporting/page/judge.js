@@ -5,35 +5,50 @@ if (document.getElementById("judge-data")) {
   // Each group has the videos of one prompt and seed. In a blind archive, they have no key, and the run has no name.
   const { study, run, groups } = JSON.parse($("data").textContent);
   const getName = (video) => video.key ?? video.id;
-  // An answer that comes sooner after a pair appears is the second half of a double click or of a repeated key.
+  // An answer that comes sooner after a pair appears was meant for the previous pair.
   const MIN_VIEWING_MS = 500;
   const answerButtons = document.querySelectorAll("#judge [data-answer]");
   const idsFromThisTab = new Set();
   const clock = new Clock(() => {});
-  let started = false;
+  const container = document.getElementById("judge");
   let pair = null;
   let pairShownAt = 0;
   let acceptsAnswer = false;
 
-  // Read the storage every time, because another tab may have changed it.
-  const ANSWERS_KEY = `longvideo-bench judgements of ${study}`;
-  const TAKEN_BACK_KEY = `${ANSWERS_KEY}, taken back`;
-  const JUDGE_KEY = `${ANSWERS_KEY}, judge`;
-  const EXPORTERS_KEY = `${ANSWERS_KEY}, exported by`;
-  const loadAnswers = () => readStorage("localStorage", ANSWERS_KEY) ?? [];
-  const loadTakenBack = () => readStorage("localStorage", TAKEN_BACK_KEY) ?? [];
+  const earlierAnswers = new EarlierAnswers(`longvideo-bench judgements of ${study}`);
+  const judge = new Participant({
+    study: "judge",
+    role: "judge",
+    storagePrefix: `longvideo-bench judgements of ${study}, by `,
+    countAnswers: (name) => loadAnswers(name).length,
+    onEnter: start,
+  });
+  const loadAnswers = (name) => judge.load(name)?.answers ?? [];
+  const loadTakenBack = (name) => judge.load(name)?.takenBack ?? [];
 
   const joinNames = (a, b) => [a, b].sort().join(" ");
   const identifyPair = (videos) => joinNames(...videos.map(getName));
   const identifyAnswer = (answer) => joinNames(answer.a, answer.b);
 
   // Store the latest answer on each pair. An earlier export may have any other answer, so the next one takes it back.
-  function saveAnswers(answers) {
+  function saveAnswers(answers, name = judge.name, takenBack = loadTakenBack(name)) {
     const kept = [...new Map(answers.map((answer) => [identifyAnswer(answer), answer])).values()];
     const keptIds = new Set(kept.map(({ id }) => id));
-    const droppedIds = loadAnswers().map(({ id }) => id).filter((id) => !keptIds.has(id));
-    if (droppedIds.length) writeStorage("localStorage", TAKEN_BACK_KEY, [...loadTakenBack(), ...droppedIds]);
-    writeStorage("localStorage", ANSWERS_KEY, kept);
+    const droppedIds = [...loadAnswers(name), ...answers].map(({ id }) => id).filter((id) => !keptIds.has(id));
+    judge.save({ answers: kept, takenBack: [...new Set([...takenBack, ...droppedIds])] }, name);
+  }
+  // Answers without a name stay where they are until a judge says that they are theirs.
+  function adoptEarlierAnswers() {
+    for (const [owner, group] of earlierAnswers.groupByName()) {
+      const name = owner || ($("claim").checked && judge.name);
+      if (!name) continue;
+      saveAnswers([...group.answers, ...loadAnswers(name)], name, [...group.takenBack, ...loadTakenBack(name)]);
+      earlierAnswers.remove(group);
+    }
+    const count = earlierAnswers.groupByName().get("")?.answers.length;
+    $("claim").checked = false;
+    $("claim").nextElementSibling.textContent = `I gave the ${countNoun(count, "answer")} that this browser has without a name.`;
+    $("unnamed").hidden = !count;
   }
 
   function shuffle(list) {
@@ -52,7 +67,7 @@ if (document.getElementById("judge-data")) {
 
   function showProgress() {
     const count = loadAnswers().length;
-    $("count").textContent = `${count} answered${started && !pair ? ", no pair left" : ""}`;
+    $("count").textContent = `${count} answered${pair ? "" : ", no pair left"}`;
     $("undo").disabled = $("forget").disabled = !count;
     $("export").disabled = !count && !loadTakenBack().length;
   }
@@ -66,13 +81,20 @@ if (document.getElementById("judge-data")) {
     await new Promise((done) => setTimeout(done, MIN_VIEWING_MS));
     if (elements[0].isConnected) acceptAnswers(true);
   }
+  function advise() {
+    if (!judge.name) return "";
+    if (!pair) return "Click “Export JSON” to save your answers in a file.";
+    const hasRemovedAll = !loadAnswers().length && loadTakenBack().length;
+    return hasRemovedAll ? "Your earlier answers were removed. If you had sent them, your next export takes them back." : "";
+  }
   function showPair(videos = listOpenPairs()[0]) {
-    pair = (started && videos) || null;
+    pair = (judge.name && videos) || null;
     clock.pause();
     acceptAnswers(false);
     showProgress();
     $("stage").hidden = !pair;
-    $("warning").textContent = describeStorageProblem();
+    $("advice").textContent = advise();
+    $("warning").textContent = judge.name && describeStorageProblem();
     if (!pair) return;
     const items = pair.map((video, side) => ({ video, element: createVideoElement(video, side ? "Video B" : "Video A") }));
     $("a").replaceChildren(createElement("h3", {}, "A"), items[0].element);
@@ -91,9 +113,10 @@ if (document.getElementById("judge-data")) {
   }
 
   function start() {
-    started = true;
+    adoptEarlierAnswers();
     shufflePairs();
     showPair();
+    if (!judge.name) return;
     $("stage").focus({ preventScroll: true });
     $("stage").scrollIntoView({ block: "nearest" });
   }
@@ -115,49 +138,41 @@ if (document.getElementById("judge-data")) {
     saveAnswers(stored.filter((answer) => answer !== last));
     showPair(last && pairs.find((videos) => identifyPair(videos) === identifyAnswer(last)));
   }
+  // Whoever deletes the answers may be clearing the page for another person, so it then asks for a name.
   function deleteAnswers() {
     const question =
-      `Delete all ${loadAnswers().length} answers? If you have already sent them, ` +
-      "your next export under the same name takes them back.";
+      `Delete the ${countNoun(loadAnswers().length, "answer")} of ${judge.name}? ` +
+      `If they were already sent, the next export of ${judge.name} takes them back.\n\n` +
+      "To let another person judge, cancel and click “Change judge”.";
     if (!confirm(question)) return;
     saveAnswers([]);
-    shufflePairs();
-    showPair();
+    judge.enter("");
   }
-  // The next person at this browser must not take back the answers that were exported under another name.
   function exportAnswers() {
-    saveAnswers(loadAnswers());
-    const judge = $("name").value.trim();
-    const person = judge.toLowerCase();
-    const answers = loadAnswers();
-    const exporters = readStorage("localStorage", EXPORTERS_KEY) ?? {};
-    for (const { id } of answers) exporters[id] = person;
-    writeStorage("localStorage", EXPORTERS_KEY, exporters);
-    const takenBack = loadTakenBack().filter((id) => !exporters[id] || exporters[id] === person);
-    downloadJson("judgements.json", { format: "longvideo-bench judgements 1", run, judge, answers, taken_back: takenBack.join(" ") });
-    showProgress();
+    const content = { run, judge: judge.name, answers: loadAnswers(), taken_back: loadTakenBack().join(" ") };
+    judge.download("judgements", { format: "longvideo-bench judgements 1", ...content });
+    $("advice").textContent = "Send the downloaded file to the author of this study. If another person is next, click “Change judge”.";
   }
-  const showName = () => ($("name").value = readStorage("localStorage", JUDGE_KEY) ?? "");
 
-  const actions = { start, undo, forget: deleteAnswers, export: exportAnswers };
+  const actions = { undo, forget: deleteAnswers, export: exportAnswers };
   for (const [name, action] of Object.entries(actions)) $(name).addEventListener("click", action);
-  for (const button of answerButtons) {
-    // A system can be set to allow a double click more time than `MIN_VIEWING_MS`.
-    button.addEventListener("click", (event) => event.detail < 2 && submitAnswer(button.dataset.answer));
-  }
-  $("name").addEventListener("input", () => writeStorage("localStorage", JUDGE_KEY, $("name").value));
-  $("name").addEventListener("keydown", (event) => event.key === "Enter" && !event.isComposing && start());
+  for (const button of answerButtons) button.addEventListener("click", () => submitAnswer(button.dataset.answer));
+  ignoreRepeatedPresses(container);
   addEventListener("keydown", (event) => {
     const choice = { a: "a", b: "b", t: "tie" }[readShortcut(event)];
     if (!choice || event.repeat || hasModifier(event) || event.target.closest("input, select")) return;
     if (isInView($("a"))) submitAnswer(choice);
   });
   // Follow the other tabs. If one of them has answered the shown pair, go on to the next.
-  addEventListener("storage", ({ key }) => {
-    if (key === JUDGE_KEY) showName();
+  addEventListener("storage", () => {
+    if (!isOpen()) return;
     if (pair && listOpenPairs().includes(pair)) showProgress();
     else showPair();
   });
-  showName();
-  showProgress();
+
+  // The report has the comparison in a collapsed block, which loads and plays nothing.
+  const isOpen = () => !container.matches("details:not([open])");
+  const openOrClose = () => (isOpen() ? judge.resume() : clock.pause());
+  container.addEventListener("toggle", openOrClose);
+  openOrClose();
 }

@@ -23,6 +23,7 @@ function showTarget() {
 function returnToLink({ linkIndex, linkTop, pageTop }) {
   scrollTo(0, pageTop); // This is the only step that counts for the links of the navigation bar, which never move.
   scrollBy(0, pageLinks[linkIndex].getBoundingClientRect().top - linkTop);
+  pageLinks[linkIndex].focus({ preventScroll: true });
 }
 
 addEventListener("click", (event) => {
@@ -30,12 +31,16 @@ addEventListener("click", (event) => {
   const linkIndex = pageLinks.indexOf(link);
   if (linkIndex < 0 || event.defaultPrevented || opensElsewhere(event)) return;
   const openParts = collapsibleParts.map((part) => part.open);
-  history.replaceState({ linkIndex, linkTop: link.getBoundingClientRect().top, pageTop: scrollY, openParts }, "");
+  const linkTop = link.getBoundingClientRect().top;
+  history.replaceState({ linkIndex, linkTop, pageTop: scrollY, openParts, sorts: appliedSorts }, "");
   if (link.hash && link.href === location.href) showTarget(); // No `hashchange` follows.
 });
 addEventListener("hashchange", () => (history.state ? returnToLink(history.state) : showTarget()));
 
 // Back from a file loads the page again.
 const isReturning = history.state && performance.getEntriesByType("navigation")[0].type === "back_forward";
-if (isReturning) collapsibleParts.forEach((part, index) => (part.open = history.state.openParts[index]));
+if (isReturning) {
+  collapsibleParts.forEach((part, index) => (part.open = history.state.openParts[index]));
+  history.state.sorts.forEach(applySort);
+}
 addEventListener("load", () => (isReturning ? returnToLink(history.state) : showTarget()));

@@ -142,7 +142,7 @@ class Clock {
   playAround(seconds) {
     const frames = Math.round(seconds * this.fps);
     const from = Math.max(0, this.frame - frames);
-    this.loopRange = { from, until: Math.min(this.length, (this.frame + frames + 1) / this.fps) };
+    this.loopRange = { center: this.frame, from, until: Math.min(this.length, (this.frame + frames + 1) / this.fps) };
     this.seek(from);
     this.play();
   }

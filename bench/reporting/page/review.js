@@ -8,17 +8,25 @@ if (document.getElementById("review-data")) {
   const clock = new Clock(showFrame);
   clock.loop = false;
   const unsavedComments = new Map(); // By video. Only an answer can store a comment.
-  const REVIEWER_KEY = "longvideo-bench reviewer";
-  let reviewer = "";
   let position = 0;
   let mark = null;
   let storedForm = ""; // The value of `readForm` when the video was shown or saved.
   const isOpen = () => document.documentElement.classList.contains("reviewing");
 
   // Answers are stored by reviewer and video content, so they also survive a new report on the same videos.
-  const getStorageKey = () => `longvideo-bench review by ${reviewer.toLowerCase()}`;
-  // Read the storage every time, because another tab may have changed it.
-  const loadAnswers = () => readStorage("localStorage", getStorageKey()) || {};
+  const reviewer = new Participant({
+    study: "review",
+    role: "reviewer",
+    storagePrefix: "longvideo-bench review by ",
+    countAnswers,
+    onLeave: keepChanges,
+    onEnter: start,
+  });
+  const loadAnswers = (name) => reviewer.load(name) ?? {};
+  function countAnswers(name) {
+    const answers = loadAnswers(name);
+    return videos.filter((video) => isAnswered(video, answers)).length;
+  }
   function listAnswers() {
     const answers = loadAnswers();
     return [...new Set(videos.map((video) => answers[video.id]))].filter(Boolean);
@@ -38,7 +46,7 @@ if (document.getElementById("review-data")) {
     const latest = Object.values(answers).reduce((time, answer) => Math.max(time, Date.parse(answer.time)), 0);
     const time = new Date(Math.max(Date.now(), latest + 1)).toISOString();
     answers[video.id] = { video: video.id, frames: video.frames, ...content, time };
-    writeStorage("localStorage", getStorageKey(), answers);
+    reviewer.save(answers);
   }
 
   const readForm = () => ({ ...mark, comment: $("comment").value.trim() });
@@ -88,7 +96,7 @@ if (document.getElementById("review-data")) {
     const parts = [`Finished prompts: ${finished} of ${prompts.length}`];
     if (prompt) parts.push(`video ${prompt.indexOf(videos[position]) + 1} of ${prompt.length}`);
     $("progress").textContent = parts.join(" · ");
-    $("undo").disabled = !mark && !videos.some((video) => isAnswered(video, answers));
+    $("undo").disabled = !mark && !countAnswers();
     $("export").disabled = !mark && !listAnswers().length;
     $("warning").textContent = describeStorageProblem();
   }
@@ -152,6 +160,7 @@ if (document.getElementById("review-data")) {
     clock.pause(kind === "broken" ? 0 : clock.frame);
     mark = { kind, frame: kind === "none" ? null : clock.frame };
     showMark();
+    if (kind === "other") $("comment").focus(); // Its button asks for a description.
   }
   function save() {
     if (!mark) return;
@@ -182,38 +191,27 @@ if (document.getElementById("review-data")) {
     keepChanges();
     showProgress();
     const answers = listAnswers();
-    if (answers.length) downloadJson(`review-${reviewer.replace(/[^\p{L}\p{N}]+/gu, "-")}.json`, { format, reviewer, answers });
+    if (answers.length) reviewer.download("review", { format, reviewer: reviewer.name, answers });
   }
 
-  function setReviewer(name) {
-    keepChanges();
+  function start() {
     mark = null;
     unsavedComments.clear();
-    reviewer = name.normalize("NFC").trim().replace(/\s+/g, " ");
-    writeStorage("sessionStorage", REVIEWER_KEY, reviewer);
-    $("reviewer").textContent = `Reviewer: ${reviewer}`;
-    $("start").hidden = Boolean(reviewer);
-    $("session").hidden = !reviewer;
-    if (reviewer) {
+    if (reviewer.name) {
       showVideo(findFirstUnanswered());
       return;
     }
     clock.pause();
     $("stage").hidden = $("done").hidden = true;
     $("progress").textContent = "";
-    $("name").focus();
-    $("name").select();
   }
 
   const togglePlayback = () => clock.toggle();
-  const actions = { reviewer: () => setReviewer(""), undo, export: exportAnswers, play: togglePlayback, save };
+  const actions = { undo, export: exportAnswers, play: togglePlayback, save };
   for (const [name, action] of Object.entries(actions)) $(name).addEventListener("click", action);
   $("screen").addEventListener("click", togglePlayback);
   $("scrub").addEventListener("input", () => clock.pause(Number($("scrub").value)));
-  $("start").addEventListener("submit", (event) => {
-    event.preventDefault();
-    setReviewer($("name").value);
-  });
+  ignoreRepeatedPresses(document.getElementById("review"));
   document.getElementById("review").addEventListener("click", (event) => {
     const button = event.target.closest("button");
     if (!button) return;
@@ -245,7 +243,7 @@ if (document.getElementById("review-data")) {
     return shortcuts[key];
   }
   addEventListener("keydown", (event) => {
-    if (!isOpen() || !reviewer || hasModifier(event) || event.isComposing) return;
+    if (!isOpen() || !reviewer.name || hasModifier(event) || event.isComposing) return;
     if (event.target === $("comment")) {
       if (event.key === "Enter" || event.key === "Escape") $("stage").focus({ preventScroll: true });
       if (event.key !== "Enter") return;
@@ -259,7 +257,7 @@ if (document.getElementById("review-data")) {
 
   function openOrClose() {
     keepChanges();
-    if (isOpen()) setReviewer(readStorage("sessionStorage", REVIEWER_KEY) || "");
+    if (isOpen()) reviewer.resume();
     else clock.pause();
   }
   addEventListener("hashchange", openOrClose);

@@ -18,5 +18,16 @@ function writeStorage(storage, key, value) {
   }
 }
 
+// Return the rest of each key of `localStorage` that starts with a prefix.
+function listStorageKeys(prefix) {
+  let keys = [...unstoredValues.keys()];
+  try {
+    keys = [...new Set([...keys, ...Object.keys(localStorage)])];
+  } catch {
+    // The storage is denied, so it has no keys.
+  }
+  return keys.filter((key) => key.startsWith(prefix)).map((key) => key.slice(prefix.length)).sort();
+}
+
 const describeStorageProblem = () =>
   unstoredValues.size ? "This browser cannot store your answers. Export them before you leave." : "";

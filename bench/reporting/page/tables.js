@@ -1,21 +1,23 @@
 // Make table columns sortable. Rows stay within their block (models, trivial baselines, ground truth).
 "use strict";
 document.documentElement.classList.add("js");
-for (const table of document.querySelectorAll("table.sortable")) {
-  const headers = [...table.tHead.rows[0].cells];
-  headers.forEach((header, column) => {
-    const target = header.querySelector(".head") || header;
-    const button = document.createElement("button");
-    button.type = "button";
-    button.append(...target.childNodes);
-    target.append(button);
-    button.addEventListener("click", () => {
-      const order = chooseNextOrder(header);
-      for (const other of headers) other.removeAttribute("aria-sort");
-      header.setAttribute("aria-sort", order);
-      for (const body of table.tBodies) sortRows(body, column, order === "ascending" ? 1 : -1);
-    });
-  });
+const sortableHeaders = [...document.querySelectorAll("table.sortable thead th")];
+const appliedSorts = []; // In their order, since an earlier sort breaks the ties of a later one.
+sortableHeaders.forEach((header, index) => {
+  const target = header.querySelector(".head") || header;
+  const button = document.createElement("button");
+  button.type = "button";
+  button.append(...target.childNodes);
+  target.append(button);
+  button.addEventListener("click", () => applySort({ index, order: chooseNextOrder(header) }));
+});
+
+function applySort({ index, order }) {
+  const header = sortableHeaders[index];
+  for (const other of header.parentElement.cells) other.removeAttribute("aria-sort");
+  header.setAttribute("aria-sort", order);
+  for (const body of header.closest("table").tBodies) sortRows(body, header.cellIndex, order === "ascending" ? 1 : -1);
+  appliedSorts.push({ index, order });
 }
 
 // The first click puts the best value first, and the second click reverses the order.

@@ -118,7 +118,7 @@ def test_the_page_opens_with_table_1_and_its_curves():
     assert visible.count("<table") == 1
     assert re.findall(r'<td class="best" [^>]*><span class="mean">([\d.]+)', visible) == ["10.00", "7.90", "30.10"]
     assert re.findall(r'<img src="(.*?)"', visible) == ["curves.svg"]
-    assert re.findall(r'href="([^"]+)">LaTeX table', visible) == ["table1.tex"]
+    assert re.findall(r'href="([^"]+)" download>LaTeX table', visible) == ["table1.tex"]
     assert "A warning." in visible
     assert re.findall(r'<img src="(.*?).svg"', page) == ["curves", "curves-cumulative", "window-seams"]
     assert 'href="curves.csv"' in visible

@@ -353,7 +353,7 @@ def test_the_review_of_a_large_report_reaches_every_output_and_a_bundle(tmp_path
     assert "agree on 0 of 2 videos" in output
 
     assert read_offered_videos() == [offered]
-    assert page.read_text().count("&lt;i&gt;\\x1b[31m</bdi>: loop at 1.5 s, <q><bdi>&lt;img src=x&gt;") == 2
+    assert page.read_text().count("&lt;i&gt;\\x1b[31m</bdi>: loop at 1.5 s, <q><bdi>&lt;img src=x&gt;") == 4
     for name in ("paper-table.tex", "stability.tex", "scores.tex"):
         table = (page.parent / name).read_text()
         assert "1 prompt, 1 reviewer" in table

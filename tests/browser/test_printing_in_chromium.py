@@ -1,0 +1,112 @@
+"""Print the report's page, and read the PDF."""
+
+from __future__ import annotations
+
+import base64
+import re
+import shutil
+import subprocess
+from dataclasses import replace
+from xml.etree import ElementTree
+
+import pytest
+
+from bench.analysis.leaderboard.options import ReportOptions
+from bench.reporting import write_report
+from bench.store.records import StoredScore
+from metrics.api import MetricInfo
+from tests.browser.conftest import open_page, skip_or_fail
+from tests.support import stores
+from tests.support.browser import click, find, texts, wait_until
+
+pytestmark = pytest.mark.slow
+
+PIXELS_PER_POINT = 96 / 72
+MODELS = [f"model{number:02}" for number in range(30)]
+METRICS = [
+    MetricInfo(f"metric{letter}", f"Consistency{letter.upper()}", "unit", "higher", "1") for letter in "abcdefghi"
+]
+
+
+def print_pages(page, folder):
+    """Print as the browser's dialog does, and return the XML of each page's texts and images, with sizes in points."""
+    if shutil.which("pdftohtml") is None:
+        skip_or_fail("pdftohtml")
+    pdf = page.execute_cdp_cmd("Page.printToPDF", {"preferCSSPageSize": True})
+    (folder / "page.pdf").write_bytes(base64.b64decode(pdf["data"]))
+    command = ["pdftohtml", "-xml", "-stdout", "-i", "-zoom", "1", "-noroundcoord", "page.pdf"]
+    output = subprocess.run(command, cwd=folder, capture_output=True, check=True).stdout
+    return ElementTree.fromstring(output).findall("page")
+
+
+def read_text(*sheets):
+    """Return the text that lies entirely on the paper."""
+    words = []
+    for sheet in sheets:
+        for text in sheet.iter("text"):
+            if float(text.get("left")) + float(text.get("width")) <= float(sheet.get("width")):
+                words += "".join(text.itertext()).split()
+    return " ".join(words)
+
+
+def find_text(sheets, wanted):
+    return next(text for sheet in sheets for text in sheet.iter("text") if wanted in "".join(text.itertext()))
+
+
+def read_font_pixels(sheets, wanted):
+    sizes = {font.get("id"): float(font.get("size")) for sheet in sheets for font in sheet.iter("fontspec")}
+    return sizes[find_text(sheets, wanted).get("font")] * PIXELS_PER_POINT
+
+
+def test_the_scorecard_is_printed_with_its_closed_rows_and_the_failures_of_open_ones(browser, study, tmp_path):
+    page = open_page(browser, study)
+    printed = read_text(*print_pages(page, tmp_path))
+    assert texts(page, ".model .finding") == ["stagnant 2/3", "blur 3/3"]
+    assert [cell for cell in texts(page, ".model :is(.who, .mean, .finding)") if cell not in printed] == []
+    assert "Play from" not in printed
+    click(page, ".lane[data-method=blurry]")
+    assert read_text(*print_pages(page, tmp_path)).count("Play from") == 3
+
+
+@pytest.mark.usefixtures("blank_figures")
+def test_a_wide_and_long_table_is_printed_with_all_cells_and_their_headers(browser, tmp_path):
+    info = replace(stores.info("run", MODELS), metrics=tuple(METRICS))
+    store = stores.run(tmp_path / "run", info, {})
+    for row, model in enumerate(MODELS):
+        scores = {
+            metric.name: StoredScore(1000.0 * (column + 1) + row, version="1") for column, metric in enumerate(METRICS)
+        }
+        for prompt in info.prompts:
+            store.save(stores.record(model, prompt, 0.0, scores=scores))
+    options = ReportOptions(baseline=MODELS[0], metrics=",".join(metric.name for metric in METRICS))
+    report = write_report(store, options=options)
+
+    for width in (1400, 390):
+        page = open_page(browser, report, width=width)
+        sheets = print_pages(page, tmp_path)
+        assert read_font_pixels(sheets, "9029") >= 12
+        words = read_text(*sheets).split()
+        for column, metric in enumerate(METRICS, start=1):
+            assert f"Δ {metric.title}" in " ".join(words)
+            for row in range(len(MODELS)):
+                cell = rf"\b{1000 * column + row}\b"
+                found = [text for text in map(read_text, sheets) if re.search(cell, text)]
+                assert found
+                assert all(metric.title in text and f"Model{row:02}" in text for text in found)
+        assert len(texts(page, "#ablation table")) == 1
+        assert not page.find_elements("css selector", ".printed")
+
+
+def test_table_1_is_printed_with_legible_means_and_curves_across_the_page(browser, table_1_page, tmp_path):
+    page = open_page(browser, table_1_page)
+    cells = texts(page, ".table1 tbody :is(.mean, .interval)")
+    sheets = print_pages(page, tmp_path)
+    assert [cell for cell in cells if cell not in read_text(*sheets)] == []
+    assert read_font_pixels(sheets, cells[0]) >= 12
+
+    # The figure has no text in the PDF. Chromium chooses its source and styles for the width of an upright page.
+    page = open_page(browser, table_1_page, width=720)
+    page.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": "print"})
+    figure = find(page, ".panels img")
+    wait_until(lambda: figure.get_property("currentSrc").endswith("/curves.svg"))
+    assert figure.size["width"] > 700
