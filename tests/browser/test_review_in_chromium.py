@@ -168,6 +168,7 @@ def test_every_kind_of_failure_has_a_button_and_a_key(browser, archives):
         for button in buttons:
             choose(button)
             assert page.find_elements("css selector", "[data-kind][aria-pressed=true]") == [button]
+        press(page, ESCAPE)  # The last kind, "Other", has moved the focus to the comment.
 
 
 def test_a_review_by_mouse_counts_for_the_videos_of_the_run(review, study, tmp_path):
