@@ -142,7 +142,9 @@ FLAGS: Mapping[FlagKind, Flag] = {
         "them.",
     ),
     FlagKind.PROMPT_TRUNCATED: Flag(
-        "text cut {count}", "for {videos}, {detail} read only part of the prompt: the rest exceeds its token limit."
+        "text cut {count}",
+        "for {videos}, {detail} read only part of the prompt: the rest exceeds its token limit.",
+        precise_word="a metric read only part of the prompt for {videos}",
     ),
     FlagKind.FIRST_PROMPT_ONLY: Flag(
         "first text only",
@@ -223,7 +225,12 @@ def collect_flags(
 
 def _fill_flag(kind: FlagKind, **fields: object) -> Flag:
     template = FLAGS[kind]
-    return Flag(template.word.format(**fields), template.sentence.format(**fields), kind)
+    return Flag(
+        word=template.word.format(**fields),
+        sentence=template.sentence.format(**fields),
+        kind=kind,
+        precise_word=template.precise_word.format(**fields),
+    )
 
 
 def _flag_exclusion(exclusion: Exclusion, finished: Sequence[Record]) -> Flag:

@@ -29,9 +29,15 @@ def format_run_summary(
     store: Store, screen: Screen = PIPE, requested: Collection[str] = (), table_advice: str = ""
 ) -> str:
     """Return the summary of everything in a results folder. See `format_summary`."""
-    report = build_run_report(load_results([store]))
+    report = without_hidden_notes(build_run_report(load_results([store])))
     summary = format_summary(report, screen, requested, table_advice=table_advice)
     return "\n".join(filter(None, [summary, advise_on_shared_prompts(report.rows, [str(store)])]))
+
+
+def without_hidden_notes(report: Report) -> Report:
+    """Return a report without its notes on hidden videos, for a command that logs them once itself."""
+    logged = report.results.sources.hidden_notes
+    return replace(report, notes=tuple(note for note in report.notes if note.text not in logged))
 
 
 def format_partial_table_1(store: Store, methods: Collection[str], screen: Screen) -> str:
@@ -40,7 +46,7 @@ def format_partial_table_1(store: Store, methods: Collection[str], screen: Scree
     if not present:
         return ""
     report = build_run_report(load_results([store], Selection(methods=",".join(present))))
-    return to_text([build_table_1(report)], screen) if report.has_table_1 else ""
+    return to_text([build_table_1(without_hidden_notes(report))], screen) if report.has_table_1 else ""
 
 
 class InterimSummary:
@@ -62,7 +68,7 @@ class InterimSummary:
             return ""
         self._shown_first |= first
         self._shown_leaders |= leaders
-        return format_summary(report, self._screen, self._requested)
+        return format_summary(without_hidden_notes(report), self._screen, self._requested)
 
 
 def format_summary(
