@@ -1,6 +1,5 @@
 """`compare` ends with a scorecard that fits on a screen and names what newly fails."""
 
-import re
 from dataclasses import replace
 
 import pandas as pd
@@ -121,7 +120,7 @@ def test_the_legend_explains_the_motion_only_if_the_table_shows_it(tmp_path):
     table = pd.DataFrame([*comparison.table.to_dict("records"), motion._asdict()])
     lines = show(replace(comparison, table=table, overview=replace(comparison.overview, motion=2.0)))
     assert "motion 1.0× 2.0×" in lines
-    assert any(re.fullmatch(r"≥: .* Motion: 1× is the old version\. Times cover [\d.]+ s\.", line) for line in lines)
+    assert "≥: some videos end before failing. Motion: 1× is the old version. Times cover 12 s." in " ".join(lines)
 
 
 def test_a_metric_without_a_test_does_not_lead_to_two_counts_of_metrics():
