@@ -93,7 +93,7 @@ class FileLog:
         self.commands: list[CommandLine] = []
         self.threads: weakref.WeakSet[Thread] = weakref.WeakSet()
         self.trace = str(normalize_path(Path(tempfile.gettempdir(), f"bench_trace_{secrets.token_hex(8)}")))
-        weakref.finalize(self, Path(self.trace).unlink, missing_ok=True)
+        weakref.finalize(self, _remove_trace, self.trace)
         self._branch_references: set[Path] = set()
         self._link_targets: dict[Path, Path] = {}
         self._started_ns = time.time_ns()
@@ -203,6 +203,12 @@ class FileLog:
             folder = listed[-1]
             pattern = "*/" * checkpoint.parents.index(folder) + f"*{checkpoint.suffix}"
             self.searched[checkpoint] = Search(folder, pattern, tuple(folder.glob(pattern)))
+
+
+def _remove_trace(trace: str) -> None:
+    """Delete a trace that a child has written after the last result. Most logs never have one."""
+    if os.path.exists(trace):  # noqa: PTH110 - it never raises, which matters in a finalizer
+        Path(trace).unlink(missing_ok=True)
 
 
 def _may_define_model(path: Path, folders: Sequence[Path]) -> bool:
