@@ -348,7 +348,8 @@ def report(
         title: The heading of the page. Defaults to the name of the results folder.
         baseline: A model to test all others against, for `ablation.tex`. `comparisons.csv` then has only these pairs.
         highlight: A model to emphasize in the figures.
-        filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
+        filmstrip: The prompt to show in `filmstrip.pdf` and `over-time.pdf`: its id, some of its words, or a video's
+            file name.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
             prompts, for other people to judge. Without it, only the report's page offers these studies.
         all_runs: Whether to include the videos that are not shown, such as a sweep's earlier settings.

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pandas as pd
 
-from metrics.aggregation.pair_windows import align_window
+from metrics.aggregation.pair_windows import align_window, compares_with_start
 from metrics.api import Metric, MetricInfo, Series
 from metrics.cards import load_cards
 from metrics.errors import SettingError
@@ -72,10 +72,10 @@ def _list_candidates(metric: Metric, series: Series, num_frames: int) -> Iterato
     sampled = [int(frame) for frame in series.get("frame", ()) if frame is not None]
     yield {start: metric.window(series, start, stop) for start, stop in pairwise([*sampled, num_frames])}
     starts = range(0, num_frames - WINDOW_FRAMES + 1, WINDOW_FRAMES)
-    windows = pairwise([*starts, num_frames])  # The last window also gets the remaining frames.
-    yield {start: metric.window(series, *align_window(metric, series, start, stop)) for start, stop in windows}
-    stops = [start + WINDOW_FRAMES for start in starts]
-    yield {stop - 1: metric.window(series, 0, stop) for stop in stops}  # for comparisons with the first frame
+    windows = [*pairwise([*starts, num_frames])]  # The last window also gets the remaining frames.
+    if not compares_with_start(metric):
+        yield {start: metric.window(series, *align_window(metric, series, start, stop)) for start, stop in windows}
+    yield {stop - 1: metric.window(series, 0, stop) for _, stop in windows}  # for comparisons with the first frame
 
 
 def _count_values(points: Mapping[int, float | None]) -> int:

@@ -129,7 +129,8 @@ def _parse_lengths(
     "--filmstrip",
     default="",
     metavar="PROMPT",
-    help="The prompt to show in filmstrip.pdf: its id, some of its words, or a video's file name. Default: the first.",
+    help="The prompt to show in filmstrip.pdf and over-time.pdf: its id, some of its words, or a video's file name. "
+    "Default: the first.",
 )
 @grouped_option(
     OUTPUT,

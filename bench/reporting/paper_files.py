@@ -6,29 +6,37 @@ import pandas as pd
 
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.protocols.table_1 import TABLE_1
-from bench.reporting.figures.curves import group_curves, list_means, select_curves
+from bench.reporting.figures.curves import group_curves, list_means
 
-TABLE_1_FILE = "table1.tex"
+TABLE_1_FILE, PROTOCOL_FILE = "table1.tex", "protocol.tex"
 
 PAPER_FILES = {
     "ablation.tex": "the ablation table, with the differences from the baseline",
     TABLE_1_FILE: "Table 1, with the paper's three metrics",
-    "curves.pdf": "its stability curves, two columns wide",
+    PROTOCOL_FILE: "the protocol's table with your results",
+    "curves.pdf": "the stability curves, two columns wide",
     "curves-column.pdf": "the same curves, one column wide",
-    "protocol.tex": "the protocol's table with your results",
     "paper-table.tex": "the table, with one number per cell",
     "survival.pdf": "how long each model lasts",
     "figures/window-degradation.pdf": "degradation over time",
+    "over-time.pdf": "frames of one prompt above their curves, two columns wide",
     "filmstrip.pdf": "frames of one prompt, with a row per model",
     "scores.tex": "all metrics with confidence intervals, for an appendix",
 }
 """The description of each candidate, by file name."""
 
-OPTIONAL_FILES = ("figures/window-degradation.pdf", "paper-table.tex", "survival.pdf", "scores.tex")
+OPTIONAL_FILES = (
+    "filmstrip.pdf",
+    "figures/window-degradation.pdf",
+    "paper-table.tex",
+    "survival.pdf",
+    "scores.tex",
+    "over-time.pdf",
+)
 """The candidates to drop from a list that is too long. The other figures and tables cover their content."""
 
-CURVE_PREFIXES = ("figures/training.", "figures/curve-", "figures/window-")
-"""The start of the names of the figures that fill up a short list."""
+CURVE_PREFIXES = ("figures/training.", "figures/window-")
+"""The start of the names of the figures that fill up a short list. A cumulative curve would hide a late drift."""
 
 MAX_FILES = 5
 
@@ -37,14 +45,14 @@ def list_paper_files(files: Collection[str]) -> dict[str, str]:
     """Return the descriptions of at most five of a report's files, by name.
 
     Example:
-        >>> [*list_paper_files(["figures/curve-mawe.pdf", "filmstrip.pdf", "paper-table.tex", "videos.csv"])]
-        ['paper-table.tex', 'filmstrip.pdf', 'figures/curve-mawe.pdf']
+        >>> [*list_paper_files(["figures/curve-mawe.pdf", "figures/window-mawe.pdf", "paper-table.tex", "videos.csv"])]
+        ['paper-table.tex', 'figures/window-mawe.pdf']
     """
     chosen = {name: text for name, text in PAPER_FILES.items() if name in files}
     for name in OPTIONAL_FILES:
         if len(chosen) > MAX_FILES:
             chosen.pop(name, None)
-    table_1_curves = [f"figures/curve-{metric}.pdf" for metric in TABLE_1 if f"figures/curve-{metric}.pdf" in files]
+    table_1_curves = [name for metric in TABLE_1 if (name := f"figures/window-{metric}.pdf") in files]
     for name in (*table_1_curves, *sorted(files)):
         is_curve = name.startswith(CURVE_PREFIXES) and name.endswith(".pdf")
         if is_curve and name not in PAPER_FILES and len(chosen) < MAX_FILES:
@@ -54,10 +62,5 @@ def list_paper_files(files: Collection[str]) -> dict[str, str]:
 
 def list_empty_curves(report: Report, windows: pd.DataFrame) -> list[str]:
     """Return the figures whose values are all zero, such as SCuts without a cut. `windows` is `windows.csv`."""
-    curves_by_kind = {"curve": select_curves(report, "prefix"), "window": group_curves(report, windows)}
-    files = []
-    for kind, curves_by_metric in curves_by_kind.items():
-        files += [
-            f"figures/{kind}-{name}.pdf" for name, curves in curves_by_metric.items() if not any(list_means(curves))
-        ]
-    return files
+    curves_by_metric = group_curves(report, windows)
+    return [f"figures/window-{name}.pdf" for name, curves in curves_by_metric.items() if not any(list_means(curves))]

@@ -1,20 +1,23 @@
 """Write a protocol's table from result files alone, for `report --profile`."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import fields, replace
 from pathlib import Path
 
 from bench._system.console import count_noun, escape_text, join_words, log_message, pluralize
 from bench._system.containers import group_by
 from bench.analysis.leaderboard.ablation import build_ablation
+from bench.analysis.leaderboard.clip_curves import build_clip_curves
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.protocol.values import get_import_scale
 from bench.analysis.leaderboard.result_file_lengths import build_length_blocks, merge_by_length, select_in_all_lengths
+from bench.analysis.records.clip_counts import get_num_clips
 from bench.analysis.records.result_file_runs import gather_result_files
 from bench.analysis.records.sources import Sources
 from bench.analysis.result_files.arguments import match_paths, parse_import_argument
+from bench.analysis.result_files.clip_drift import add_clip_drifts, with_drift_table
 from bench.analysis.result_files.file_sources import SECONDS, find_file_sources
 from bench.analysis.result_files.model_advice import ModelAdvisor
 from bench.analysis.result_files.model_files import assign_models, load_files
@@ -25,18 +28,27 @@ from bench.errors import ConfigError
 from bench.inputs.method_names import assign_method_names
 from bench.reporting.export import data_files
 from bench.reporting.export.csv_text import format_csv
+from bench.reporting.figures.curves_caption import format_caption_comment
+from bench.reporting.figures.saving import SavedFigure
+from bench.reporting.figures.style import explain_missing_glyphs
+from bench.reporting.figures.table_1_curves import DATA_FILE as CURVES_FILE
+from bench.reporting.figures.table_1_curves import WINDOWS_FIGURE, draw_window_curves
 from bench.reporting.folder import ReportFolder, lock_report_folder
 from bench.reporting.html.page import render_protocol_page
+from bench.reporting.paper_files import PROTOCOL_FILE
 from bench.reporting.progress import SILENT, ReportProgress
 from bench.reporting.tables.ablation import build_ablation_table
+from bench.reporting.tables.display import arrange_for_figures
 from bench.reporting.tables.protocol import build_paper_protocol_table, tabulate_protocol
-from bench.reporting.write import format_table_files, log_rejected_characters
+from bench.reporting.write import find_highlighted_model, format_table_files, log_rejected_characters
 
 SUPPORTED_OPTIONS = (
     "imports",
     "methods",
     "metrics",
     "sort",
+    "drift",
+    "highlight",
     "baseline",
     "title",
     "plugins",
@@ -54,7 +66,7 @@ def write_result_file_report(
     names: str = "",
     progress: ReportProgress = SILENT,
 ) -> Path:
-    """Write the table, its data files and its page, and return the path of the page.
+    """Write the table, its curves, its data files and its page, and return the path of the page.
 
     Args:
         profile_name: The name or the file of a profile with a protocol.
@@ -76,6 +88,8 @@ def write_result_file_report(
     protocol = get_protocol(profile)
     if protocol is None:
         raise ConfigError(f"--profile {profile_name} defines no table. Available: {', '.join(packaged_protocols())}")
+    if options.drift:
+        profile = with_drift_table(profile, protocol, options.drift)
     loaded = load_files(find_file_sources(folders, options.imports, lengths))
     files = assign_models(loaded, names)
     arguments = _list_arguments(profile_name, folders, lengths, options)
@@ -87,23 +101,29 @@ def write_result_file_report(
             raise ConfigError(f"--profile found no score in the result files. {' '.join(found.warnings)}")
         by_length[length] = gather_result_files(profile, found, methods, names, Path(out), advisor.advise, length)
         _check_columns(protocol, by_length[length])
+        if length is not None and not all(map(get_num_clips, by_length[length].records)):
+            _require_length_in_paths([*folders, *options.imports])  # No clips confirm that the videos have this length.
+        if options.drift:
+            by_length[length] = _add_drifts(by_length[length], options.drift, length)
     by_length = select_in_all_lengths(by_length, options.methods)
     report = build_length_blocks(by_length, options)
     if not report.leads_with_protocol:
         raise ConfigError(
             f"--profile {profile.name}: the selected models and metrics have no value in its table. Remove --methods "
-            f"and --metrics, or select among its columns: {', '.join(protocol.columns)}"
+            f"and --metrics, or select among its columns: {', '.join(profile.table['columns'])}"
         )
+    report = replace(report, highlight=find_highlighted_model(report, options.highlight))
     report = replace(report, ablation=build_ablation(report, options))
+    report = replace(report, clip_curves=build_clip_curves(report, seconds=list(by_length)[-1]))
 
     for samples in merge_by_length({length: [_describe_samples(own)] for length, own in by_length.items()}):
         log_message(f"note: {samples}")
     for warning in report.results.sources.import_warnings:
         log_message(f"warning: {warning}")
     progress.show_summary(report)
-    texts = _format_files(report, options.title)
-    log_rejected_characters(texts)
     with lock_report_folder(Path(out)), ReportFolder(Path(out)) as folder:
+        texts = _format_files(report, options.title, _draw_curves(report, folder))
+        log_rejected_characters(texts)
         for name, text in texts.items():
             folder.write_text(name, text)
         folder.remove_stale_files({"has_imports": True})
@@ -122,16 +142,26 @@ def _check_options(profile_name: str, folders: Sequence[str], options: ReportOpt
             f"--profile reads no videos, so it cannot be combined with {join_words(given)}. To add the videos, use "
             "`score --import`, and report its results folder"
         )
-    fixed = [argument for argument in arguments if SECONDS not in argument]
-    if options.seconds is not None and fixed:
+    if options.shorter_lengths:
+        _require_length_in_paths(arguments)
+    for argument in arguments:
+        if options.seconds is None and SECONDS in argument and not match_paths(parse_import_argument(argument)[1]):
+            raise ConfigError(f"{escape_text(argument)}: {SECONDS} needs the lengths. Add them, as in --seconds 30,60")
+
+
+def _require_length_in_paths(arguments: Sequence[str]) -> None:
+    if fixed := [argument for argument in arguments if SECONDS not in argument]:
         raise ConfigError(
             "--profile reads no videos, so it cannot be combined with --seconds, unless each length has its own result "
             f"files. Write {SECONDS} for the length in every path, as in 'eval/{SECONDS}s/*'. It is missing from "
             f"{escape_text(fixed[0])}"
         )
-    for argument in arguments:
-        if options.seconds is None and SECONDS in argument and not match_paths(parse_import_argument(argument)[1]):
-            raise ConfigError(f"{escape_text(argument)}: {SECONDS} needs the lengths. Add them, as in --seconds 30,60")
+
+
+def _add_drifts(sources: Sources, drift: str, seconds: float | None) -> Sources:
+    assert sources.imported is not None
+    imported = add_clip_drifts(sources.imported, drift, seconds)
+    return replace(sources, records=imported.records, imported=imported)
 
 
 def _list_arguments(
@@ -142,7 +172,7 @@ def _list_arguments(
     values += [("--plugin", plugin) for plugin in options.plugins]
     values.append(("--seconds", ",".join(f"{length:g}" for length in lengths)))
     values += [("--metrics", options.metrics), ("--sort", options.sort), ("--title", options.title)]
-    values.append(("--baseline", options.baseline))
+    values += [("--baseline", options.baseline), ("--drift", options.drift), ("--highlight", options.highlight)]
     arguments = ["--profile", profile_name, *folders]
     for option, value in values:
         if value:
@@ -176,12 +206,23 @@ def _describe_samples(sources: Sources) -> str:
     return escape_text(f"The file names give {found}. If that is wrong, pass their pattern as --names.")
 
 
-def _format_files(report: Report, title: str) -> dict[str, str]:
-    return {
+def _draw_curves(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]:
+    if report.clip_curves is None:
+        return {}
+    with explain_missing_glyphs(row.title for row in report.rows):
+        return draw_window_curves(arrange_for_figures(report), report.clip_curves, folder)
+
+
+def _format_files(report: Report, title: str, figures: Mapping[str, SavedFigure]) -> dict[str, str]:
+    texts = {
         **format_table_files(build_paper_protocol_table(report)),
         **(format_table_files(build_ablation_table(report)) if report.ablation else {}),
         "protocol.csv": format_csv(tabulate_protocol(report)),
         "scores.csv": format_csv(data_files.tabulate_mean_scores(report)),
         "comparisons.csv": format_csv(data_files.tabulate_comparisons(report)),
-        "index.html": render_protocol_page(report, title),
+        "index.html": render_protocol_page(report, title, figures),
     }
+    if report.clip_curves is not None:
+        texts[CURVES_FILE] = format_csv(report.clip_curves.points)
+        texts[PROTOCOL_FILE] += format_caption_comment(figures[WINDOWS_FIGURE].caption)
+    return texts

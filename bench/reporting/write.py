@@ -12,6 +12,7 @@ import pandas as pd
 from bench._system.console import abbreviate, escape_text, join_words, log_message, muted_messages
 from bench._system.portability import make_relative
 from bench.analysis.leaderboard.ablation import build_ablation
+from bench.analysis.leaderboard.clip_curves import build_clip_curves
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.lengths import add_shorter_lengths
@@ -33,12 +34,18 @@ from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
 from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
+from bench.reporting.figures.over_time import VideoCurves, select_video_curves
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import explain_missing_glyphs
 from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.figures.table_1_curves import DATA_FILE as CURVES_FILE
-from bench.reporting.figures.table_1_curves import draw_table_1_curves, write_curves_caption
+from bench.reporting.figures.table_1_curves import (
+    draw_table_1_curves,
+    draw_window_curves,
+    select_table_1_curves,
+    write_curves_caption,
+)
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
 from bench.reporting.figures.time_curves import draw_time_curves
 from bench.reporting.folder import ReportFolder, lock_report_folder
@@ -46,7 +53,7 @@ from bench.reporting.html.evidence import write_evidence
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews, write_previews
 from bench.reporting.html.review import ReviewSample, choose_review_sample, list_review_keys
-from bench.reporting.paper_files import TABLE_1_FILE, list_empty_curves, list_paper_files
+from bench.reporting.paper_files import PROTOCOL_FILE, TABLE_1_FILE, list_empty_curves, list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.markdown import to_markdown
@@ -97,6 +104,7 @@ def write_report_files(
     report = add_shorter_lengths(report, unshortened, options)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
     report = replace(report, ablation=build_ablation(report, options))
+    report = replace(report, clip_curves=build_clip_curves(report))
     filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
 
     with lock_report_folder(path):  # The bundle copies the report's files, so it needs the lock too.
@@ -118,7 +126,8 @@ def write_report_files(
                 videos = _write_videos(report, filmstrip_videos, options, folder, progress)
                 progress.show_step("filmstrips and the page")
                 draw_sheets(arrange_for_figures(report), videos.previews, folder)
-                draw_filmstrip(arrange_for_figures(report), filmstrip_videos, videos.previews, folder)
+                curves = _select_filmstrip_curves(report, filmstrip_videos, loaded, options)
+                draw_filmstrip(arrange_for_figures(report), filmstrip_videos, curves, videos.previews, folder)
 
             # 4. Write the page, which links to all of them.
             for_page = arrange_for_display(report)
@@ -149,9 +158,23 @@ def draw_plots(report: Report, tables: Mapping[str, pd.DataFrame], folder: Repor
     figures |= draw_time_curves(for_figures, tables[TIME_WINDOWS_FILE], folder)
     if report.table_1 is not None:
         figures |= draw_table_1_curves(for_figures, report.table_1, folder)
+    elif report.clip_curves is not None:
+        figures |= draw_window_curves(for_figures, report.clip_curves, folder)
     if report.stability:
         figures["survival"] = draw_survival(for_figures, folder)
     return figures
+
+
+def _select_filmstrip_curves(
+    report: Report, videos: Sequence[Record], loaded: LoadedResults, options: ReportOptions
+) -> VideoCurves | None:
+    """Return the curves of `over-time.pdf`. If no metric of `--metrics` has one, those of the default page are used."""
+    curves = select_video_curves(arrange_for_display(report), videos)
+    if curves is not None or not options.metrics or not videos:
+        return curves
+    with muted_messages():  # The report has logged the same messages.
+        default_report = build_full_report(loaded, replace(options, metrics="", sort=""))
+    return select_video_curves(arrange_for_display(default_report), videos)
 
 
 class _PageVideos(NamedTuple):
@@ -205,8 +228,11 @@ def _write_tables(
     texts = {name: format_csv(table) for name, table in tables.items()}
     texts |= build_text_files(report)
     if report.table_1 is not None and not tables[CURVES_FILE].empty:
-        caption = write_curves_caption(arrange_for_figures(report), report.table_1)
+        caption = write_curves_caption(arrange_for_figures(report), select_table_1_curves(report, report.table_1))
         texts[TABLE_1_FILE] += format_caption_comment(caption)
+    elif report.clip_curves is not None:
+        caption = write_curves_caption(arrange_for_figures(report), report.clip_curves)
+        texts[PROTOCOL_FILE] += format_caption_comment(caption)
     if options.export:
         texts |= vbench_files.build_vbench_files(report.with_whole_videos)
     for name, text in texts.items():
@@ -262,6 +288,8 @@ def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.Dat
     }
     if report.table_1 is not None:
         tables[CURVES_FILE] = report.table_1.curves.points
+    elif report.clip_curves is not None:
+        tables[CURVES_FILE] = report.clip_curves.points
     if report.info.reference:
         tables["fidelity.csv"] = fidelity_table(results)
     if report.protocol is not None:

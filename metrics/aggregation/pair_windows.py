@@ -15,6 +15,15 @@ from metrics.api import Metric, Series
 from metrics.continuity.scuts import DETECTOR_WINDOW_WIDTH, SceneCuts
 
 
+def compares_with_start(metric: Metric) -> bool:
+    """Return whether a metric measures a change since the first frames of its range, as its attribute declares.
+
+    The curve of such a metric scores all frames up to each point. It would otherwise show only the change within each
+    window, and not end at the video's score.
+    """
+    return bool(getattr(metric, "compares_with_start", False))
+
+
 def align_window(metric: Metric, series: Series, start: int, stop: int) -> tuple[int, int]:
     """Return the range for which `Metric.window` counts everything that happens in the frames start <= i < stop.
 

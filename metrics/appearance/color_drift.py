@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -49,6 +50,8 @@ class ColorDrift(WindowedMetric):
 
     Source: In-Distribution-Forcing/ID-Forcing fe8aa4b, `eval/color_drift.py`.
     """
+
+    compares_with_start: ClassVar[bool] = True
 
     def begin(self, prompt: str, fps: float) -> _HueAccumulator:
         return _HueAccumulator(self)

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -78,6 +79,8 @@ class Exposure(WindowedMetric, FeatureReader):
 
     Source: ours; the compared segments follow FramePack (arXiv:2504.12626), equation 7.
     """
+
+    compares_with_start: ClassVar[bool] = True
 
     def features(self) -> tuple[Feature, ...]:
         return FrameStatistics("exposure"), FrameStatistics("thumbnail"), EXTENDED_DETAIL

@@ -72,6 +72,7 @@ class SinkCollapse(WindowedMetric, FeatureReader):
     """
 
     sink_frames: int = 1
+    compares_with_start: ClassVar[bool] = True
     series_revision: ClassVar[int] = 1
 
     def __post_init__(self) -> None:

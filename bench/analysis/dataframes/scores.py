@@ -20,6 +20,7 @@ Columns:
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from itertools import product
 from typing import Any
 
 import numpy as np
@@ -30,10 +31,12 @@ from bench.analysis.broken import find_lost_videos, is_undefined, penalize_lost
 from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
 from bench.analysis.dataframes.window_scores import describe_unreadable_series, score_time_windows, score_windows
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.records.clip_counts import ResultFileRecord
 from bench.analysis.temporal.windows import VBENCH, VIDEO, WINDOW_READINGS, Window
 from bench.analysis.titles import display_title
 from bench.errors import PluginError, wrap_errors
 from bench.store.records import Record, StoredScore
+from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
 from metrics.vbench.scale import RANGES, final_scale
 
@@ -61,6 +64,7 @@ def build_scores_table(
     blocks = [_score_whole_videos(records, name, VIDEO, lambda _metric, score: score.value) for name in names]
     blocks += [_score_whole_videos(records, name, VBENCH, _scale_like_vbench) for name in names if name in RANGES]
     blocks += _score_seams(records)
+    blocks += _list_clip_drifts(records, names, readings)
 
     notes = []
     for metric in metrics:
@@ -145,6 +149,17 @@ def _scale_like_vbench(metric: str, score: StoredScore) -> float | None:
         # An import from VBench-Long has the fraction of dynamic clips here.
         return final_scale(metric, float(score.parts.get("dynamic") or 0))
     return final_scale(metric, score.value)
+
+
+def _list_clip_drifts(records: Sequence[Record], names: Sequence[str], readings: Collection[str]) -> list[ScoreBlock]:
+    """Return the drifts of videos that are known only from result files. The parts of their scores have them."""
+    blocks = []
+    videos = [video for video, record in enumerate(records) if isinstance(record, ResultFileRecord)]
+    for name, drift in product(names if videos else (), filter(DRIFTS.__contains__, readings)):
+        drifts = [records[video].scores.get(name, StoredScore(None)).parts.get(drift) for video in videos]
+        if any(value is not None for value in drifts):
+            blocks.append(ScoreBlock(name, drift, videos, [Window(0, 0, 0)], np.array([drifts], dtype=np.float64)))
+    return blocks
 
 
 def _score_seams(records: Sequence[Record]) -> Iterator[ScoreBlock]:

@@ -19,7 +19,7 @@ from bench.analysis.leaderboard.main_columns import (
 from bench.analysis.leaderboard.protocol.table import (
     ProtocolTable,
 )
-from bench.analysis.leaderboard.stability_curves import select_curve_rows
+from bench.analysis.leaderboard.stability_curves import WindowCurves, select_curve_rows
 from bench.analysis.leaderboard.table_1 import Table1Analysis, analyze_table_1
 from bench.analysis.metric_names import (
     MAWE,
@@ -77,6 +77,7 @@ class Report:
         title: The heading of the page. Empty for the name of the run.
         ablation: The tests against the user's baseline, or None without one.
         highlight: The method that the figures emphasize, or empty.
+        clip_curves: The curves of the protocol's imported columns, or None.
         duration_note: The caveat that the videos were cut to their common duration, or empty.
         uncut_results: The results before that cut, or None if there was no cut.
         review: The result of the blind review, or None if there are no answers.
@@ -104,6 +105,7 @@ class Report:
     title: str = ""
     ablation: Ablation | None = None
     highlight: str = ""
+    clip_curves: WindowCurves | None = None
     duration_note: str = ""
     uncut_results: Results | None = None
     review: ReviewSummary | None = None
@@ -184,7 +186,8 @@ class Report:
             return False
         has_values = any(name in row.values for row in table.rows for name in table.columns)
         names_other_metrics = self.has_column_order and not table.has_chosen_columns
-        return has_values and self.reading == VIDEO and not names_other_metrics
+        fits_reading = self.reading == VIDEO or not table.has_videos  # For result files, the table has the drifts.
+        return has_values and fits_reading and not names_other_metrics
 
     @cached_property
     def scorecard(self) -> Scorecard:

@@ -8,7 +8,7 @@ table's mean, except for MAWE, which is a ratio of means.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import pairwise
 from statistics import median_low, mode
@@ -52,6 +52,33 @@ def select_curve_rows(rows: Sequence[TableRow], highlight: str = "") -> list[Tab
     if not any(row.ranked for row in with_videos):
         return with_videos
     return [row for row in with_videos if row.ranked or row.method == highlight]
+
+
+@dataclass(frozen=True, eq=False)
+class WindowCurves:
+    """The content of `curves.pdf`.
+
+    Attributes:
+        metrics: The metric of each panel.
+        points: The means in the metrics' own units, with the columns `COLUMNS`.
+        num_videos: The number of videos behind the table's mean, by method and metric.
+        scales: The factor from a metric's unit to the table's unit, by name. The default is 1.
+        notes: Further sentences for the caption.
+    """
+
+    metrics: Sequence[MetricInfo]
+    points: pd.DataFrame
+    num_videos: Mapping[tuple[str, str], int]
+    scales: Mapping[str, float] = field(default_factory=dict)
+    notes: Sequence[str] = ()
+
+    def tabulate_drawn(self) -> pd.DataFrame:
+        """Return the points in the table's units. The column `is_partial` marks those that lack some videos."""
+        points = self.points
+        scales = [self.scales.get(name, 1.0) for name in points["metric"]]
+        expected = [self.num_videos[key] for key in zip(points["method"], points["metric"], strict=True)]
+        scaled = {name: points[name] * scales for name in ("mean", "low", "high")}
+        return points.assign(**scaled, is_partial=points["videos"] < expected)
 
 
 @dataclass(frozen=True, eq=False)

@@ -18,6 +18,7 @@ Both routes then meet:
 
 history           decides whether several files of a model are shards, reruns or competing folders of videos
 imports           merges the scores into the records; `import_warnings` names the results that the tables omit
+clip_times        finds the time of each clip, for curves and for `clip_drift`
 
 In `bench.analysis.records`, `result_file_runs` drives the first route, and `imported_scores` the second.
 `bench.analysis.leaderboard.protocol` turns the merged scores into the rows of a protocol's table.

@@ -16,7 +16,7 @@ from bench._system.console import abbreviate, count_noun, join_words
 from bench._system.containers import group_by
 from bench.analysis.result_files.history import MatchedFile, Remedy, review_history, unify_spellings
 from bench.analysis.result_files.import_warnings import ImportProblem
-from bench.analysis.result_files.reader import LAST_FRAME, MEAN_TOLERANCE, Parts, ResultsFile, get_video_scale
+from bench.analysis.result_files.reader import LAST_FRAME, MEAN_TOLERANCE, Clips, Parts, ResultsFile, get_video_scale
 from bench.analysis.result_files.saved_imports import FOLDER
 from bench.analysis.result_files.suites import OTHER_SUITES, get_suite
 from bench.analysis.result_files.video_matching import (
@@ -54,6 +54,7 @@ class ImportedResults:
         suites: The suite behind each of `means`, by method and dimension. Empty for Helios.
         unmatched: The details of each video that has no record, by method and dimension, and then by path.
         sums: The method and the dimension of each of `means` that comes from one of `ResultsFile.sums`.
+        clips: The values of the clips behind `means`, by method and dimension, and then by record key.
     """
 
     info: RunInfo
@@ -66,6 +67,7 @@ class ImportedResults:
     suites: Mapping[tuple[str, str], str] = field(default_factory=dict)
     unmatched: Mapping[tuple[str, str], Mapping[str, Parts]] = field(default_factory=dict)
     sums: Collection[tuple[str, str]] = ()
+    clips: Mapping[tuple[str, str], Mapping[str, Clips]] = field(default_factory=dict)
 
     def list_unmatched(self, method: str, dimension: str) -> list[Parts]:
         """Return the details of the videos that one of `means` covers, and that have no record."""
@@ -137,6 +139,7 @@ class _Merger:
         self.suites = dict(run.suites)
         self.unmatched = {key: dict(parts) for key, parts in run.unmatched.items()}
         self.sums = dict.fromkeys(run.sums)
+        self.clips = {key: dict(clips) for key, clips in run.clips.items()}
         self.problems = list(run.problems)
         self.columns = {column.name: column for column in run.info.metrics}
         self.measured = {name for record in run.records for name, score in record.scores.items() if is_measured(score)}
@@ -170,7 +173,7 @@ class _Merger:
         )
         info = name_suites(replace(self.run.info, metrics=tuple(self.columns.values())), records)
         merged = ImportedResults(info, records, self.means, self.full, self.videos, problems=tuple(self.problems))
-        return replace(merged, suites=self.suites, unmatched=self.unmatched, sums=tuple(self.sums))
+        return replace(merged, suites=self.suites, unmatched=self.unmatched, sums=tuple(self.sums), clips=self.clips)
 
     def _warn(self, file: MatchedFile, dimension: str, cause: str, text: str) -> None:
         self.problems.append(ImportProblem(file.title, file.results.file, dimension, cause, text))
@@ -199,6 +202,7 @@ class _Merger:
         self.suites[column] = results.suites.get(dimension, "")
         unmatched = {file.identify(path): parts[path] for path in parts if path not in file.matched}
         self.unmatched.setdefault(column, {}).update(unmatched)
+        self._add_clips(file, dimension)
         if added and len(videos) > len(added):
             self.sharded.add(column)
         else:
@@ -207,6 +211,16 @@ class _Merger:
             self.sums[column] = None
         else:
             self.sums.pop(column, None)
+
+    def _add_clips(self, file: MatchedFile, dimension: str) -> None:
+        """Replace the clips of the videos that a file has scored. A file without clips removes the earlier ones."""
+        clips = self.clips.setdefault((file.method, dimension), {})
+        added = file.results.clips.get(dimension, {})
+        for path in filter(file.matched.__contains__, file.results.videos.get(dimension, {})):
+            if path in added:
+                clips[file.matched[path].key] = added[path]
+            else:
+                clips.pop(file.matched[path].key, None)
 
     def _add_scores(self, file: MatchedFile, dimension: str, parts: Mapping[str, Parts]) -> None:
         """Give the values of one dimension to the videos that have no measured score."""

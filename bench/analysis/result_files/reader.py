@@ -24,7 +24,13 @@ from bench.analysis.result_files.suites import (
     identify_suite,
     normalize_dimension,
 )
-from bench.analysis.result_files.video_paths import find_source_video, is_filtered, normalize_paths
+from bench.analysis.result_files.video_paths import (
+    find_clip_number,
+    find_source_video,
+    is_filtered,
+    is_scene_clip,
+    normalize_paths,
+)
 from bench.errors import ConfigError, StoreError
 from bench.store.files import read_bytes
 from bench.store.records import Number
@@ -35,6 +41,9 @@ Value = TypeVar("Value")
 
 Parts = Mapping[str, Number]
 """The details of one video's value, which become the `parts` of its score. Bundles store their names."""
+
+Clips = tuple[float, ...]
+"""The values of a video's clips in the order of time, with NaN for a gap. Empty if it was split at scene changes."""
 
 MAX_FILE_BYTES = 2 * 10**9
 """The size of the largest result file that is read. Parsing takes several times as much memory."""
@@ -102,6 +111,7 @@ class ResultsFile:
         sums: The paths in each dimension that has only its mean, because VBench listed sums over frames.
         not_evaluated: The dimensions without any video. They have no mean.
         ratings_hash: The hash of a file with one model's ratings from Helios, or None.
+        clips: The values of the clips, by dimension and video path. Clips that the static filter selected are absent.
     """
 
     file: str
@@ -115,6 +125,7 @@ class ResultsFile:
     sums: Mapping[str, Collection[str]] = field(default_factory=dict)
     not_evaluated: Sequence[str] = ()
     ratings_hash: int | None = None
+    clips: Mapping[str, Mapping[str, Clips]] = field(default_factory=dict)
 
     @property
     def is_empty(self) -> bool:
@@ -197,7 +208,7 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
         return ResultsFile(file, MAX_RATING, ratings)
     if not content:
         raise ConfigError(f"{file}: contains no results")
-    means, videos, parts, sums, suites = {}, {}, {}, {}, {}
+    means, videos, parts, sums, suites, clips = {}, {}, {}, {}, {}, {}
     clip_counts: dict[str, int] = {}
     not_evaluated = []
     lists = {name: _read_lists(name, entry) for name, entry in content.items()}
@@ -221,10 +232,11 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
         means[dimension], videos[dimension] = stated[name], values
         parts[dimension] = _read_parts(dimension, stated[name], values, items, last)
         suites[dimension] = identify_suite(name, is_long=is_long, is_image_to_video=is_image_to_video)
+        clips[dimension] = _order_clips(items)
         if dimension in QUALITY:  # Some other dimensions have clips of 10 s.
-            clip_counts |= {video: len(clips) for video, clips in _list_clips(items).items()}
+            clip_counts |= {video: len(own) for video, own in _list_clips(items).items()}
     return ResultsFile(
-        file, MAX_FRACTION, {"": means}, videos, is_long, suites, parts, clip_counts, sums, not_evaluated
+        file, MAX_FRACTION, {"": means}, videos, is_long, suites, parts, clip_counts, sums, not_evaluated, clips=clips
     )
 
 
@@ -296,6 +308,19 @@ def _list_clips(items: Sequence[_Item]) -> dict[str, list[float]]:
     clips = {item.path: item for item in items if item.path != item.video and not is_filtered(item.path)}
     by_video = group_by(clips.values(), lambda item: item.video)
     return {video: [float(item.fields["video_results"]) for item in own] for video, own in by_video.items()}
+
+
+def _order_clips(items: Sequence[_Item]) -> dict[str, Clips]:
+    """Return the values of each video's clips in the order of time. VBench-Long lists them in their order on disk."""
+    clips: dict[str, Clips] = {}
+    for video, own in group_by((item for item in items if not is_filtered(item.path)), lambda item: item.video).items():
+        by_number = {find_clip_number(item.path): float(item.fields["video_results"]) for item in own}
+        numbers = [number for number in by_number if number is not None]
+        if any(is_scene_clip(item.path) for item in own):
+            clips[video] = ()
+        elif numbers:
+            clips[video] = tuple(by_number.get(number, math.nan) for number in range(max(numbers) + 1))
+    return clips
 
 
 def _read_parts(

@@ -20,6 +20,9 @@ _FILTERED_CLIP = re.compile(
 _CLIP = re.compile(r"(?P<folder>.*/|)split_clip/(?P<name>[^/]+)/")
 """The start of the path of any other clip."""
 
+_CLIP_NUMBER = re.compile(r"[^/]*_(\d{3,5})\.mp4(?:/|$)")
+"""The name of a clip within its folder. The only clip of a very short video has no number."""
+
 _SCENE = re.compile(r"-Scene-\d+$")
 """The suffix of a clip's folder if VBench-Long has split the video at its cuts."""
 
@@ -110,6 +113,24 @@ def find_source_video(path: str) -> str:
     if match := _CLIP.match(path):
         return f"{match['folder']}{_SCENE.sub('', match['name'])}.mp4"
     return ""
+
+
+def find_clip_number(path: str) -> int | None:
+    """Return the position of a clip in its video or scene, or None if a normalized path does not state it.
+
+    Example:
+        >>> find_clip_number("ours/split_clip/fox_2-0/fox_2-0_006.mp4"), find_clip_number("split_clip/a/a_full.mp4")
+        (6, None)
+    """
+    folder = _CLIP.match(path)
+    name = _CLIP_NUMBER.match(path, folder.end()) if folder else None
+    return int(name[1]) if name else None
+
+
+def is_scene_clip(path: str) -> bool:
+    """Return whether a normalized path names a clip of a video that VBench-Long has split at its cuts."""
+    folder = _CLIP.match(path)
+    return bool(folder and _SCENE.search(folder["name"]))
 
 
 def is_filtered(path: str) -> bool:

@@ -35,7 +35,7 @@ from metrics.aggregation.drift import (
     theil_sen,
     window_value,
 )
-from metrics.aggregation.pair_windows import align_window
+from metrics.aggregation.pair_windows import align_window, compares_with_start
 from metrics.api import Metric, MetricInfo, Series, SupportsBatchedWindows
 from metrics.packed_series import to_array
 from metrics.per_frame import WindowedMetric
@@ -221,6 +221,12 @@ class WindowReader:
             aligned.append(Window(number, *align_window(self._metric, self._series[0], start, stop)))
         return self.read(aligned)
 
+    def read_curve(self, windows: Sequence[Window]) -> Array:
+        """Like `read_over_time`, but a metric that measures a change compares each window with the video's start."""
+        if compares_with_start(self._metric):
+            return self.read([window._replace(start=0) for window in windows])
+        return self.read_over_time(windows)
+
     def for_video(self, index: int) -> WindowValue:
         """Return a function that gives one video's score on any window, as drift definitions expect."""
 
@@ -275,7 +281,7 @@ def read_windows(
         prefix_values = [reader.values(0, stop) if stop <= frames else missing for stop in prefixes]
         yield "prefix", prefix_windows, np.array(prefix_values)
     if "sliding" in readings:
-        yield "sliding", sliding, reader.read_over_time(sliding)
+        yield "sliding", sliding, reader.read_curve(sliding)
     if "own" in readings:
         own = [Window(0, layout.shared, frames)]
         yield "own", own, reader.read(own)

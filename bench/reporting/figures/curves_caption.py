@@ -1,4 +1,4 @@
-"""Write the captions of Table 1's curves. They explain the signs, so that the figures need no printed notes."""
+"""Write the captions of the stability curves. They explain the signs, so that the figures need no printed notes."""
 
 from collections.abc import Sequence
 
@@ -6,9 +6,8 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.stability_curves import find_shared_seconds
+from bench.analysis.leaderboard.stability_curves import WindowCurves, find_shared_seconds
 from bench.analysis.metric_names import MAWE
-from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.sentences.caveats import warn_of_unknown_words
 from bench.analysis.sentences.formulas import cite_formulas
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
@@ -20,18 +19,18 @@ from bench.reporting.tables.formatting import explain_unranked
 from metrics.api import MetricInfo
 
 
-def write_windows_caption(report: Report, points: pd.DataFrame, logarithmic: Sequence[MetricInfo] = ()) -> str:
+def write_windows_caption(report: Report, curves: WindowCurves, logarithmic: Sequence[MetricInfo] = ()) -> str:
     """Return the caption of `curves.pdf` and `curves-column.pdf`.
 
     Args:
         report: The report, arranged for figures.
-        points: The content of `curves-over-time.csv`.
+        curves: The content of the figure.
         logarithmic: The metrics with a logarithmic axis.
     """
     rows = report.curve_rows
-    metrics = _list_drawn_metrics(report, points)
-    points = points[points["metric"].isin([metric.name for metric in metrics])]
-    sentences = [_describe_means(report, metrics, "in consecutive time windows"), *_describe_axes(logarithmic)]
+    metrics, points = curves.metrics, curves.tabulate_drawn()
+    opening = _describe_means(report, metrics, "in consecutive time windows")
+    sentences = [opening, *curves.notes, *_describe_axes(logarithmic)]
     for metric in metrics:
         if metric.name == MAWE:
             sentences.append(
@@ -53,18 +52,13 @@ def write_windows_caption(report: Report, points: pd.DataFrame, logarithmic: Seq
 def write_cumulative_caption(
     report: Report, metrics: Sequence[MetricInfo], points: pd.DataFrame, logarithmic: Sequence[MetricInfo] = ()
 ) -> str:
-    """Return the caption of `curves-cumulative.pdf`, given its points with their `method`, `metric` and `videos`."""
+    """Return the caption of `curves-cumulative.pdf`, given its points with their column `is_partial`."""
     opening = _describe_means(report, metrics, "on the first n frames")
     return " ".join([opening, *_describe_axes(logarithmic), *_list_shared_sentences(report, metrics, points)])
 
 
 def _describe_axes(logarithmic: Sequence[MetricInfo]) -> list[str]:
     return [f"The axis of {metric.title} is logarithmic." for metric in logarithmic]
-
-
-def _list_drawn_metrics(report: Report, points: pd.DataFrame) -> list[MetricInfo]:
-    names = TABLE_1
-    return [report.by_name[name] for name in names if (points["metric"] == name).any()]
 
 
 def _describe_means(report: Report, metrics: Sequence[MetricInfo], windows: str) -> str:
@@ -75,9 +69,8 @@ def _describe_means(report: Report, metrics: Sequence[MetricInfo], windows: str)
 
 def _list_shared_sentences(report: Report, metrics: Sequence[MetricInfo], points: pd.DataFrame) -> list[str]:
     rows = report.curve_rows
-    finished_videos = points["method"].astype(str).map({row.method: row.ok for row in rows})
     sentences = [report.shortening_note, report.length_note, cite_formulas(metrics, report.results.records)]
-    if (points["videos"] < finished_videos).any():
+    if points["is_partial"].any():
         sentences.append("Hollow markers: some videos have no value.")
     if any(row.broken for row in rows):
         sentences.append("A broken video counts as no better than the worst intact one.")
@@ -85,11 +78,11 @@ def _list_shared_sentences(report: Report, metrics: Sequence[MetricInfo], points
         sentences.append(LEGEND[OWN_START])
     sentences.append(explain_unranked(rows))
     sentences.append(describe_unfinished(report.rows, report.results))
-    sentences.append(describe_toys(rows, _list_drawn_metrics(report, points), report.results.records))
+    sentences.append(describe_toys(rows, metrics, report.results.records))
     sentences += (note.caption for note in warn_of_unknown_words(rows, metrics, report.results.records))
     return list(filter(None, sentences))
 
 
 def format_caption_comment(caption: str) -> str:
-    """Return the caption of the curves as a comment for the LaTeX file of Table 1."""
+    """Return the caption of the curves as a comment for the LaTeX file of their table."""
     return f"% Caption for curves.pdf and curves-column.pdf:\n% {escape_latex(caption)}\n"

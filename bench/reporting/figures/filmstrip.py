@@ -20,12 +20,21 @@ from PIL import Image
 from bench._system.console import escape_text, log_message, to_one_line
 from bench._system.resources import count_usable_cores
 from bench.analysis.leaderboard.content import Report
+from bench.analysis.temporal.stability import read_record_stability
 from bench.config.provenance import current_release
 from bench.errors import ConfigError, StoreError
 from bench.inputs.extra_columns import ID_COLUMN, VALUE_SEPARATOR
 from bench.reporting.figures.labels import count_lines, wrap_label
+from bench.reporting.figures.over_time import OVER_TIME_FILE, TimeAxis, VideoCurves, draw_over_time
 from bench.reporting.figures.saving import save_pdf
-from bench.reporting.figures.style import COLUMN_WIDTH, can_draw, create_figure, escape_label, paper_style
+from bench.reporting.figures.style import (
+    COLUMN_WIDTH,
+    can_draw,
+    choose_line_style,
+    create_figure,
+    escape_label,
+    paper_style,
+)
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import Previews, decode_scored_frames
 from bench.reporting.html.transcode import decode_plain_video
@@ -149,40 +158,68 @@ def choose_times(ends: Sequence[float], count: int, *, whole: bool = False) -> l
     return sorted(set(times.tolist()))
 
 
-def draw_filmstrip(report: Report, videos: Sequence[Record], previews: Previews, folder: ReportFolder) -> None:
-    """Write `filmstrip.pdf`. Times are frame numbers if a video has no frame rate. A shorter video's row ends early."""
+def draw_filmstrip(
+    report: Report, videos: Sequence[Record], curves: VideoCurves | None, previews: Previews, folder: ReportFolder
+) -> None:
+    """Write `filmstrip.pdf` and, if the videos have `curves`, `over-time.pdf`. Each video is decoded once for both.
+
+    Times are frame numbers if a video has no frame rate. A shorter video's row ends early.
+    """
     if not videos:
         return
-    fingerprint = _hash_remote_inputs(report, videos)
-    path = folder.path / FILMSTRIP_FILE
-    is_unchanged = fingerprint is not None and path.is_file() and fingerprint.encode() in path.read_bytes()
-    if is_unchanged and folder.keep_existing(FILMSTRIP_FILE):
+    fingerprint = _hash_remote_inputs(report, videos, curves)
+    files = [FILMSTRIP_FILE] if curves is None else [FILMSTRIP_FILE, OVER_TIME_FILE]
+    if all(_has_fingerprint(folder, name, fingerprint) for name in files) and all(map(folder.keep_existing, files)):
         return
-    is_timed = all(stated_rate(video) for video in videos)
-    rates = [video.fps if is_timed else 1.0 for video in videos]
-    ends = [(video.num_frames - 1) / rate for video, rate in zip(videos, rates, strict=True)]
-    times = choose_times(ends, _count_frames_per_row(videos), whole=not is_timed)
-    indices = []
-    for rate, end in zip(rates, ends, strict=True):
-        indices.append([round(time * rate) for time in times if time <= end])
-    with ThreadPoolExecutor(count_usable_cores()) as pool:  # Ctrl-C while `list` waits cancels the other videos.
-        strips = list(pool.map(partial(_read_frames, report, previews, folder), videos, indices))
-    rows = {video.method: frames for video, frames in zip(videos, strips, strict=True) if frames}
-    if not rows:
-        return
-    labels = [f"{time:g} s" if is_timed else f"#{time:g}" for time in times]
+    axis = TimeAxis(videos)
+    ends = {video.method: (video.num_frames - 1) / axis.get_rate(video) for video in videos}
+    times = choose_times([*ends.values()], _count_frames_per_row(videos), whole=not axis.is_timed)
+    strip_indices, axis_indices = {}, {}
+    for video in videos:
+        method = video.method
+        strip_indices[method] = [round(time * axis.get_rate(video)) for time in times if time <= ends[method]]
+        axis_indices[method] = [] if curves is None else axis.list_frames(video)
+    indices = [{*strip_indices[method], *axis_indices[method]} for method in ends]
+    read_frames = partial(_read_frames, report, previews, folder)
+    with ThreadPoolExecutor(count_usable_cores()) as pool:  # Ctrl-C while this waits cancels the other videos.
+        decoded = dict(zip(ends, pool.map(read_frames, videos, indices), strict=True))
+
+    keywords = fingerprint if all(decoded.values()) else None
     with paper_style():
-        figure = _draw_rows(report, rows, labels, _wrap_prompt(videos[0].prompt.text))
-        save_pdf(figure, FILMSTRIP_FILE, folder, keywords=fingerprint if len(rows) == len(videos) else None)
+        if rows := _select_frames(decoded, strip_indices):
+            labels = [f"{time:g} s" if axis.is_timed else f"#{time:g}" for time in times]
+            figure = _draw_rows(report, rows, labels, _wrap_prompt(videos[0].prompt.text))
+            save_pdf(figure, FILMSTRIP_FILE, folder, keywords=keywords)
+        if curves is not None and (rows := _select_frames(decoded, axis_indices)):
+            figure = draw_over_time(report, [video for video in videos if video.method in rows], axis, rows, curves)
+            save_pdf(figure, OVER_TIME_FILE, folder, embed_fonts=True, keywords=keywords)
 
 
-def _hash_remote_inputs(report: Report, videos: Sequence[Record]) -> str | None:
-    """Return a hash of all that the figure shows, or None if drawing it again downloads nothing."""
+def _select_frames(
+    decoded: Mapping[str, Mapping[int, Frames]], indices: Mapping[str, Sequence[int]]
+) -> dict[str, list[Frames]]:
+    """Return the frames at some indices by method. A model without any is left out."""
+    rows = {
+        method: [frames[index] for index in indices[method] if index in frames] for method, frames in decoded.items()
+    }
+    return {method: frames for method, frames in rows.items() if frames}
+
+
+def _hash_remote_inputs(report: Report, videos: Sequence[Record], curves: VideoCurves | None) -> str | None:
+    """Return a hash of all that the figures show, or None if drawing them again downloads nothing."""
     if not any(store.is_remote for store in report.results.sources.stores):
         return None
-    titles = [(row.method, row.title) for row in report.rows]
+    models = [(row.method, row.title, choose_line_style(report, row.method)) for row in report.rows]
     frames = [(video.key, video.video_sha256, video.num_frames, stated_rate(video)) for video in videos]
-    return hashlib.sha256(repr((current_release(), report.highlight, titles, frames)).encode()).hexdigest()
+    failures = [read_record_stability(video) for video in videos]
+    lines = curves and (curves.metric, {method: own["mean"].tolist() for method, own in curves.curves.items()})
+    shown = (current_release(), report.highlight, models, frames, failures, lines)
+    return hashlib.sha256(repr(shown).encode()).hexdigest()
+
+
+def _has_fingerprint(folder: ReportFolder, name: str, fingerprint: str | None) -> bool:
+    path = folder.path / name
+    return fingerprint is not None and path.is_file() and fingerprint.encode() in path.read_bytes()
 
 
 def _wrap_prompt(text: str) -> list[str]:
@@ -200,17 +237,16 @@ def _count_frames_per_row(videos: Sequence[Record]) -> int:
 
 
 def _read_frames(
-    report: Report, previews: Previews, folder: ReportFolder, video: Record, indices: Sequence[int]
-) -> list[Frames]:
-    """Return frames of a video, or of its preview if the video is gone. The page lists the videos that are gone."""
+    report: Report, previews: Previews, folder: ReportFolder, video: Record, indices: Collection[int]
+) -> dict[int, Frames]:
+    """Return frames of a video by index, or of its preview if the video is gone. The page lists such videos."""
     try:
-        frames = _pick_frames(decode_scored_frames(report.results.sources, video), indices)
+        return _pick_frames(decode_scored_frames(report.results.sources, video), indices)
     except StoreError:
         if video.key not in previews.by_key:
-            return []
+            return {}
         preview_path = folder.path / previews.by_key[video.key].file
-        frames = _pick_frames(decode_plain_video(preview_path, video.num_frames), indices)
-    return [frames[index] for index in indices if index in frames]
+        return _pick_frames(decode_plain_video(preview_path, video.num_frames), indices)
 
 
 def _pick_frames(frames: Iterable[VideoFrame], indices: Collection[int]) -> dict[int, Frames]:

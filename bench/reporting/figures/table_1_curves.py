@@ -1,7 +1,8 @@
-"""Draw the stability curves of Table 1: a panel per metric, a line per model, and one legend below them."""
+"""Draw the stability curves of a main table: a panel per metric, a line per model, and one legend below them."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import accumulate, pairwise
@@ -12,7 +13,7 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.stability_curves import CUT_METRIC, find_shared_seconds
+from bench.analysis.leaderboard.stability_curves import CUT_METRIC, WindowCurves, find_shared_seconds
 from bench.analysis.leaderboard.table_1 import Table1Analysis
 from bench.analysis.leaderboard.timelines import choose_axis_end, list_durations
 from bench.analysis.protocols.table_1 import TABLE_1
@@ -33,17 +34,18 @@ from bench.reporting.figures.curves_caption import write_cumulative_caption, wri
 from bench.reporting.figures.labels import count_lines, wrap_label
 from bench.reporting.figures.legend import Legend
 from bench.reporting.figures.saving import SavedFigure, save_figure, save_pdf, save_svg
+from bench.reporting.figures.small_multiples import TITLE_LINE_HEIGHT
 from bench.reporting.figures.style import (
     COLUMN_WIDTH,
     LINE_HEIGHT,
     MAX_INTERVALS,
     NOTE_COLOR,
     TEXT_WIDTH,
+    TITLE_SIZE,
     LineStyle,
     choose_line_style,
     choose_marked_points,
     create_figure,
-    escape_label,
     paper_style,
     shows_interval,
     to_hollow_markers,
@@ -69,11 +71,19 @@ LEFT_MARGIN, RIGHT_MARGIN, TITLE_HEIGHT, TICKS_HEIGHT = 0.34, 0.1, 0.22, 0.15
 WIDE_PLOT_HEIGHT, STACKED_PLOT_HEIGHT = 1.7, 1.05
 """Sizes in inches."""
 
+MAX_PANELS_PER_ROW = 5
+
+MAX_PANELS_HEIGHT = 7.5
+"""Many panels get lower, so that they fit into this height in inches, and the figure fits on a page."""
+
 SPREAD = 0.3
 """A few models stand side by side in this fraction of their window, so that their intervals do not overlap."""
 
 SHOWN_INTERVALS = 0.9
 """The y axis has room for this fraction of the drawn intervals, so that a change within the noise looks small."""
+
+MIN_PROTOCOL_SPAN = 0.005
+"""Replaces `MIN_SPAN` for VBench's dimensions, in some of which all models lie within two points of 100."""
 
 SHARED_CHUNK_COLOR = "#e9edf2"
 
@@ -94,10 +104,11 @@ class _Panel:
     Attributes:
         metric: The metric.
         unit: The unit for the title, or "".
-        curves: The points, with the columns `method`, `x`, `mean`, `videos`, and `low` and `high` (NaN for no bar).
+        curves: The points, with the columns `method`, `x`, `mean`, `is_partial`, `low` and `high` (NaN for no bar).
         x_label: The label of the x axis.
         x_limits: The range of the x axis.
         shared_until: The end of the shaded first chunk on the x axis, or 0.
+        min_span: The y axis covers at least this fraction of its highest value.
     """
 
     metric: MetricInfo
@@ -106,6 +117,7 @@ class _Panel:
     x_label: str
     x_limits: tuple[float, float]
     shared_until: float = 0.0
+    min_span: float = MIN_SPAN
 
 
 @dataclass(frozen=True)
@@ -117,6 +129,25 @@ class _YAxis:
     is_logarithmic: bool
 
 
+def select_table_1_curves(report: Report, table: Table1Analysis) -> WindowCurves:
+    """Return the curves of Table 1 over time windows."""
+    points = table.curves.points
+    metrics = [with_display_title(report.by_name[name]) for name in TABLE_1 if (points["metric"] == name).any()]
+    return WindowCurves(metrics, points, {(row.method, name): row.ok for row in report.rows for name in TABLE_1})
+
+
+def draw_window_curves(report: Report, curves: WindowCurves, folder: ReportFolder) -> dict[str, SavedFigure]:
+    """Write the curves over time windows if there are any, and return them by name."""
+    panels = _list_window_panels(report, curves)
+    if not panels:
+        return {}
+    text = f"{_name_metrics(panels)} in each time window, with one line per model"
+    with paper_style():
+        saved, stacked = _save(report, panels, WINDOWS_FIGURE, text, DATA_FILE, folder)
+        save_pdf(stacked, COLUMN_FILE, folder, embed_fonts=True)
+    return {WINDOWS_FIGURE: replace(saved, caption=write_curves_caption(report, curves))}
+
+
 def draw_table_1_curves(report: Report, table: Table1Analysis, folder: ReportFolder) -> dict[str, SavedFigure]:
     """Write the curves over time windows, and the paper's curves on the first n frames. Return them by name.
 
@@ -125,29 +156,20 @@ def draw_table_1_curves(report: Report, table: Table1Analysis, folder: ReportFol
         table: Its Table 1.
         folder: The report's folder.
     """
-    points = table.curves.points
-    figures = {}
-    with paper_style():
-        if panels := _list_window_panels(report, points, TABLE_1):
-            text = f"{_name_metrics(panels)} in each time window, with one line per model"
-            saved, stacked = _save(report, panels, WINDOWS_FIGURE, text, DATA_FILE, folder)
-            save_pdf(stacked, COLUMN_FILE, folder, embed_fonts=True)
-            figures[WINDOWS_FIGURE] = replace(saved, caption=write_curves_caption(report, table))
-        if panels := _list_cumulative_panels(report, TABLE_1):
-            text = f"{_name_metrics(panels)} on the first n frames, with one line per model"
+    figures = draw_window_curves(report, select_table_1_curves(report, table), folder)
+    if panels := _list_cumulative_panels(report, TABLE_1):
+        text = f"{_name_metrics(panels)} on the first n frames, with one line per model"
+        with paper_style():
             saved, _ = _save(report, panels, CUMULATIVE_FIGURE, text, "curves.csv", folder)
-            drawn = pd.concat([curve for panel in panels for curve in panel.curves.values()])
-            caption = write_cumulative_caption(
-                report, [panel.metric for panel in panels], drawn, _list_logarithmic(panels)
-            )
-            figures[CUMULATIVE_FIGURE] = replace(saved, caption=caption)
+        drawn = pd.concat([curve for panel in panels for curve in panel.curves.values()])
+        caption = write_cumulative_caption(report, [panel.metric for panel in panels], drawn, _list_logarithmic(panels))
+        figures[CUMULATIVE_FIGURE] = replace(saved, caption=caption)
     return figures
 
 
-def write_curves_caption(report: Report, table: Table1Analysis) -> str:
-    """Return the caption of the curves over time windows. The arguments are those of `draw_table_1_curves`."""
-    panels = _list_window_panels(report, table.curves.points, TABLE_1)
-    return write_windows_caption(report, table.curves.points, _list_logarithmic(panels))
+def write_curves_caption(report: Report, curves: WindowCurves) -> str:
+    """Return the caption of the curves over time windows. The arguments are those of `draw_window_curves`."""
+    return write_windows_caption(report, curves, _list_logarithmic(_list_window_panels(report, curves)))
 
 
 def _name_metrics(panels: Sequence[_Panel]) -> str:
@@ -158,10 +180,11 @@ def _list_logarithmic(panels: Sequence[_Panel]) -> list[MetricInfo]:
     return [panel.metric for panel in panels if _fit_y_axis(panel).is_logarithmic]
 
 
-def _list_window_panels(report: Report, points: pd.DataFrame, names: Sequence[str]) -> list[_Panel]:
+def _list_window_panels(report: Report, curves: WindowCurves) -> list[_Panel]:
     """Return the panels of the time windows. A point is in the middle of its window, unless all models have bars."""
-    if points.empty:
+    if curves.points.empty:
         return []
+    points = curves.tabulate_drawn()
     methods = [row.method for row in report.curve_rows]
     spread = SPREAD if len(methods) <= MAX_INTERVALS else 0.0
     places = {method: 0.5 + spread * ((index + 0.5) / len(methods) - 0.5) for index, method in enumerate(methods)}
@@ -173,7 +196,7 @@ def _list_window_panels(report: Report, points: pd.DataFrame, names: Sequence[st
         high=points["high"].where(has_bar),
     )
 
-    durations = list_durations(report.results)
+    durations = list_durations(report.results) or [points["stop_seconds"].max()]  # Result files state none.
     axis_end = choose_axis_end(durations)
     x_label = "time (s)"
     if (points["x"] > axis_end).any():
@@ -181,26 +204,29 @@ def _list_window_panels(report: Report, points: pd.DataFrame, names: Sequence[st
     points = points[points["x"] <= axis_end]
     limits = (0, min(axis_end, points["stop_seconds"].max()))
     shared_seconds = find_shared_seconds(report.results)
+    min_span = MIN_SPAN if report.has_table_1 else MIN_PROTOCOL_SPAN
     panels = []
     curves_by_metric = group_curves(report, points)
-    for name in names:
-        if name in curves_by_metric:
-            unit = "cuts per minute" if name == CUT_METRIC else ""
-            metric = with_display_title(report.by_name[name])
-            panels.append(_Panel(metric, unit, curves_by_metric[name], x_label, limits, shared_seconds))
+    for metric in curves.metrics:
+        if metric.name in curves_by_metric:
+            unit = "cuts per minute" if metric.name == CUT_METRIC else ""
+            panels.append(
+                _Panel(metric, unit, curves_by_metric[metric.name], x_label, limits, shared_seconds, min_span)
+            )
     return panels
 
 
 def _list_cumulative_panels(report: Report, names: Sequence[str]) -> list[_Panel]:
     """Return the panels of the first n frames."""
     curves_by_metric = select_curves(report, "prefix")
-    methods = [row.method for row in report.curve_rows]
+    num_videos = {row.method: row.ok for row in report.curve_rows}
     panels = []
     for name in names:
         prefixes = {}
         for method, points in curves_by_metric.get(name, {}).items():
-            if method in methods and points["mean"].count():
-                without_bars = points.assign(x=points["stop"], videos=points["n"], low=np.nan, high=np.nan)
+            if method in num_videos and points["mean"].count():
+                is_partial = points["n"] < num_videos[method]
+                without_bars = points.assign(x=points["stop"], is_partial=is_partial, low=np.nan, high=np.nan)
                 prefixes[method] = without_bars.dropna(subset=["mean"])
         if not has_line(prefixes):
             continue
@@ -226,9 +252,11 @@ def _save(
 def _draw_figure(report: Report, panels: Sequence[_Panel], *, is_stacked: bool) -> Figure:
     """Draw the panels above the legend, stacked in one column of a paper or side by side in two."""
     width = COLUMN_WIDTH if is_stacked else TEXT_WIDTH
-    num_columns = 1 if is_stacked else len(panels)
+    num_rows = len(panels) if is_stacked else math.ceil(len(panels) / MAX_PANELS_PER_ROW)
+    num_columns = math.ceil(len(panels) / num_rows)
     plot_width = width / num_columns - LEFT_MARGIN - RIGHT_MARGIN
-    plot_height = STACKED_PLOT_HEIGHT if is_stacked else WIDE_PLOT_HEIGHT
+    plot_height = STACKED_PLOT_HEIGHT if is_stacked else min(WIDE_PLOT_HEIGHT, plot_width)
+    plot_height = min(plot_height, MAX_PANELS_HEIGHT / num_rows - TITLE_HEIGHT)
     rows = report.curve_rows
     styles = {row.method: choose_line_style(report, row.method) for row in rows}
     names = {row.method: format_name(row) for row in rows}
@@ -236,23 +264,25 @@ def _draw_figure(report: Report, panels: Sequence[_Panel], *, is_stacked: bool) 
 
     y_axes = [_fit_y_axis(panel) for panel in panels]
     notes = [_name_outliers(report, panel, y_axis, plot_width) for panel, y_axis in zip(panels, y_axes, strict=True)]
-    note_heights = [LINE_HEIGHT * count_lines(note) if note else 0.0 for note in notes]
-    if not is_stacked:  # Panels side by side are aligned.
-        note_heights = [max(note_heights)] * len(panels)
-    panel_heights = [TITLE_HEIGHT + note_height + plot_height for note_height in note_heights]
-    plot_bottoms = list(accumulate(panel_heights)) if is_stacked else panel_heights  # from the top of the figure
+    headers = [format_header(panel.metric) + (f" ({panel.unit})" if panel.unit else "") for panel in panels]
+    titles = [wrap_label(header, plot_width + RIGHT_MARGIN, size=TITLE_SIZE, is_bold=True) for header in headers]
+    title_height = TITLE_HEIGHT + TITLE_LINE_HEIGHT * (max(map(count_lines, titles)) - 1)
+    note_lines = [count_lines(note) if note else 0 for note in notes]
+    row_starts = range(0, len(panels), num_columns)
+    note_heights = [LINE_HEIGHT * max(note_lines[start : start + num_columns]) for start in row_starts]
+    plot_bottoms = list(accumulate(title_height + own + plot_height for own in note_heights))  # from the top
     height = plot_bottoms[-1] + TICKS_HEIGHT + LINE_HEIGHT + 0.04 + legend.height
 
     figure = create_figure(width, height)
     for index, panel in enumerate(panels):
-        left = (index % num_columns) / num_columns + LEFT_MARGIN / width
-        axes = figure.add_axes((left, 1 - plot_bottoms[index] / height, plot_width / width, plot_height / height))
+        panel_row, panel_column = divmod(index, num_columns)
+        left = panel_column / num_columns + LEFT_MARGIN / width
+        axes = figure.add_axes((left, 1 - plot_bottoms[panel_row] / height, plot_width / width, plot_height / height))
         _format_axes(axes, panel, y_axes[index])
         _draw_curves(axes, report, panel, styles)
-        title = format_header(panel.metric) + (f" ({panel.unit})" if panel.unit else "")
-        axes.set_title(escape_label(title), y=1 + note_heights[index] / plot_height)
+        axes.set_title(titles[index], y=1 + note_heights[panel_row] / plot_height)
         axes.text(0, 1 + 0.06 / plot_height, notes[index], color=NOTE_COLOR, transform=axes.transAxes)
-        if is_stacked and panel is not panels[-1]:
+        if index + num_columns < len(panels):  # Another panel lies below.
             axes.tick_params(labelbottom=False)
         else:
             axes.set_xlabel(panel.x_label)
@@ -287,7 +317,7 @@ def _draw_curves(axes: Axes, report: Report, panel: _Panel, styles: Mapping[str,
         axes.plot(points["x"], points["mean"], label=row.method, markevery=marked, **style)
         if has_bars:
             axes.vlines(points["x"], points["low"], points["high"], color=style["color"], linewidth=0.6, alpha=0.6)
-        partial = points[points["videos"] < row.ok]
+        partial = points[points["is_partial"]]
         if len(partial):
             axes.plot(partial["x"], partial["mean"], **to_hollow_markers(style))
         off_scale = points.loc[points["mean"] > top, "x"]
@@ -314,7 +344,7 @@ def _fit_y_axis(panel: _Panel) -> _YAxis:
     if needs_log_scale([lowest_mean, highest]) and panel.metric.name != CUT_METRIC:
         margin = (highest / lowest_mean) ** 0.1
         return _YAxis(lowest_mean / margin, highest * margin, is_logarithmic=True)
-    span = max(highest - lowest, MIN_SPAN * abs(highest)) or 1.0
+    span = max(highest - lowest, panel.min_span * abs(highest)) or 1.0
     return _YAxis(lowest - 0.06 * span, lowest + 1.08 * span, is_logarithmic=False)
 
 

@@ -13,6 +13,7 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.segments import find_common_switches
 from bench.analysis.leaderboard.timelines import list_durations
 from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.temporal.windows import SLIDING_FRAMES
 from bench.analysis.titles import display_unit
 from bench.reporting.figures.curves import (
     ModelCurves,
@@ -37,6 +38,7 @@ from bench.reporting.figures.style import (
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_header
 from metrics.api import MetricInfo
+from metrics.failures.jumps import CUT_DETECTORS
 from metrics.stability import DEGRADATION, STAGNATION
 
 if TYPE_CHECKING:
@@ -84,9 +86,8 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
 
 def _draw_lines(report: Report, metric: MetricInfo, curves: ModelCurves) -> ModelPlot:
     """Draw a line per model. It is faint where only some of the model's videos have a value."""
-    unit = "" if metric.name == DEGRADATION else display_unit(metric)
     labels = {row.method: row.title for row in report.rows if row.method in curves}
-    plot = ModelPlot(report, labels, format_header(metric), unit, "time (s)")
+    plot = ModelPlot(report, labels, format_header(metric), describe_window_unit(metric), "time (s)")
     for method in labels:
         windows = curves[method]
         seconds = (windows["start_seconds"] + windows["stop_seconds"]) / 2
@@ -100,6 +101,12 @@ def _draw_lines(report: Report, metric: MetricInfo, curves: ModelCurves) -> Mode
     axes = plot.axes
     axes.set_xlim(left=0)
     cut_long_videos(axes, list_durations(report.results))
+    fit_metric_axis(axes, metric, curves)
+    return plot
+
+
+def fit_metric_axis(axes: Axes, metric: MetricInfo, curves: ModelCurves) -> None:
+    """Give the y axis the whole range of a metric that has one, and otherwise fit it to the curves."""
     if metric.name == DEGRADATION:
         axes.set_ylim(-0.1, 3.1)
         axes.set_yticks(range(len(SEVERITY_LABELS)), SEVERITY_LABELS)
@@ -107,7 +114,13 @@ def _draw_lines(report: Report, metric: MetricInfo, curves: ModelCurves) -> Mode
         axes.set_ylim(-3, 103)
     else:
         fit_y_axis(axes, curves)
-    return plot
+
+
+def describe_window_unit(metric: MetricInfo) -> str:
+    """Return the unit of a metric's sliding windows. It is empty if the ticks name the values."""
+    if metric.name == DEGRADATION:
+        return ""
+    return f"cuts per {SLIDING_FRAMES} frames" if metric.name in CUT_DETECTORS else display_unit(metric)
 
 
 def _mark_switches(panels: Sequence[Axes], report: Report) -> None:
@@ -133,7 +146,8 @@ def _draw_heat_map(report: Report, metric: MetricInfo, curves: ModelCurves) -> F
     extent = (0, end_seconds, len(rows) - 0.5, -0.5)
     image = axes.imshow(means, cmap=choose_colormap(metric), extent=extent, aspect="auto", interpolation="none")
     label_rows(axes, labels, report.highlight)
-    figure.suptitle(escape_label(format_header(metric)), x=0.01, ha="left", size=TITLE_SIZE, weight="bold")
+    unit = f" ({describe_window_unit(metric)})" if metric.name in CUT_DETECTORS else ""
+    figure.suptitle(escape_label(format_header(metric) + unit), x=0.01, ha="left", size=TITLE_SIZE, weight="bold")
     axes.set_xlabel("time (s)", loc="right")
     _mark_switches([axes], report)
     cut_long_videos(axes, list_durations(report.results))

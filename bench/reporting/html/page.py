@@ -149,9 +149,11 @@ def render_page(
     return _render("index.html.j2", variables)
 
 
-def render_protocol_page(report: Report, title: str) -> str:
-    """Return the HTML of a page that has only a protocol's table. Without a `title`, it has the run's name."""
+def render_protocol_page(report: Report, title: str, curves: Mapping[str, SavedFigure]) -> str:
+    """Return the HTML of a page that has only a protocol's table and curves. The default `title` is the run's name."""
     variables = {"report": report, "tables": build_page_tables(report), "title": title or report.info.name}
+    undrawn = [row.title for row in report.rows if row not in report.curve_rows]
+    variables |= {"table_1_figures": curves, "undrawn_models": undrawn}
     return _render("result_files.html.j2", {**variables, "css": _read_asset("page.css")})
 
 

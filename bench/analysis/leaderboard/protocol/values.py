@@ -15,7 +15,6 @@ from bench.analysis.dataframes.comparisons import prompt_codes
 from bench.analysis.protocols.deviations import find_dimension, has_dimension_tags
 from bench.analysis.result_files.imports import PARTLY_REPLACED, ImportedResults, is_imported, is_measured
 from bench.analysis.result_files.reader import (
-    CLIP_DRIFT,
     CLIP_GAP,
     IN_CLIP,
     LAST_FRAME,
@@ -138,7 +137,7 @@ def _read_import(
 
 
 def _read_imported_detail(protocol: Protocol, results: Results, method: str, name: str) -> ColumnValues | None:
-    """Return a column that shows a detail of a dimension. Result files have only `IN_CLIP` and `CLIP_DRIFT`."""
+    """Return a column that shows a detail of a dimension. Result files have only `IN_CLIP` and some drifts."""
     column = protocol.columns[name]
     dimension, detail = find_dimension(column), column.part or column.reading
     stated = _read_stated_mean(protocol, results.sources.imported, method, dimension)
@@ -148,7 +147,7 @@ def _read_imported_detail(protocol: Protocol, results: Results, method: str, nam
         sums = results.sources.imported.sums if results.sources.imported else ()
         is_sum = (method, name) in sums
         return None if is_sum else _read_stated_mean(protocol, results.sources.imported, method, name)
-    if detail not in (IN_CLIP, CLIP_DRIFT):
+    if detail != IN_CLIP and detail not in DRIFTS:
         return None
 
     whole = _read_imported_videos(protocol, results, method, dimension, column.metric)
