@@ -320,6 +320,7 @@ def report(
     profile: str | Path = "",
     names: str = "",
     baseline: str = "",
+    columns: str | Path | None = None,
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -347,6 +348,7 @@ def report(
             length.
         title: The heading of the page. Defaults to the name of the results folder.
         baseline: A model to test all others against, for `ablation.tex`. `comparisons.csv` then has only these pairs.
+        columns: A table with the column model, whose other columns are added to the main table and the ablation.
         highlight: A model to emphasize in the figures.
         filmstrip: The prompt to show in `filmstrip.pdf` and `over-time.pdf`: its id, some of its words, or a video's
             file name.
@@ -377,6 +379,7 @@ def report(
         all_videos=all_videos,
         title=title,
         baseline=baseline,
+        columns=Path(columns) if columns else None,
         highlight=highlight,
         filmstrip=filmstrip,
         review_prompts=review_prompts,

@@ -17,7 +17,7 @@ COLLAPSED_URL = re.compile(r"(s3a?|r2|gs|gcs|az|abfss?|adl|oss|hdfs|hf|https?|s?
 PROMPT_ARGUMENTS = frozenset({"prompts", "score_prompt"})
 INPUT_ARGUMENTS = PROMPT_ARGUMENTS | {
     *("file", "files", "imports", "manifest", "paths", "plugins", "profile", "reference", "report_folder", "table"),
-    *("timing", "video"),
+    *("columns", "timing", "video"),
 }
 OUTPUT_ARGUMENTS = frozenset({"bundle", "json_path", "junit", "markdown"})
 WEIGHTS_ARGUMENTS = frozenset({"flow_weights", "weights_dir"})

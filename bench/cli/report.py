@@ -68,6 +68,13 @@ def _parse_lengths(
     "--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in order, with optional titles. Default: all."
 )
 @click.option(
+    "--columns",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Add your own columns, such as parameters and FPS, to the main table and the ablation. FILE is a table with "
+    "the column model. A header that ends in ↑ or ↓ gets marks.",
+)
+@click.option(
     "--baseline",
     default="",
     metavar="MODEL",

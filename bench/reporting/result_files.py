@@ -39,6 +39,7 @@ from bench.reporting.paper_files import PROTOCOL_FILE
 from bench.reporting.progress import SILENT, ReportProgress
 from bench.reporting.tables.ablation import build_ablation_table
 from bench.reporting.tables.display import arrange_for_figures
+from bench.reporting.tables.own_columns import load_own_columns
 from bench.reporting.tables.protocol import build_paper_protocol_table, tabulate_protocol
 from bench.reporting.write import find_highlighted_model, format_table_files, log_rejected_characters
 
@@ -46,6 +47,7 @@ SUPPORTED_OPTIONS = (
     "imports",
     "methods",
     "metrics",
+    "columns",
     "sort",
     "drift",
     "highlight",
@@ -112,6 +114,7 @@ def write_result_file_report(
             f"--profile {profile.name}: the selected models and metrics have no value in its table. Remove --methods "
             f"and --metrics, or select among its columns: {', '.join(profile.table['columns'])}"
         )
+    report = load_own_columns(report, options.columns)
     report = replace(report, highlight=find_highlighted_model(report, options.highlight))
     report = replace(report, ablation=build_ablation(report, options))
     report = replace(report, clip_curves=build_clip_curves(report, seconds=list(by_length)[-1]))
@@ -173,6 +176,7 @@ def _list_arguments(
     values.append(("--seconds", ",".join(f"{length:g}" for length in lengths)))
     values += [("--metrics", options.metrics), ("--sort", options.sort), ("--title", options.title)]
     values += [("--baseline", options.baseline), ("--drift", options.drift), ("--highlight", options.highlight)]
+    values.append(("--columns", str(options.columns or "")))
     arguments = ["--profile", profile_name, *folders]
     for option, value in values:
         if value:

@@ -14,7 +14,7 @@ from bench._system.console import log_message
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.store.report_list import FILE_LIST, read_file_list
 
-FILE_OPTIONS = ("bundle", "compact", "imports", "plugins")
+FILE_OPTIONS = ("bundle", "columns", "compact", "imports", "plugins")
 
 
 def encode_options(options: ReportOptions) -> dict[str, object]:
@@ -23,6 +23,8 @@ def encode_options(options: ReportOptions) -> dict[str, object]:
     for name, value in asdict(options).items():
         if name not in FILE_OPTIONS and value is not None:
             fields[name] = value.item() if isinstance(value, np.generic) else value  # JSON has no NumPy scalars.
+    if options.columns is not None:
+        fields["has_columns"] = True
     return {**fields, "has_imports": bool(options.imports)}
 
 
@@ -31,6 +33,8 @@ def read_saved_options(folder: Path) -> ReportOptions:
     fields = read_file_list(folder)
     if fields.get("has_imports"):
         log_message("warning: the report is written without its imported scores. Repeat `report --import` to add them.")
+    if fields.get("has_columns"):
+        log_message("warning: the report is written without your own columns. Repeat `report --columns` to add them.")
     try:
         return msgspec.convert({name: fields[name] for name in fields if name not in FILE_OPTIONS}, ReportOptions)
     except msgspec.ValidationError as cause:

@@ -68,6 +68,7 @@ from bench.reporting.tables.display import (
     select_scored_columns,
 )
 from bench.reporting.tables.over_time import build_first_seconds_tables, format_drift_markdown
+from bench.reporting.tables.own_columns import add_own_fields, load_own_columns
 from bench.reporting.tables.paper_table import build_paper_table
 from bench.reporting.tables.protocol import build_paper_protocol_table, tabulate_protocol
 from bench.reporting.tables.review import build_review_tables
@@ -102,6 +103,7 @@ def write_report_files(
             raise
         raise ConfigError(f"{error}\nnote: {table_1_note}") from error
     report = add_shorter_lengths(report, unshortened, options)
+    report = load_own_columns(report, options.columns)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
     report = replace(report, ablation=build_ablation(report, options))
     report = replace(report, clip_curves=build_clip_curves(report))
@@ -146,8 +148,9 @@ def write_report_files(
             if for_page.review is not None:
                 for_page = replace(for_page, review=bundle.anonymize_summary(for_page.review, sources))
             with muted_messages():  # The first page has logged the same messages.
-                page = None if options.compact else render(for_page, video_links={})
-            bundle.write_bundle(sources, folder, tables, page, options.bundle)
+                page = None if options.compact else render(replace(for_page, own_columns=()), video_links={})
+                texts = _build_captioned_files(replace(report, own_columns=())) if report.own_columns else {}
+            bundle.write_bundle(sources, folder, tables, page, options.bundle, texts)
     return path / "index.html"
 
 
@@ -226,13 +229,7 @@ def _write_tables(
                 "`folder` has each row's own results folder."
             )
     texts = {name: format_csv(table) for name, table in tables.items()}
-    texts |= build_text_files(report)
-    if report.table_1 is not None and not tables[CURVES_FILE].empty:
-        caption = write_curves_caption(arrange_for_figures(report), select_table_1_curves(report, report.table_1))
-        texts[TABLE_1_FILE] += format_caption_comment(caption)
-    elif report.clip_curves is not None:
-        caption = write_curves_caption(arrange_for_figures(report), report.clip_curves)
-        texts[PROTOCOL_FILE] += format_caption_comment(caption)
+    texts |= _build_captioned_files(report)
     if options.export:
         texts |= vbench_files.build_vbench_files(report.with_whole_videos)
     for name, text in texts.items():
@@ -243,6 +240,17 @@ def _write_tables(
     if options.xlsx:
         with folder.replacing(workbook.WORKBOOK_FILE) as temporary:
             workbook.write_workbook(tables, temporary)
+
+
+def _build_captioned_files(report: Report) -> dict[str, str]:
+    """Return `build_text_files`, with the caption of the curves in a comment below their table."""
+    texts = build_text_files(report)
+    name, curves = PROTOCOL_FILE, report.clip_curves
+    if report.table_1 is not None:
+        name, curves = TABLE_1_FILE, select_table_1_curves(report, report.table_1)
+    if curves is not None and curves.metrics:
+        texts[name] += format_caption_comment(write_curves_caption(arrange_for_figures(report), curves))
+    return texts
 
 
 def log_rejected_characters(texts: Mapping[str, str]) -> None:
@@ -273,7 +281,7 @@ def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.Dat
     results = report.results
     whole = report.with_whole_videos
     tables = {
-        "table1.csv": data_files.tabulate_results(report),
+        "table1.csv": add_own_fields(data_files.tabulate_results(report), [row.method for row in report.rows], report),
         "scores.csv": data_files.tabulate_mean_scores(report),
         "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(loaded), results.videos),
         "comparisons.csv": data_files.tabulate_comparisons(report),

@@ -11,7 +11,7 @@ from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.config.profile import load_profile
-from bench.reporting.figures.table_1_curves import write_curves_caption
+from bench.reporting.figures.table_1_curves import select_table_1_curves, write_curves_caption
 from bench.reporting.tables.display import arrange_for_figures
 from bench.reporting.write import build_text_files
 from bench.store.records import ChunkTime, StoredScore
@@ -47,7 +47,9 @@ def list_captions(weights, num_pending):
         },
     )
     report = build_full_report(LoadedResults(make_sources(info, videos)), ReportOptions())
-    captions = {"curves": write_curves_caption(arrange_for_figures(report), report.table_1)}
+    captions = {
+        "curves": write_curves_caption(arrange_for_figures(report), select_table_1_curves(report, report.table_1))
+    }
     for name, source in build_text_files(report).items():
         if name.endswith(".tex"):
             tables = re.findall(r"(?m)^\\caption\{(.*)\}\n\\label\{tab:(.*)\}$", source)

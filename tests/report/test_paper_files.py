@@ -12,7 +12,7 @@ from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.first_frames import keep_first_frames
 from bench.reporting.figures.curves_caption import write_windows_caption
-from bench.reporting.figures.table_1_curves import write_curves_caption
+from bench.reporting.figures.table_1_curves import select_table_1_curves, write_curves_caption
 from bench.reporting.paper_files import list_empty_curves
 from tests.support.curve_runs import METRICS, build_report, make_video
 from tests.support.table_1 import build_from_videos, find_row, make_scored_videos, write_formats
@@ -65,7 +65,9 @@ def test_every_caption_says_whether_the_videos_were_shortened(length, limit, sen
     sources = build_report(make_video("a"), make_video("b", num_frames=length)).results.sources
     sources = keep_first_frames(sources, limit, {name: plugin.cls for name, plugin in METRICS.items()})
     report = build_full_report(LoadedResults(sources), ReportOptions())
-    formats = write_formats(report) | {"curves": write_windows_caption(report, report.table_1.curves.points)}
+    formats = write_formats(report) | {
+        "curves": write_windows_caption(report, select_table_1_curves(report, report.table_1))
+    }
     for name in (*PAPER_TABLES, "curves"):
         assert sentence in formats[name], name
         assert ("shortened" in formats[name]) == ("shortened" in sentence), name
@@ -98,14 +100,12 @@ def test_the_printed_note_says_if_mawe_has_another_flow_or_size(settings, setup)
 @pytest.mark.parametrize(("late_error", "is_logarithmic"), [(6.0, False), (5000.0, True)])
 def test_the_caption_of_the_curves_explains_the_ratio_of_means_and_a_logarithmic_axis(late_error, is_logarithmic):
     report = build_report(make_video("a", error=np.geomspace(5.0, late_error, 239)))
-    caption = write_curves_caption(report, report.table_1)
+    caption = write_curves_caption(report, select_table_1_curves(report, report.table_1))
     assert "MAWE is a ratio of means, so its windows need not average to the table's value." in caption
     assert ("The axis of MAWE is logarithmic." in caption) == is_logarithmic
 
 
-@pytest.mark.parametrize(
-    ("cuts", "expected"), [((), ["figures/curve-scuts.pdf", "figures/window-scuts.pdf"]), ((100,), [])]
-)
+@pytest.mark.parametrize(("cuts", "expected"), [((), ["figures/window-scuts.pdf"]), ((100,), [])])
 def test_a_curve_whose_values_are_all_zero_is_not_recommended(cuts, expected):
     report = build_report(make_video("a", cuts=cuts), make_video("b"))
     assert list_empty_curves(report, summarize_time_windows(report.results)) == expected

@@ -45,7 +45,8 @@ def build_clip_curves(report: Report, seconds: float | None = None) -> WindowCur
     models = {row.method: row.columns for row in table.rows}
     drawn = [row.method for row in report.curve_rows if row.method in models]
     shown: dict[MetricInfo, dict[int, TimedClips]] = {}
-    tables, num_videos = [], {}
+    num_videos: dict[tuple[str, str], int] = {}
+    tables = []
     for name in filter(timed.__contains__, table.columns):
         columns = {method: models[method][name] for method in drawn if name in models[method]}
         videos = _select_videos(results, columns.values(), timed[name])

@@ -29,6 +29,7 @@ from bench.analysis.metric_names import (
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
 from bench.analysis.model_events.videos import collect_videos
 from bench.analysis.ranking.marks import Ranking
+from bench.analysis.ranking.own_columns import OwnColumn
 from bench.analysis.ranking.rows import BLOCKS, TableRow, has_any_mean, ranked_methods
 from bench.analysis.ranking.stability import ModelStability
 from bench.analysis.records.imported_lengths import mention_imports
@@ -77,6 +78,7 @@ class Report:
         title: The heading of the page. Empty for the name of the run.
         ablation: The tests against the user's baseline, or None without one.
         highlight: The method that the figures emphasize, or empty.
+        own_columns: The user's columns for the main table and the ablation.
         clip_curves: The curves of the protocol's imported columns, or None.
         duration_note: The caveat that the videos were cut to their common duration, or empty.
         uncut_results: The results before that cut, or None if there was no cut.
@@ -105,6 +107,7 @@ class Report:
     title: str = ""
     ablation: Ablation | None = None
     highlight: str = ""
+    own_columns: tuple[OwnColumn, ...] = ()
     clip_curves: WindowCurves | None = None
     duration_note: str = ""
     uncut_results: Results | None = None

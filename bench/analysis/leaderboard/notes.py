@@ -11,8 +11,8 @@ from bench.analysis.sentences import footnotes
 from bench.analysis.sentences.caveats import warn_about_scores, warn_of_unknown_words
 from bench.analysis.sentences.formulas import cite_formulas, describe_mawe_deviations, explain_formulas
 from bench.analysis.sentences.names import format_metric_list
-from bench.analysis.sentences.notes import Note, make_remarks, make_warnings
-from bench.analysis.sentences.scope import describe_toys
+from bench.analysis.sentences.notes import Note, make_remarks, make_scope_notes, make_warnings
+from bench.analysis.sentences.scope import describe_toys, describe_truncated_prompts
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.windows import column_metric
 from bench.store.records import Record
@@ -23,7 +23,8 @@ def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
     """Yield the notes on a table that shows these columns of a report, the most important first."""
     rows, results, records = report.rows, report.results, report.results.records
     metrics = [column_metric(column.name) for column in columns]
-    yield from make_warnings(describe_toys(rows, columns, records), in_caption=True)
+    yield from make_scope_notes(describe_toys(rows, columns, records))
+    yield from make_scope_notes(describe_truncated_prompts(columns, records), is_warning=False)
     yield from warn_about_scores(rows, columns, records)
     yield from warn_of_unknown_words(rows, columns, records)
     yield from make_warnings(describe_replaced_scores(results.scores_with(()), records, columns), in_caption=True)
@@ -32,8 +33,8 @@ def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
     yield from make_warnings(*describe_context(records, metrics))
     if any(map(is_time_to_failure, columns)):
         yield from make_warnings(*describe_unchecked_videos(results.records))
-    yield from make_warnings(report.shortening_note, in_caption=True)
-    yield from make_remarks(report.length_note, in_caption=True)
+    yield from make_scope_notes(report.shortening_note)
+    yield from make_scope_notes(report.length_note, is_warning=False)
     if citations := cite_formulas(columns, records):
         unusual_units = explain_formulas(columns, records)
         yield Note(unusual_units or citations, is_warning=bool(unusual_units), caption=citations)

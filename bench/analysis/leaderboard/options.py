@@ -28,6 +28,7 @@ class ReportOptions:
 
     methods: str = ""
     metrics: str = ""
+    columns: Path | None = None
     drift: str = ""
     scale: str = ""
     sort: str = ""

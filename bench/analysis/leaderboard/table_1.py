@@ -47,10 +47,9 @@ def analyze_table_1(
     columns = tuple(ranking.column for ranking in rankings)
     models = [row.model for row in rows]
     printed_rows = [replace(row, model=round_as_printed(row.model, columns)) for row in rows]
-    baseline_wins, *losses = qualify_winners(printed_rows, rankings, results)
     return Table1Analysis(
         columns=columns,
         answer=qualify_if_unfinished(write_answer(rows, rankings, results), models, results),
-        notes=[*make_warnings(baseline_wins, in_caption=True), *make_warnings(*losses)],
+        notes=make_warnings(*qualify_winners(printed_rows, rankings, results)),
         curves=StabilityCurves(results, models, highlight),
     )

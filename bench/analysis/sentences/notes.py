@@ -14,12 +14,14 @@ class Note:
         is_warning: Whether the numbers would be misread without it. Other notes need `--details`, or a click.
         caption: The wording for the readers of a paper. If it is empty, LaTeX has the note only as a comment.
         metrics: The metrics that it is about. A table that shows none of them omits it. Empty if it suits any table.
+        is_scope: Whether it says what the means cover or come from. Such notes get their room in a caption first.
     """
 
     text: str
     is_warning: bool = False
     caption: str = ""
     metrics: tuple[str, ...] = ()
+    is_scope: bool = False
 
 
 def make_warnings(*texts: str, in_caption: bool = False) -> list[Note]:
@@ -30,6 +32,11 @@ def make_warnings(*texts: str, in_caption: bool = False) -> list[Note]:
 def make_remarks(*texts: str, in_caption: bool = False, metrics: tuple[str, ...] = ()) -> list[Note]:
     """Return a note that is no warning for each text that is not empty."""
     return [Note(text, caption=text if in_caption else "", metrics=metrics) for text in texts if text]
+
+
+def make_scope_notes(*texts: str, is_warning: bool = True) -> list[Note]:
+    """Return a note on what the means cover for each text that is not empty."""
+    return [Note(text, is_warning, caption=text, is_scope=True) for text in texts if text]
 
 
 def order_notes(notes: Iterable[Note]) -> tuple[Note, ...]:

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from bench._system.console import count_noun, join_words
+from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY
 from bench.analysis.ranking.mismatches import list_score_settings
 from bench.analysis.ranking.rows import TOY_WEIGHTS_PREFIX, TableRow
 from bench.analysis.results import Results
@@ -84,6 +85,19 @@ def describe_toys(rows: Sequence[TableRow], columns: Sequence[MetricInfo], recor
     if toy_metrics:
         toys.append(f"networks in {join_words(toy_metrics)}")
     return f"Toy {', and toy '.join(toys)}: not comparable with papers." if toys else ""
+
+
+def describe_truncated_prompts(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
+    """Return a sentence on the columns whose text encoder has cut some prompts, or "" if none has."""
+    titles, prompts = [], set()
+    for column in columns:
+        scores = ((record, record.scores.get(column_metric(column.name))) for record in records)
+        if cut := {record.prompt_key for record, score in scores if score and score.parts.get(PROMPT_TRUNCATED_KEY)}:
+            titles.append(display_title(column))
+            prompts |= cut
+    if not titles:
+        return ""
+    return f"{count_noun(len(prompts), 'prompt was', 'prompts were')} truncated for {join_words(titles)}."
 
 
 def uses_toy_network(settings: Sequence[Settings]) -> bool:

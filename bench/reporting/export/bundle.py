@@ -16,6 +16,7 @@ import zipfile
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
+from types import MappingProxyType
 
 import pandas as pd
 from PIL import Image
@@ -57,7 +58,12 @@ SHARED_COLUMNS = ("id", "tags", PUBLIC_URL, NONFINITE_MARK[0])
 
 
 def write_bundle(
-    sources: Sources, report: ReportFolder, tables: Mapping[str, pd.DataFrame], page: str | None, target: Path
+    sources: Sources,
+    report: ReportFolder,
+    tables: Mapping[str, pd.DataFrame],
+    page: str | None,
+    target: Path,
+    texts: Mapping[str, str] = MappingProxyType({}),
 ) -> None:
     """Write a bundle.
 
@@ -68,6 +74,7 @@ def write_bundle(
         page: The HTML page, without links to the full-size videos and after `anonymize_summary`. None for a compact
             bundle.
         target: The ZIP file to write.
+        texts: The content that replaces some of the report's text files, by name.
 
     Raises:
         StoreError: The ZIP file cannot be written.
@@ -75,6 +82,9 @@ def write_bundle(
     redactor = create_redactor(sources)
     is_compact = page is None
     files = _collect_summary(report, redactor) if page is None else _collect_report(report, tables, page, redactor)
+    for name, text in texts.items():
+        if f"report/{name}" in files:
+            files[f"report/{name}"] = redactor.redact_file(name, encode_text(text))
     info = replace(sources.info, columns=tuple(name for name in sources.info.columns if name in SHARED_COLUMNS))
     files["run.json"] = encode_json(redactor.redact_run_info(info))
     for record in sources.records:

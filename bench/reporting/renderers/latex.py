@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 
 from bench.analysis.sentences.signs import LEGEND, LOWER_BOUND
+from bench.reporting.renderers.caption import divide_sentences
 from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable
 from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
 from bench.reporting.tables.table import Cell, Column, Row, Table
@@ -30,24 +31,26 @@ def _convert(table: Table) -> TexTable:
     for heading, rows in table.groups.items():
         groups.append((heading, [line for row in rows for line in _list_lines(row, table.columns)]))
 
-    caption = [table.caption or f"{table.title}.", table.answer, *(note.caption for note in table.notes)]
+    sentences = divide_sentences(table)
     marks = table.explain_marks(MARKS["best"], MARKS["second"])
     return TexTable(
-        caption=_join_sentences(caption),
+        caption=_join_sentences(sentences.caption),
         headers=[column.header for column in columns],
         groups=groups,
-        notes=[note.text for note in table.notes if note.text != note.caption],
+        notes=sentences.comments,
         label=table.name,
         units=[column.unit for column in columns] if any(column.unit for column in columns) else (),
         legend=f"{marks} {' '.join(map(_format_legend, table.legend))}".strip(),
-        repeated_caption=_join_sentences([note.caption for note in table.notes if note.is_warning]),
+        repeated_caption=_join_sentences(sentences.repeated),
+        remarks=_join_sentences(sentences.below),
+        attached=[index for index, column in enumerate(columns) if column.is_attached],
         first_header=names.header,
         alignments="".join("l" if column.is_text else "r" for column in columns),
     )
 
 
 def _join_sentences(sentences: Sequence[str]) -> str:
-    return " ".join(_typeset(sentence.replace("`", "")) for sentence in dict.fromkeys(sentences) if sentence)
+    return " ".join(_typeset(sentence.replace("`", "")) for sentence in sentences)
 
 
 def _format_legend(sentence: str) -> str:
@@ -67,7 +70,7 @@ def _list_lines(row: Row, columns: Sequence[Column]) -> Iterator[TexRow]:
     details = zip_longest(*(cell.details for cell in row.cells), fillvalue="")
     for texts in ([cell.interval for cell in row.cells], *details):
         if any(texts):
-            yield SmallPrint(rf"{{\tiny {_typeset(text)}}}" if text else "" for text in texts)
+            yield SmallPrint(rf"{{\scriptsize {_typeset(text)}}}" if text else "" for text in texts)
 
 
 def _format_cell(cell: Cell, column: Column) -> str:
@@ -75,5 +78,6 @@ def _format_cell(cell: Cell, column: Column) -> str:
         return MARKS[cell.mark].format(escape_latex(f"{cell.text} {cell.signs}".rstrip()))
 
     bound = rf"{escape_latex(LOWER_BOUND)}\," if cell.is_lower_bound else ""
-    signs = rf"\rlap{{{escape_latex(cell.signs)}}}" if cell.signs else ""  # It takes no width, so the digits align.
+    # A sign takes no width, so that the digits align. In the table's own font, a raised one would be too small.
+    signs = rf"\rlap{{\normalsize{escape_latex(cell.signs)}}}" if cell.signs else ""
     return bound + MARKS[cell.mark].format(_typeset(cell.text)) + signs

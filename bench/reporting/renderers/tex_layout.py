@@ -1,14 +1,13 @@
 """Describe a LaTeX table, and make it narrow enough to read in a paper with two columns.
 
-On a page that is 6.875 in wide, the means have a font of at least 6 pt, and the intervals in scores.tex at most 5 pt.
-At their own widths, the curves beside the tables have text of at least 7 pt. A table that is too wide is split into
-several tables in the same file.
+On a page that is 6.875 in wide, no text is smaller than 6 pt. At their own widths, the curves beside the tables have
+text of at least 7 pt. A table that is too wide is split into several tables in the same file.
 """
 
 import math
 import re
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from string import ascii_uppercase
@@ -22,13 +21,16 @@ COLUMN_WIDTH, PAGE_WIDTH = 58, 107
 MIN_COLUMN_SCALE, MIN_PAGE_SCALE = 0.85, 0.8
 """A table that would shrink further spans both columns, or is split. Its numbers then keep about 7 pt."""
 
+MIN_SMALL_PRINT_SCALE = 0.87
+"""Small print, units and raised signs have 7 pt, so a table with these may shrink only this far."""
+
 MAX_ROWS = 40
 """The rows, including small print, that fit on a page at 9 pt."""
 
 COLUMN_GAP, PAGE_GAP = 1.5, 2.2
 """The space between two columns of a table in either layout, in digits."""
 
-SMALL_PRINT_SCALE, UNIT_SCALE = 0.75, 0.85
+SMALL_PRINT_SCALE = 0.85
 """The width of the small print and of the units, relative to the other text."""
 
 CHARACTER_WIDTHS = {
@@ -40,6 +42,8 @@ CHARACTER_WIDTHS = {
 
 _MARKUP_PATTERN = re.compile(r"\\[A-Za-z]+|[\\{}$]")
 """Commands and delimiters, which take no space in print."""
+
+_SUPERSCRIPT_PATTERN = re.compile(r"\$\^|\\textsuperscript")
 
 TexRow = Sequence[str]
 """The cells of a table row, as LaTeX source."""
@@ -67,6 +71,8 @@ class TexTable:
         repeated_caption: The sentences of the caption that every part of a split table needs, as LaTeX source.
         first_header: The header of the first column, as plain text.
         alignments: "l" or "r" for each of `headers`. Empty if all are aligned right.
+        remarks: The sentences that follow the legend, in a split table only below its first part. As LaTeX source.
+        attached: The indices of the `headers` that stay beside the column before them if the table is split.
     """
 
     caption: str
@@ -80,6 +86,8 @@ class TexTable:
     repeated_caption: str = ""
     first_header: str = "Model"
     alignments: str = ""
+    remarks: str = ""
+    attached: Collection[int] = ()
 
 
 def fit_to_page(table: TexTable) -> list[TexTable]:
@@ -89,7 +97,16 @@ def fit_to_page(table: TexTable) -> list[TexTable]:
 
 def fits_one_column(table: TexTable) -> bool:
     """Return whether a table is set in one column of a paper, rather than across both."""
-    return not table.spans_page and _estimate_width(table, COLUMN_GAP) <= COLUMN_WIDTH / MIN_COLUMN_SCALE
+    return not table.spans_page and _fits(table, COLUMN_WIDTH, COLUMN_GAP, MIN_COLUMN_SCALE)
+
+
+def _fits(table: TexTable, width: float, gap: float, min_scale: float) -> bool:
+    """Return whether a table fits into some digits if it shrinks no further than its smallest text allows."""
+    rows = [row for _, own in table.groups for row in own]
+    has_signs = any(_SUPERSCRIPT_PATTERN.search(cell) for row in rows for cell in row)
+    if has_signs or table.units or any(isinstance(row, SmallPrint) for row in rows):
+        min_scale = MIN_SMALL_PRINT_SCALE
+    return _estimate_width(table, gap) <= width / min_scale
 
 
 def is_tall(table: TexTable) -> bool:
@@ -117,13 +134,14 @@ def _wrap(header: str, width: int) -> str:
 
 def _split_table(table: TexTable) -> list[TexTable]:
     """Divide the columns evenly among the fewest tables that are readable. Each table repeats the names."""
-    columns = list(range(len(table.headers)))
+    num_columns = len(table.headers)
+    starts = [column for column in range(num_columns) if column not in table.attached]
     parts = [table]
-    for num_parts in range(2, len(columns) + 1):
-        if all(_estimate_width(part, PAGE_GAP) <= PAGE_WIDTH / MIN_PAGE_SCALE for part in parts):
+    for num_parts in range(2, len(starts) + 1):
+        if all(_fits(part, PAGE_WIDTH, PAGE_GAP, MIN_PAGE_SCALE) for part in parts):
             break
-        edges = [math.ceil(len(columns) * number / num_parts) for number in range(num_parts + 1)]
-        parts = [_select_columns(table, columns[start:stop]) for start, stop in pairwise(edges)]
+        edges = [starts[math.ceil(len(starts) * number / num_parts)] for number in range(num_parts)]
+        parts = [_select_columns(table, range(start, stop)) for start, stop in pairwise([*edges, num_columns])]
     if len(parts) == 1:
         return parts
     # LaTeX can reorder floats of different widths, so every part spans both columns.
@@ -131,7 +149,7 @@ def _split_table(table: TexTable) -> list[TexTable]:
     captioned = [replace(first, caption=rf"{table.caption} Continued in Table~\ref{{tab:{table.label}-2}}.")]
     for number, part in enumerate(others, 2):
         caption = rf"Further columns of Table~\ref{{tab:{table.label}}}. {table.repeated_caption}".rstrip()
-        captioned.append(replace(part, caption=caption, label=f"{table.label}-{number}", notes=()))
+        captioned.append(replace(part, caption=caption, label=f"{table.label}-{number}", notes=(), remarks=""))
     return captioned
 
 
@@ -155,7 +173,7 @@ def _estimate_width(table: TexTable, gap: float) -> float:
     """Return the approximate width of a table in digits."""
     widths = [[_measure(header) for header in (table.first_header, *table.headers)]]
     if table.units:
-        widths.append([UNIT_SCALE * _measure(unit) for unit in ("", *table.units)])
+        widths.append([SMALL_PRINT_SCALE * _measure(unit) for unit in ("", *table.units)])
     for _, rows in table.groups:
         for row in rows:
             scale = SMALL_PRINT_SCALE if isinstance(row, SmallPrint) else 1.0

@@ -114,8 +114,8 @@ def _write_table(table: TexTable) -> Iterator[str]:
             yield _write_row(row) + _choose_row_spacing(row, row_below)
     yield r"\bottomrule"
     yield r"\end{tabular}}"
-    if table.legend:
-        yield rf"\par\smallskip\parbox{{\linewidth}}{{\scriptsize {table.legend}}}"
+    if below := f"{table.legend} {table.remarks}".strip():
+        yield rf"\par\smallskip\parbox{{\linewidth}}{{\footnotesize {below}}}"
     yield rf"\end{{{environment}}}"
 
 
@@ -126,7 +126,7 @@ def _write_row(cells: TexRow) -> str:
 def _choose_row_spacing(row: TexRow, row_below: TexRow | None) -> str:
     """Return the optional argument of the line break after a row. Small print stays close to the row above it."""
     if isinstance(row_below, SmallPrint):
-        return "[-3pt]"
+        return "[-2pt]"
     if isinstance(row, SmallPrint):
         return "[1pt]"
     return ""

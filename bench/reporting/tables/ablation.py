@@ -14,12 +14,15 @@ from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings
 from bench.analysis.ranking.marks import Ranking, get_sign
 from bench.analysis.ranking.precision import widen_decimals
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.sentences.notes import Note, make_warnings, order_notes
+from bench.analysis.sentences.notes import Note, make_scope_notes, make_warnings, order_notes
 from bench.analysis.sentences.signs import NOT_COMPARED, SIGNIFICANT
 from bench.analysis.stats.joint_test import MIN_PROMPTS
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.titles import display_title
+from bench.reporting.tables.display import order_columns
 from bench.reporting.tables.formatting import explain_signs, format_name, format_score
+from bench.reporting.tables.own_columns import add_own_columns
+from bench.reporting.tables.paper_table import shorten_unit
 from bench.reporting.tables.scores import describe_sample, list_standing_warnings
 from bench.reporting.tables.table import MISSING, MODEL_COLUMN, Cell, Column, Row, Table
 from metrics.api import MetricInfo
@@ -38,7 +41,7 @@ def build_ablation_table(report: Report) -> Table:
 
     headers = [MODEL_COLUMN]
     cells = {row.method: [format_name(row)] for row in models}
-    for column in ablation.columns:
+    for column in _order_columns(report, ablation.columns):
         for header, own_cells in _format_column(ablation, column, list(cells)):
             headers.append(header)
             for method, cell in zip(cells, own_cells, strict=True):
@@ -46,13 +49,14 @@ def build_ablation_table(report: Report) -> Table:
 
     metrics = [column.info for column in ablation.columns if not column.is_from_protocol]
     meaning = _explain_differences(ablation.comparisons, baseline.title)
-    return Table(
+    table = Table(
         name="ablation",
         title=f"Ablation against {baseline.title}",
         columns=headers,
         groups={"": [Row(row.method, cells[row.method], is_muted=not row.ok) for row in models]},
         caption=describe_sample(report),
         answer=_write_answer(ablation, models),
+        significance=_describe_tests(ablation),
         notes=order_notes(
             [*make_warnings(meaning, _describe_tests(ablation), in_caption=True), *_list_notes(report, models, metrics)]
         ),
@@ -61,6 +65,13 @@ def build_ablation_table(report: Report) -> Table:
             SIGNIFICANT: f"{SIGNIFICANT} Significant (p < {SIGNIFICANCE_LEVEL:g}).",
         },
     )
+    return add_own_columns(table, report)
+
+
+def _order_columns(report: Report, columns: Sequence[AblationColumn]) -> list[AblationColumn]:
+    """Return the columns in the order of the main table, which a protocol's columns already have."""
+    positions = {column.name: position for position, column in enumerate(order_columns(report))}
+    return sorted(columns, key=lambda column: -1 if column.is_from_protocol else positions[column.info.name])
 
 
 def _format_column(
@@ -69,13 +80,14 @@ def _format_column(
     """Yield the means of the baseline and the other methods, and then the differences, unless it is a diagnostic."""
     info = column.info
     means = [_format_mean(column, method) for method in methods]
-    yield Column(display_title(info), info.better, definition=info.definition), means
+    yield Column(display_title(info), info.better, shorten_unit(info), definition=info.definition), means
     if info.better == "neither":
         return
 
     decimals = len(means[0].text.partition(".")[2])
     differences = _format_differences(_select_tests(ablation, column), column.scale, decimals)
-    yield Column(f"Δ {display_title(info)}"), [Cell(), *(differences.get(method, MISSING) for method in methods[1:])]
+    header = Column(f"Δ {display_title(info)}", unit=shorten_unit(info), is_attached=True)
+    yield header, [Cell(), *(differences.get(method, MISSING) for method in methods[1:])]
 
 
 def _format_mean(column: AblationColumn, method: str) -> Cell:
@@ -137,7 +149,7 @@ def _describe_tests(ablation: Ablation) -> str:
     if not titles:
         return f"{test}."
     correction = ", with Holm's correction for the models" if (totals["family_size"] > 1).any() else ""
-    return f"{test}. {join_words(titles)} {pluralize(len(titles), 'is', 'are each')} tested alone{correction}."
+    return f"{test}; {join_words(titles)} {pluralize(len(titles), 'is', 'are each')} tested alone{correction}."
 
 
 def _write_answer(ablation: Ablation, models: Sequence[TableRow]) -> str:
@@ -176,6 +188,6 @@ def _list_notes(report: Report, models: Sequence[TableRow], metrics: Sequence[Me
     if report.leads_with_protocol and report.protocol is not None and report.protocol.ranking is not None:
         yield from make_warnings(*report.protocol.ranking.notes)
         yield from list_protocol_warnings(report)
-        yield from make_warnings(report.shortening_note, in_caption=True)
+        yield from make_scope_notes(report.shortening_note)
     if metrics:
         yield from list_notes(replace(report, rows=tuple(models), comparisons=report.comparisons[:0]), metrics)

@@ -24,13 +24,18 @@ MAX_TITLE_LENGTH = 72
 
 def arrange_for_display(report: Report) -> Report:
     """Return the report with descriptive titles, and with the models in the order of its scorecard."""
-    columns = [with_display_title(column) for column in report.columns]
-    if report.leads_with_stability and not report.has_column_order:
-        columns.sort(key=_get_column_position)
+    columns = [with_display_title(column) for column in order_columns(report)]
     rows = report.ordered_rows
     methods = [row.method for row in rows]
     stability = sorted(report.stability, key=lambda model: methods.index(model.row.method))
     return replace(report, columns=tuple(columns), rows=rows, stability=tuple(stability), original=report)
+
+
+def order_columns(report: Report) -> list[MetricInfo]:
+    """Return the columns as people read them. A scorecard's start with the time to failure, unless the user chose."""
+    if report.leads_with_stability and not report.has_column_order:
+        return sorted(report.columns, key=_get_column_position)
+    return list(report.columns)
 
 
 def arrange_for_figures(report: Report) -> Report:

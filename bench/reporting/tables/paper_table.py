@@ -8,10 +8,11 @@ from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.lengths import merge_notes, merge_sentences
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.sentences.detector import find_detector_accuracies
-from bench.analysis.sentences.notes import make_remarks, make_warnings, order_notes
+from bench.analysis.sentences.notes import make_remarks, make_scope_notes, order_notes
 from bench.analysis.sentences.outcomes import count_first_failures
 from bench.analysis.titles import display_unit
 from bench.reporting.tables.display import arrange_for_display, label_toy_models, select_scored_columns
+from bench.reporting.tables.own_columns import add_own_columns
 from bench.reporting.tables.review import describe_review
 from bench.reporting.tables.scorecard import add_motion, format_times
 from bench.reporting.tables.scores import describe_sample, has_detector_column, list_standing_warnings, tabulate_means
@@ -30,7 +31,7 @@ FULL_UNITS = (DynamicDegree.info.unit, MotionAmplitude.info.unit)
 def build_paper_table(report: Report) -> Table:
     """Return `paper-table.tex`: the ranked or chosen metrics, any blind review, the motion and the main failure."""
     blocks = {length: _build_block(label_toy_models(block)) for length, block in report.blocks.items()}
-    return _stack_blocks(blocks) if report.shorter else blocks[report.length]
+    return add_own_columns(_stack_blocks(blocks) if report.shorter else blocks[report.length], report)
 
 
 def _build_block(report: Report) -> Table:
@@ -39,13 +40,13 @@ def _build_block(report: Report) -> Table:
         columns = tuple(column for column in columns if column.better != "neither") or columns
     table = tabulate_means(report, columns)
     names, *headers = table.columns
-    headers = [replace(header, unit=_shorten_unit(column)) for header, column in zip(headers, columns, strict=True)]
+    headers = [replace(header, unit=shorten_unit(column)) for header, column in zip(headers, columns, strict=True)]
     table = replace(table, name="paper-table", title="Scores", columns=[names, *headers])
 
     notes = [*list_standing_warnings(report, columns), *table.notes]
     if report.length:  # The headings of the blocks give the lengths.
         notes = [note for note in notes if note.text not in (report.shortening_note, report.length_note)]
-        notes += make_warnings(report.duration_note, in_caption=True)
+        notes += make_scope_notes(report.duration_note)
     if report.review and report.review.rows:
         reviewed = report.review.rows
         table = table.add_column(Column("Reviewed time", "higher"), format_times(reviewed, report.review.ranking))
@@ -59,7 +60,8 @@ def _build_block(report: Report) -> Table:
     return replace(table, caption=describe_sample(report, *_name_detectors(report, columns)), notes=order_notes(notes))
 
 
-def _shorten_unit(column: MetricInfo) -> str:
+def shorten_unit(column: MetricInfo) -> str:
+    """Return the unit for a header in the body of a paper, or "" if papers print none."""
     unit = display_unit(column)
     if unit in FULL_UNITS:
         return f"({unit})"

@@ -18,12 +18,14 @@ from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.analysis.sentences.names import format_model_list
-from bench.analysis.sentences.notes import Note, make_remarks, make_warnings, order_notes
+from bench.analysis.sentences.notes import Note, make_remarks, make_scope_notes, make_warnings, order_notes
 from bench.analysis.sentences.scope import describe_shortening
 from bench.analysis.sentences.signs import IMPORTED, NOT_COMPARED, UNRANKED_SIGN
 from bench.analysis.sentences.unfinished import describe_unfinished
 from bench.config import protocol
+from bench.reporting.renderers.caption import split_sentences
 from bench.reporting.tables.formatting import add_count_label, explain_unranked
+from bench.reporting.tables.own_columns import add_own_columns, add_own_fields
 from bench.reporting.tables.table import MISSING, MODEL_COLUMN, Cell, Column, Row, Table
 from metrics.vbench.totals import LONG, QUALITY
 
@@ -48,7 +50,7 @@ def build_protocol_table(report: Report, *, with_published: bool = False) -> Tab
             groups[heading] = [_format_row(block, row, columns, marks_imports=has_measured) for row in block.rows]
 
     *shorter, answer = [_write_answer(block, with_length=len(blocks) > 1) for block in report.protocol_reports]
-    notes = make_warnings(*shorter, in_caption=True)
+    notes = make_warnings(*shorter)
     notes += merge_notes({length: list(_explain_rows(block, longest)) for length, block in blocks.items()})
     notes += list_protocol_warnings(report)
     notes += _describe_origin(report, has_published=bool(published))
@@ -58,7 +60,7 @@ def build_protocol_table(report: Report, *, with_published: bool = False) -> Tab
     unranked = {length: [_explain_unranked(block)] for length, block in blocks.items()}
     imports = {length: list(_explain_imports(block)) for length, block in blocks.items()}
     owner = f" of {OWN_ROWS.lower()}" if published else ""
-    return Table(
+    table = Table(
         name="protocol",
         title=describe_protocol(report),
         columns=[
@@ -71,6 +73,7 @@ def build_protocol_table(report: Report, *, with_published: bool = False) -> Tab
         marked=f"value{owner}{' at each length' if len(blocks) > 1 else ''}; these marks are not tests",
         signs={UNRANKED_SIGN: " ".join(merge_sentences(unranked)), IMPORTED: " ".join(merge_sentences(imports))},
     )
+    return add_own_columns(table, report)
 
 
 def build_paper_protocol_table(report: Report) -> Table:
@@ -79,17 +82,20 @@ def build_paper_protocol_table(report: Report) -> Table:
     table = build_protocol_table(report, with_published=with_published)
     notes = [*table.notes, *([] if with_published else _list_deviations(report, has_published=False))]
     blocks = _get_blocks(report).values()
+    table = replace(table, status=describe_unfinished(report.rows, report.results))
     if all(len(block.rows) < 2 for block in blocks):  # A paper need not say that a single model has no test.
         answers = {_write_answer(block, with_length=True) for block in report.protocol_reports}
         notes = [note for note in notes if note.text not in answers]
-        table = replace(table, answer=describe_unfinished(report.rows, report.results))
+        table = replace(table, answer=table.status)
+    elif len(split_sentences(table.answer)) == 1:  # A caption must not state a result without its caveats.
+        table = replace(table, significance=table.answer)
 
     tests = [block.ranking.comparisons for block in blocks if block.ranking]
     if any(own["low"].notna().any() for own in tests):
         is_corrected = any((own["family_size"] > 1).any() for own in tests)
         correction = ", with Holm's correction for all pairs of models" if is_corrected else ""
         sentence = f"Brackets: 95% confidence interval from a paired sign-flip test over prompts{correction}."
-        notes += make_remarks(sentence, in_caption=True)
+        notes += make_remarks(sentence, in_caption=bool(table.significance))
     if any(MISSING in row.cells for row in table.rows if row.key):
         notes += make_remarks("A dash marks a missing score.", in_caption=True)
     return replace(table, notes=order_notes(notes))
@@ -225,7 +231,7 @@ def _describe_origin(report: Report, *, has_published: bool) -> list[Note]:
         shortening = "A block scores the beginning of any longer video."
     else:
         shortening = "Each block scores the beginning of the same videos."
-    return make_remarks(shortening, COVERS_WHOLE_VIDEOS if shortening and suites else "", in_caption=True)
+    return make_scope_notes(shortening, COVERS_WHOLE_VIDEOS if shortening and suites else "", is_warning=False)
 
 
 def _list_deviations(report: Report, *, has_published: bool) -> list[Note]:
@@ -279,7 +285,7 @@ def tabulate_protocol(report: Report) -> pd.DataFrame:
     for position, (name, dtype) in enumerate({"ranked": "boolean", "not_compared": "str", "videos": "Int64"}.items()):
         fields = pd.Series([standing[position] for standing in standings], dtype=dtype)
         frame.insert(len(frame.columns), name, fields, allow_duplicates=True)
-    return frame
+    return add_own_fields(frame, [line.method or line.title for line in table.lines], report)
 
 
 def _describe_standing(report: Report, row: ProtocolRow) -> tuple[bool | None, str, int | None]:

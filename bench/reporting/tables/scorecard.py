@@ -11,6 +11,7 @@ from bench.analysis.ranking.marks import Ranking
 from bench.analysis.scorecard.card import Scorecard, ScorecardRow
 from bench.analysis.sentences.notes import make_remarks, order_notes
 from bench.analysis.sentences.signs import NOT_COMPARED, SHARED_LEAD
+from bench.reporting.tables.own_columns import add_own_columns
 from bench.reporting.tables.scores import tabulate_means
 from bench.reporting.tables.table import Cell, Column, Table
 from metrics.failures.time_to_failure import TIME_TO_FAILURE
@@ -38,6 +39,9 @@ def build_scorecard_table(report: Report) -> Table:
         table = table.add_column(REVIEW_COLUMN, reviewed)
     table = add_motion(table, scorecard)
     table = table.add_column(FINDING_COLUMN, {key: Cell(row.finding_text) for key, row in rows.items() if row.findings})
+
+    if not report.has_table_1 and not report.leads_with_protocol:
+        table = add_own_columns(table, report)
 
     abridged = [row for row in scorecard.rows if ", ".join(row.all_findings) != row.finding_text]
     findings = [f"All findings of {row.model.title}: {', '.join(row.all_findings)}." for row in abridged]

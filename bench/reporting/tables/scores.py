@@ -11,7 +11,7 @@ from bench.analysis.ranking.flags import Flag, FlagKind
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.sentences.footnotes import describe_tests, explain_intervals
 from bench.analysis.sentences.names import format_range
-from bench.analysis.sentences.notes import Note, make_remarks, make_warnings, order_notes
+from bench.analysis.sentences.notes import Note, make_remarks, make_scope_notes, make_warnings, order_notes
 from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
 from bench.analysis.sentences.signs import SHARED_LEAD
 from bench.analysis.sentences.unfinished import describe_unfinished
@@ -127,7 +127,7 @@ def list_standing_warnings(report: Report, columns: Sequence[MetricInfo] = ()) -
     """Return the warnings on an unfinished run and on toys, which every table needs, since it may stand alone."""
     rows, results = report.rows, report.results
     sentences = describe_unfinished(rows, results), describe_toys(rows, columns, results.records)
-    return make_warnings(*sentences, in_caption=True)
+    return make_scope_notes(*sentences)
 
 
 def has_detector_column(columns: Sequence[MetricInfo]) -> bool:

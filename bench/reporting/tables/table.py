@@ -66,6 +66,7 @@ class Column:
         is_text: Whether the cells are words, which are aligned left and may be wrapped.
         definition: The tooltip on the page.
         legend: Its sentences in the table's legend.
+        is_attached: Whether it stays beside the column before it if the table is split.
     """
 
     title: str
@@ -74,6 +75,7 @@ class Column:
     is_text: bool = False
     definition: str = ""
     legend: str = ""
+    is_attached: bool = False
 
     @property
     def header(self) -> str:
@@ -103,7 +105,9 @@ class Table:
         columns: The columns, starting with the names.
         groups: The rows by the heading above them, which may be empty.
         caption: The sentences that describe its content. In LaTeX, they replace the title.
-        answer: The sentences that state its conclusion.
+        answer: The sentences that state its conclusion. LaTeX has them only as a comment.
+        status: The start of `answer` if that says that the run is unfinished. A LaTeX caption keeps it.
+        significance: The one sentence on significance in a LaTeX caption.
         notes: The warnings and remarks on its rows and columns.
         marked: The words that follow "Best" in the legend. They are not escaped.
         signs: More specific explanations of some signs than those of `LEGEND`.
@@ -118,6 +122,8 @@ class Table:
     notes: Sequence[Note] = ()
     marked: str = "mean"
     signs: Mapping[str, str] = field(default_factory=dict)
+    status: str = ""
+    significance: str = ""
 
     @property
     def rows(self) -> list[Row]:

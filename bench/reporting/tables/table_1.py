@@ -11,8 +11,10 @@ from bench.analysis.scorecard.verdict import describe_scope
 from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.notes import make_remarks, order_notes
 from bench.analysis.sentences.signs import LEGEND, UNRANKED_SIGN
+from bench.analysis.sentences.unfinished import describe_unfinished
 from bench.reporting.tables.display import label_toy_models
 from bench.reporting.tables.drift import format_drift, scale_curves
+from bench.reporting.tables.own_columns import add_own_columns
 from bench.reporting.tables.scorecard import FINDING_COLUMN
 from bench.reporting.tables.scores import describe_sample, tabulate_means
 from bench.reporting.tables.table import Cell, Column, Table
@@ -41,10 +43,11 @@ def _tabulate(report: Report, *, detailed: bool = False) -> Table:
     table = tabulate_means(report, analysis.columns, detailed=detailed, is_table_1=True)
     toys = "toy models, " if any(row.is_toy and row.ok for row in report.rows) else ""
     return replace(
-        table,
+        add_own_columns(table, report),
         name="table1",
         title=f"Table 1 ({toys}{describe_scope(report.results)})",
         answer=analysis.answer,
+        status=describe_unfinished(report.rows, report.results),
         notes=order_notes([*table.notes, *analysis.notes]),
     )
 

@@ -18,6 +18,7 @@ from bench.reporting import write_report
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures import saving, table_1_curves
 from bench.reporting.figures.curves_caption import write_windows_caption
+from bench.reporting.figures.table_1_curves import select_table_1_curves
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.display import with_distinct_titles
 from bench.reporting.tables.drift import format_drift
@@ -168,7 +169,7 @@ def test_more_than_four_models_have_no_offsets_and_bars_only_if_highlighted(draw
     assert len({tuple(line.get_xdata()) for line in clip.lines}) == (1 if num_models > 4 else 4)
     assert figure.texts == []
 
-    caption = write_windows_caption(report, report.table_1.curves.points)
+    caption = write_windows_caption(report, select_table_1_curves(report, report.table_1))
     assert ("Bars" in caption, "of M1" in caption) == (with_bars > 0, with_bars == 1)
     assert ("offset" in caption) == (num_models == 4)
 
@@ -183,13 +184,17 @@ def test_a_highlighted_model_has_a_curve_even_if_it_is_not_ranked(draw, highligh
     assert {*points["method"]} == drawn
     assert [{line.get_label() for line in axes.lines} for axes in figure.axes] == [drawn] * 3
     assert [text.get_text() for text in figure.legends[0].get_texts()] == ["A", *labels]
-    assert ("‡ Not ranked: Loop (" in write_windows_caption(report, points)) == (highlight == "loop")
+    assert ("‡ Not ranked: Loop (" in write_windows_caption(report, select_table_1_curves(report, report.table_1))) == (
+        highlight == "loop"
+    )
 
 
 def test_the_caption_names_only_the_metrics_that_are_drawn():
     video = make_video("a")
     report = build_report(replace(video, scores={name: video.scores[name] for name in ("mawe", "scuts")}))
-    assert write_windows_caption(report, report.table_1.curves.points).startswith("MAWE and SCuts in consecutive")
+    assert write_windows_caption(report, select_table_1_curves(report, report.table_1)).startswith(
+        "MAWE and SCuts in consecutive"
+    )
 
 
 @pytest.mark.slow

@@ -13,8 +13,8 @@ from bench.analysis.sentences.caveats import (
     warn_about_scores,
     warn_of_unknown_words,
 )
-from bench.analysis.sentences.notes import Note, make_warnings
-from bench.analysis.sentences.scope import describe_toys
+from bench.analysis.sentences.notes import Note, make_scope_notes, make_warnings
+from bench.analysis.sentences.scope import describe_toys, describe_truncated_prompts
 
 UNCHECKED_VIDEOS = (
     "The videos were not checked. Result files do not show their length or resolution, and reveal frozen videos only "
@@ -50,7 +50,8 @@ def _warn_about_videos(report: Report, table: ProtocolTable) -> Iterator[Note]:
     metrics = {values.metric for row in table.rows for values in row.columns.values()}
     columns = [column for column in report.columns if column.name in metrics]
     records = report.results.records
-    yield from make_warnings(describe_toys(report.rows, columns, records), in_caption=True)
+    yield from make_scope_notes(describe_toys(report.rows, columns, records))
+    yield from make_scope_notes(describe_truncated_prompts(columns, records), is_warning=False)
     yield from warn_about_scores(report.rows, columns, records)
     yield from warn_of_unknown_words(report.rows, columns, records)
 
