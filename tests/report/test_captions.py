@@ -16,7 +16,7 @@ from bench.reporting.tables.display import arrange_for_figures
 from bench.reporting.write import build_text_files
 from bench.store.records import ChunkTime, StoredScore
 from metrics.api import MetricInfo
-from tests.support.curve_runs import describe_run, make_video
+from tests.support.curve_runs import build_report, describe_run, make_video
 from tests.support.reports import make_sources
 from tests.support.stable_runs import STABILITY_COLUMNS, stability_scores
 
@@ -74,3 +74,17 @@ def test_every_caption_has_the_caveats_that_apply_and_no_others(weights, num_pen
     captions = list_captions(weights, num_pending)
     found = {label: set(re.findall("Toy models|Unfinished", caption)) for label, caption in captions.items()}
     assert found == dict.fromkeys(captions, caveats)
+
+
+def test_no_caption_has_more_than_60_words():
+    assert (
+        max(len(caption.split()) for label, caption in list_captions("mini:svd", 1).items() if label != "curves") <= 60
+    )
+
+
+def test_a_caption_says_that_a_shown_metric_has_read_truncated_prompts():
+    video = make_video("a")
+    video.scores["clip"] = replace(video.scores["clip"], parts={"prompt_truncated": True})
+    texts = build_text_files(build_report(video, make_video("b")))
+    for name in ("table1.tex", "paper-table.tex"):
+        assert re.search(r"(?m)^\\caption.*1 prompt was truncated for CLIP\.", texts[name]), name

@@ -150,8 +150,8 @@ def test_latex_omits_a_metric_without_any_value(data: Report) -> None:
 
 def test_latex_omits_intervals_to_fit_many_models_on_a_page(data: Report) -> None:
     rows = tuple(replace(data.rows[0], method=f"m{i}", title=f"M {i}") for i in range(40))
-    assert r"\tiny {[}" in format_scores_latex(replace(data, rows=rows[:8]))
-    assert r"\tiny {[}" not in format_scores_latex(replace(data, rows=rows))
+    assert r"\scriptsize {[}" in format_scores_latex(replace(data, rows=rows[:8]))
+    assert r"\scriptsize {[}" not in format_scores_latex(replace(data, rows=rows))
 
 
 def test_protocol_latex_has_arrows_and_marks_imported_values(data: Report) -> None:
@@ -160,7 +160,7 @@ def test_protocol_latex_has_arrows_and_marks_imported_values(data: Report) -> No
     report = replace(data, protocol=ProtocolTable(vbench, vbench.columns, {"total": "higher"}, (ours,), ("too few",)))
     text = format_protocol_latex(report)
     assert r"Total $\uparrow$" in text
-    assert r"90.10\rlap{\textsuperscript{i}}" in text
+    assert r"90.10\rlap{\normalsize\textsuperscript{i}}" in text
     assert text.index("LaVie") < text.index("This work") < text.index("\nOurs &")
     assert "% Deviation: too few." in text
 

@@ -69,6 +69,7 @@ DATA_FILE = "curves-over-time.csv"
 
 LEFT_MARGIN, RIGHT_MARGIN, TITLE_HEIGHT, TICKS_HEIGHT = 0.34, 0.1, 0.22, 0.15
 WIDE_PLOT_HEIGHT, STACKED_PLOT_HEIGHT = 1.7, 1.05
+MIN_TICK_DISTANCE = 0.25
 """Sizes in inches."""
 
 MAX_PANELS_PER_ROW = 5
@@ -278,6 +279,7 @@ def _draw_figure(report: Report, panels: Sequence[_Panel], *, is_stacked: bool) 
         panel_row, panel_column = divmod(index, num_columns)
         left = panel_column / num_columns + LEFT_MARGIN / width
         axes = figure.add_axes((left, 1 - plot_bottoms[panel_row] / height, plot_width / width, plot_height / height))
+        axes.locator_params(axis="x", nbins=min(6, int(plot_width / MIN_TICK_DISTANCE)), steps=[1, 2, 4, 5, 10])
         _format_axes(axes, panel, y_axes[index])
         _draw_curves(axes, report, panel, styles)
         axes.set_title(titles[index], y=1 + note_heights[panel_row] / plot_height)
@@ -292,7 +294,6 @@ def _draw_figure(report: Report, panels: Sequence[_Panel], *, is_stacked: bool) 
 
 def _format_axes(axes: Axes, panel: _Panel, y_axis: _YAxis) -> None:
     axes.set_xlim(panel.x_limits)
-    axes.locator_params(axis="x", nbins=6, steps=[1, 2, 4, 5, 10])
     axes.locator_params(axis="y", nbins=5, steps=[1, 2, 5, 10])
     if y_axis.is_logarithmic:
         axes.set_yscale("log")

@@ -4,12 +4,11 @@ On a page that is 6.875 in wide, no text is smaller than 6 pt. At their own widt
 text of at least 7 pt. A table that is too wide is split into several tables in the same file.
 """
 
-import math
 import re
 import textwrap
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from string import ascii_uppercase
 
 HEADER_WIDTH, UNIT_WIDTH = 11, 15
@@ -18,11 +17,12 @@ HEADER_WIDTH, UNIT_WIDTH = 11, 15
 COLUMN_WIDTH, PAGE_WIDTH = 58, 107
 """The digits that fit into one column of a paper (3.25 in, Times at 8 pt) and across both (6.875 in, at 9 pt)."""
 
-MIN_COLUMN_SCALE, MIN_PAGE_SCALE = 0.85, 0.8
-"""A table that would shrink further spans both columns, or is split. Its numbers then keep about 7 pt."""
+DENSE_PAGE_WIDTH = 122
+"""The digits that fit across both columns at 8 pt."""
 
-MIN_SMALL_PRINT_SCALE = 0.87
-"""Small print, units and raised signs have 7 pt, so a table with these may shrink only this far."""
+MIN_SCALE, MIN_SMALL_PRINT_SCALE = 0.85, 0.97
+"""A table that would shrink further spans both columns, or is split. The second value applies to a table with small
+print, units or signs, which have 7 pt. Both leave room for Computer Modern, which is wider than Times."""
 
 MAX_ROWS = 40
 """The rows, including small print, that fit on a page at 9 pt."""
@@ -30,7 +30,7 @@ MAX_ROWS = 40
 COLUMN_GAP, PAGE_GAP = 1.5, 2.2
 """The space between two columns of a table in either layout, in digits."""
 
-SMALL_PRINT_SCALE = 0.85
+SMALL_PRINT_SCALE = 0.875
 """The width of the small print and of the units, relative to the other text."""
 
 CHARACTER_WIDTHS = {
@@ -42,8 +42,6 @@ CHARACTER_WIDTHS = {
 
 _MARKUP_PATTERN = re.compile(r"\\[A-Za-z]+|[\\{}$]")
 """Commands and delimiters, which take no space in print."""
-
-_SUPERSCRIPT_PATTERN = re.compile(r"\$\^|\\textsuperscript")
 
 TexRow = Sequence[str]
 """The cells of a table row, as LaTeX source."""
@@ -97,21 +95,21 @@ def fit_to_page(table: TexTable) -> list[TexTable]:
 
 def fits_one_column(table: TexTable) -> bool:
     """Return whether a table is set in one column of a paper, rather than across both."""
-    return not table.spans_page and _fits(table, COLUMN_WIDTH, COLUMN_GAP, MIN_COLUMN_SCALE)
+    return not table.spans_page and _fits(table, COLUMN_WIDTH)
 
 
-def _fits(table: TexTable, width: float, gap: float, min_scale: float) -> bool:
-    """Return whether a table fits into some digits if it shrinks no further than its smallest text allows."""
+def _fits(table: TexTable, width: float) -> bool:
+    """Return whether a table at 8 pt fits into some digits, if it shrinks as far as its smallest text allows."""
     rows = [row for _, own in table.groups for row in own]
-    has_signs = any(_SUPERSCRIPT_PATTERN.search(cell) for row in rows for cell in row)
-    if has_signs or table.units or any(isinstance(row, SmallPrint) for row in rows):
-        min_scale = MIN_SMALL_PRINT_SCALE
-    return _estimate_width(table, gap) <= width / min_scale
+    has_signs = any(r"\rlap" in cell for row in rows for cell in row)
+    has_small_print = has_signs or bool(table.units) or any(isinstance(row, SmallPrint) for row in rows)
+    return _estimate_width(table, COLUMN_GAP) <= width / (MIN_SMALL_PRINT_SCALE if has_small_print else MIN_SCALE)
 
 
-def is_tall(table: TexTable) -> bool:
-    """Return whether a table needs a smaller font to fit the height of a page with its caption."""
-    return sum(len(rows) for _, rows in table.groups) > MAX_ROWS
+def is_dense(table: TexTable) -> bool:
+    """Return whether a table across both columns needs a smaller font and smaller gaps to fit on a page."""
+    num_rows = sum(len(rows) for _, rows in table.groups)
+    return num_rows > MAX_ROWS or _estimate_width(table, PAGE_GAP) > PAGE_WIDTH
 
 
 def _wrap_headers(table: TexTable) -> TexTable:
@@ -123,25 +121,28 @@ def _wrap_headers(table: TexTable) -> TexTable:
 
 
 def _wrap(header: str, width: int) -> str:
-    """Break a header into lines, unless it already has several. An arrow stays with the last word."""
+    """Break a header into lines, unless it already has several. An arrow and a Δ stay with their word."""
     if "\n" in header:
         return header
     words, arrow = header, ""
     if header.endswith((" ↑", " ↓")):
         words, arrow = header[:-2], header[-2:]
-    return textwrap.fill(words, width, break_long_words=False) + arrow
+    sign = "Δ " if words.startswith("Δ ") else ""
+    return textwrap.fill(words.removeprefix(sign), width, initial_indent=sign, break_long_words=False) + arrow
 
 
 def _split_table(table: TexTable) -> list[TexTable]:
-    """Divide the columns evenly among the fewest tables that are readable. Each table repeats the names."""
-    num_columns = len(table.headers)
-    starts = [column for column in range(num_columns) if column not in table.attached]
+    """Divide the width evenly among the fewest tables that are readable. Each table repeats the names."""
+    starts = [column for column in range(1, len(table.headers)) if column not in table.attached]
+    offsets = [0.0, *accumulate(width + COLUMN_GAP for width in _estimate_columns(table)[1:])]
     parts = [table]
-    for num_parts in range(2, len(starts) + 1):
-        if all(_fits(part, PAGE_WIDTH, PAGE_GAP, MIN_PAGE_SCALE) for part in parts):
+    for num_parts in range(2, len(starts) + 2):
+        if all(_fits(part, DENSE_PAGE_WIDTH) for part in parts):
             break
-        edges = [starts[math.ceil(len(starts) * number / num_parts)] for number in range(num_parts)]
-        parts = [_select_columns(table, range(start, stop)) for start, stop in pairwise([*edges, num_columns])]
+        targets = (offsets[-1] * number / num_parts for number in range(1, num_parts))
+        cuts = {min(starts, key=lambda start: abs(offsets[start] - target)) for target in targets}
+        edges = [0, *sorted(cuts), len(table.headers)]
+        parts = [_select_columns(table, range(start, stop)) for start, stop in pairwise(edges)]
     if len(parts) == 1:
         return parts
     # LaTeX can reorder floats of different widths, so every part spans both columns.
@@ -171,6 +172,11 @@ def _select_columns(table: TexTable, columns: Sequence[int]) -> TexTable:
 
 def _estimate_width(table: TexTable, gap: float) -> float:
     """Return the approximate width of a table in digits."""
+    return sum(width + gap for width in _estimate_columns(table))
+
+
+def _estimate_columns(table: TexTable) -> list[float]:
+    """Return the approximate width of each column in digits, starting with the names."""
     widths = [[_measure(header) for header in (table.first_header, *table.headers)]]
     if table.units:
         widths.append([SMALL_PRINT_SCALE * _measure(unit) for unit in ("", *table.units)])
@@ -178,8 +184,7 @@ def _estimate_width(table: TexTable, gap: float) -> float:
         for row in rows:
             scale = SMALL_PRINT_SCALE if isinstance(row, SmallPrint) else 1.0
             widths.append([scale * _measure(_MARKUP_PATTERN.sub("", cell)) for cell in row])
-    column_widths: list[float] = [max(column) for column in zip(*widths, strict=True)]
-    return sum(column_widths) + gap * len(column_widths)
+    return [max(column) for column in zip(*widths, strict=True)]
 
 
 def _measure(text: str) -> float:

@@ -29,7 +29,7 @@ from bench.analysis.sentences.signs import (
     UNRANKED_SIGN,
 )
 from bench.reporting.renderers.tex_characters import SYMBOLS
-from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable, fit_to_page, fits_one_column, is_tall
+from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable, fit_to_page, fits_one_column, is_dense
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
 
@@ -87,8 +87,8 @@ def _write_table(table: TexTable) -> Iterator[str]:
     """Yield the lines of a table's source."""
     if fits_one_column(table):
         environment, font, gap = "table", r"\footnotesize", "3pt"
-    elif is_tall(table):
-        environment, font, gap = "table*", r"\footnotesize", "5pt"
+    elif is_dense(table):
+        environment, font, gap = "table*", r"\footnotesize", "3pt"
     else:
         environment, font, gap = "table*", r"\small", "5pt"
     alignments = "l" + (table.alignments or "r" * len(table.headers))

@@ -34,6 +34,7 @@ TABLE = Table(
     ],
     {"": [Row("ours", OURS), Row("base", BASE)], "Baselines": [Row("still", STILL, is_muted=True)]},
     caption="Means over 50% of the prompts.",
+    significance="Ours leads by -2.75.",
     answer="Ours leads by -2.75.",
     notes=[
         Note("The sizes differ; pass `--size 256`.", is_warning=True, caption="The sizes differ."),

@@ -44,7 +44,11 @@ def measure_font_sizes(folder, metrics, settings=None, models=MODELS):
     assert "Float too large" not in result.stdout
     measured = re.findall(r"SIZE (\S+) (\S+)pt (\S+)pt", result.stdout)
     assert len(measured) == tables.count(r"\toprule")
-    return [float(size) * min(1, float(room) / float(width)) for size, width, room in measured]
+    has_small_print = [bool(re.search(r"\\scriptsize|\\rlap", source)) for source in tables.split(r"\toprule")[1:]]
+    return [
+        (7 if is_small else float(size)) * min(1, float(room) / float(width))
+        for is_small, (size, width, room) in zip(has_small_print, measured, strict=True)
+    ]
 
 
 @pytest.mark.slow
@@ -81,6 +85,14 @@ def test_a_split_table_keeps_every_cell_under_its_header_and_repeats_the_names()
         ((_, (means, small_print)),) = part.groups
         assert means == ["ours", *part.headers]
         assert isinstance(small_print, SmallPrint)
+
+
+@pytest.mark.parametrize("num_metrics", range(7, 16))
+def test_a_split_table_keeps_each_difference_beside_its_metric(num_metrics):
+    headers = [f"{sign}column{number}" for number in range(num_metrics) for sign in ("", "Δ ")]
+    parts = fit_to_page(TexTable("Caption.", headers, [("", [["ours", *headers]])], attached=range(1, len(headers), 2)))
+    assert len(parts) > 1
+    assert not [part for part in parts if part.headers[0].startswith("Δ")]
 
 
 def test_a_split_table_keeps_every_unit_under_its_header():

@@ -19,6 +19,7 @@ from bench.store.records import StoredScore
 from metrics.vbench.totals import QUALITY
 from tests.conftest import shared_data
 from tests.support.protocol_runs import build_report, draw_scores, write_protocol_run
+from tests.support.stable_runs import stability_report, stability_scores
 from tests.support.table_1 import build_from_videos, make_scored_video, save_run
 
 
@@ -54,6 +55,16 @@ def test_each_model_is_tested_only_against_the_baseline_in_one_family():
     assert table.get_cell("fewer", "Δ CLIP").signs == ""
     assert table.answer == "Fewer is significantly better in SCuts. More is significantly worse in SCuts."
     assert any("Westfall-Young correction for 2 models and 3 metrics" in note.caption for note in table.notes)
+
+
+def test_the_columns_have_the_order_and_the_units_of_the_main_table():
+    content = stability_report({name: [stability_scores(2.0), stability_scores()] for name in ("base", "ours")})
+    content = replace(content, columns=tuple(sorted(content.columns, key=lambda column: column.name)))
+    columns = build_ablation_table(add_ablation(content)).columns[1:3]
+    assert [(column.title, column.unit, column.is_attached) for column in columns] == [
+        ("Time to failure", "(s)", False),
+        ("Δ Time to failure", "(s)", True),
+    ]
 
 
 @pytest.mark.parametrize("num_prompts", [8, pytest.param(20, marks=pytest.mark.slow)])

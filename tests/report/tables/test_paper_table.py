@@ -100,7 +100,7 @@ def test_page_has_the_title_and_links_five_files(paper):
     page = (paper / "index.html").read_text()
     assert "<h1>Our &lt;study&gt;</h1>" in page
     links = re.findall(r'href="(.+?)"', page.partition('<section id="paper">')[2].partition("</section>")[0])
-    assert links[:3] == ["paper-table.tex", "filmstrip.pdf", "scores.tex"]
+    assert links[:4] == ["paper-table.tex", "over-time.pdf", "filmstrip.pdf", "scores.tex"]
     assert [(paper / link).is_file() for link in links] == [True] * 5
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.temporal.windows import prefix_lengths
+from bench.analysis.temporal.windows import Layout, WindowReader, prefix_lengths, read_windows
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
@@ -23,9 +23,22 @@ from bench.reporting.folder import ReportFolder
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from metrics.aggregation.drift import PREFIX_LENGTHS
+from metrics.appearance.color_drift import ColorDrift
+from metrics.appearance.exposure import Exposure
+from metrics.curves import compute_curve
+from metrics.features.frame_statistics import EXPOSURE_COLUMNS
 from tests.support.curve_runs import build_report, make_video
 from tests.support.reports import make_report
 from tests.support.sample_run import NUM_FRAMES, PLUGIN, PROMPTS, read_csv, record, run_info
+
+
+@pytest.mark.parametrize("metric", [Exposure(), ColorDrift()], ids=["exposure", "color_drift"])
+def test_the_curve_of_a_change_since_the_start_ends_at_the_videos_score(metric) -> None:
+    series = dict.fromkeys((*EXPOSURE_COLUMNS, "from_first"), np.linspace(0.1, 0.4, 80).tolist())
+    reader = WindowReader(metric, [series], all_defined=True)
+    ((_, _, curve),) = read_windows(reader, 1, Layout(80, 16.0, 0, ()), (), ["sliding"])
+    assert curve[-1, 0] == pytest.approx(metric.window(series, 0, 80))
+    assert compute_curve(metric, series, 80, 16.0)["value"].iloc[-1] == pytest.approx(curve[-1, 0])
 
 
 def test_seam_profile_averages_each_seam_over_videos() -> None:
