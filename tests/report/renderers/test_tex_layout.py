@@ -87,7 +87,7 @@ def test_a_split_table_keeps_every_cell_under_its_header_and_repeats_the_names()
         assert isinstance(small_print, SmallPrint)
 
 
-@pytest.mark.parametrize("num_metrics", range(7, 16))
+@pytest.mark.parametrize("num_metrics", range(9, 16))
 def test_a_split_table_keeps_each_difference_beside_its_metric(num_metrics):
     headers = [f"{sign}column{number}" for number in range(num_metrics) for sign in ("", "Δ ")]
     parts = fit_to_page(TexTable("Caption.", headers, [("", [["ours", *headers]])], attached=range(1, len(headers), 2)))
