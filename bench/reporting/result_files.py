@@ -91,7 +91,7 @@ def write_result_file_report(
     if protocol is None:
         raise ConfigError(f"--profile {profile_name} defines no table. Available: {', '.join(packaged_protocols())}")
     if options.drift:
-        profile = with_drift_table(profile, protocol, options.drift)
+        profile = with_drift_table(profile, protocol, options.drift, is_length_known=bool(lengths))
     loaded = load_files(find_file_sources(folders, options.imports, lengths))
     files = assign_models(loaded, names)
     arguments = _list_arguments(profile_name, folders, lengths, options)

@@ -85,7 +85,7 @@ def test_videos_that_were_split_at_scene_changes_get_no_curve(capsys):
     write_clips({"aesthetic_quality": 4}, scenes=["fox-0", "owl-0"], model="base")
     report("base", "ours")
     assert set(zip(read_curve()["method"], read_curve()["videos"], strict=True)) == {("ours", 1)}
-    assert "no curve and no drift: 2 videos of base and 1 video of ours." in capsys.readouterr().err
+    assert "no curve: 2 videos of base and 1 video of ours." in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
@@ -104,7 +104,7 @@ def test_a_drift_uses_whole_clips(drift, seconds, expected, scale):
     assert table["aesthetic_quality"].tolist() == [pytest.approx(scale * expected)]
     assert "subject_consistency" not in table
     assert pd.read_csv("paper/scores.csv")["mean"].tolist() == [pytest.approx(expected)]
-    assert r"Aesthetic Quality $\downarrow$" in Path("paper/protocol.tex").read_text(encoding="utf-8")
+    assert f"Aesthetic Quality, {drift}\N{NO-BREAK SPACE}↓" in Path("paper/index.html").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize(

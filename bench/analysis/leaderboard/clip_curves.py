@@ -51,7 +51,8 @@ def build_clip_curves(report: Report, seconds: float | None = None) -> WindowCur
         columns = {method: models[method][name] for method in drawn if name in models[method]}
         videos = _select_videos(results, columns.values(), timed[name])
         if any(len(clips.values) > 1 for clips in videos.values()):
-            metric = MetricInfo(name, table.columns[name].title, "", "higher", "1")
+            title = table.columns[name].title.removesuffix(f", {report.reading}")  # Curves show scores, not drifts.
+            metric = MetricInfo(name, title, "", "higher", "1")
             shown[metric] = videos
             tables.append(summarize_windows(results, _score_windows(results, metric, videos)))
             num_videos |= {(method, name): values.num_videos for method, values in columns.items()}

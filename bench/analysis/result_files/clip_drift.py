@@ -84,7 +84,7 @@ def _explain_missing_drift(timed: ClipsByDimension, seconds: float | None) -> st
     return ". ".join([*sentences, f"For any other definition, {alternative}"])
 
 
-def with_drift_table(profile: Profile, protocol: Protocol, drift: str) -> Profile:
+def with_drift_table(profile: Profile, protocol: Protocol, drift: str, *, is_length_known: bool) -> Profile:
     """Return a profile whose table has the drift of each dimension instead of its score, and no totals.
 
     Raises:
@@ -96,9 +96,10 @@ def with_drift_table(profile: Profile, protocol: Protocol, drift: str) -> Profil
     for name, column in protocol.columns.items():
         if name in DIMENSIONS and name not in CONSISTENCIES and not column.rated:
             times = 1.0 if drift in RELATIVE_DRIFTS else column.times
-            columns[name] = {"title": column.title, "metric": name, "reading": drift, "times": times}
-            columns[name]["decimals"] = DECIMALS
+            title = f"{column.title}, {drift}"
+            columns[name] = {"title": title, "metric": name, "reading": drift, "times": times, "decimals": DECIMALS}
     if not columns:
         raise ConfigError(f"--drift needs the clips of VBench-Long, but --profile {profile.name} has no such column")
-    table = {"title": f"Drift ({drift}: {DRIFTS[drift].title})", "columns": columns, "full": protocol.full}
+    scope = "" if is_length_known else ", without each video's last clip"
+    table = {"title": f"Drift: {DRIFTS[drift].title}{scope}", "columns": columns, "full": protocol.full}
     return msgspec.structs.replace(profile, table=table, published=())

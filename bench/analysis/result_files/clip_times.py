@@ -129,4 +129,4 @@ def describe_untimed_videos(imported: ImportedResults) -> list[str]:
     if not by_title:
         return []
     counts = join_words([f"{count_noun(len(records), 'video')} of {title}" for title, records in by_title.items()])
-    return [f"Videos that were split at scene changes have no times, and thus no curve and no drift: {counts}."]
+    return [f"Videos that were split at scene changes have no times, and thus no curve: {counts}."]

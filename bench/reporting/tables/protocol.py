@@ -87,10 +87,10 @@ def build_paper_protocol_table(report: Report) -> Table:
         answers = {_write_answer(block, with_length=True) for block in report.protocol_reports}
         notes = [note for note in notes if note.text not in answers]
         table = replace(table, answer=table.status)
-    elif len(split_sentences(table.answer)) == 1:  # A caption must not state a result without its caveats.
-        table = replace(table, significance=table.answer)
 
     tests = [block.ranking.comparisons for block in blocks if block.ranking]
+    if any(map(len, tests)) and len(split_sentences(table.answer)) == 1:  # A result must not lose its caveats.
+        table = replace(table, significance=table.answer)
     if any(own["low"].notna().any() for own in tests):
         is_corrected = any((own["family_size"] > 1).any() for own in tests)
         correction = ", with Holm's correction for all pairs of models" if is_corrected else ""
