@@ -75,6 +75,12 @@ def _parse_lengths(
     "the column model. A header that ends in ↑ or ↓ gets marks.",
 )
 @click.option(
+    "--prompts",
+    default="",
+    metavar="LIST|shared",
+    help="Limit every row to the prompts of this list or, with 'shared', to those that all models have. Default: all.",
+)
+@click.option(
     "--baseline",
     default="",
     metavar="MODEL",

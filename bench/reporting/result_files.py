@@ -11,8 +11,10 @@ from bench.analysis.leaderboard.ablation import build_ablation
 from bench.analysis.leaderboard.clip_curves import build_clip_curves
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
+from bench.analysis.leaderboard.prompt_selection import advise_on_shared_prompts, select_prompts
 from bench.analysis.leaderboard.protocol.values import get_import_scale
 from bench.analysis.leaderboard.result_file_lengths import build_length_blocks, merge_by_length, select_in_all_lengths
+from bench.analysis.loader import LoadedResults
 from bench.analysis.records.clip_counts import get_num_clips
 from bench.analysis.records.result_file_runs import gather_result_files
 from bench.analysis.records.sources import Sources
@@ -48,6 +50,7 @@ SUPPORTED_OPTIONS = (
     "methods",
     "metrics",
     "columns",
+    "prompts",
     "sort",
     "drift",
     "highlight",
@@ -108,6 +111,9 @@ def write_result_file_report(
         if options.drift:
             by_length[length] = _add_drifts(by_length[length], options.drift, length)
     by_length = select_in_all_lengths(by_length, options.methods)
+    by_length = {
+        length: select_prompts(LoadedResults(own), options.prompts).stored for length, own in by_length.items()
+    }
     report = build_length_blocks(by_length, options)
     if not report.leads_with_protocol:
         raise ConfigError(
@@ -124,6 +130,9 @@ def write_result_file_report(
     for warning in report.results.sources.import_warnings:
         log_message(f"warning: {warning}")
     progress.show_summary(report)
+    inputs = ["--profile", profile_name, *folders, *(["--names", names] if names else []), "--out", str(out)]
+    if advice := advise_on_shared_prompts(report.rows, inputs, options):
+        log_message(f"note: {advice}")
     with lock_report_folder(Path(out)), ReportFolder(Path(out)) as folder:
         texts = _format_files(report, options.title, _draw_curves(report, folder))
         log_rejected_characters(texts)
@@ -177,6 +186,7 @@ def _list_arguments(
     values += [("--metrics", options.metrics), ("--sort", options.sort), ("--title", options.title)]
     values += [("--baseline", options.baseline), ("--drift", options.drift), ("--highlight", options.highlight)]
     values.append(("--columns", str(options.columns or "")))
+    values.append(("--prompts", options.prompts if isinstance(options.prompts, str) else ""))
     arguments = ["--profile", profile_name, *folders]
     for option, value in values:
         if value:

@@ -18,6 +18,9 @@ from metrics.names import find_name
 
 Length = TypeVar("Length", int, float)
 
+SHARED_PROMPTS = "shared"
+"""The value of `--prompts` that selects the prompts that all models have."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class ReportOptions:
@@ -29,6 +32,7 @@ class ReportOptions:
     methods: str = ""
     metrics: str = ""
     columns: Path | None = None
+    prompts: str | Sequence[str] = ""
     drift: str = ""
     scale: str = ""
     sort: str = ""

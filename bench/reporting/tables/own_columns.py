@@ -28,17 +28,17 @@ def load_own_columns(report: Report, path: Path | None) -> Report:
 
 
 def add_own_columns(table: Table, report: Report) -> Table:
-    """Return a table with a report's own columns. Each group of rows, such as a length, has its own marks."""
+    """Return a table with a report's own columns."""
     own = [column for column in report.own_columns if any(_identify(row) in column.texts for row in table.rows)]
     if not own:
         return table
-    groups = {}
-    for heading, rows in table.groups.items():
-        by_column = [_format_cells(column, rows, _list_ranked(report)) for column in own]
-        groups[heading] = [
-            replace(row, cells=[row.cells[0], *cells, *row.cells[1:]])
-            for row, *cells in zip(rows, *by_column, strict=True)
-        ]
+    keys, ranked = [*map(_identify, table.rows)], _list_ranked(report)
+    by_column = [_format_cells(column, keys, ranked) for column in own]
+
+    def extend(row: Row) -> Row:
+        return replace(row, cells=[row.cells[0], *(cells[_identify(row)] for cells in by_column), *row.cells[1:]])
+
+    groups = {heading: [*map(extend, rows)] for heading, rows in table.groups.items()}
     headers = [Column(column.title, column.better) for column in own]
     marked = table.marked
     if not any(cell.mark for row in table.rows for cell in row.cells):
@@ -61,17 +61,17 @@ def _list_ranked(report: Report) -> set[str]:
     return {row.method for row in rows} - excluded
 
 
-def _format_cells(column: OwnColumn, rows: Sequence[Row], ranked: Collection[str]) -> list[Cell]:
-    texts = {_identify(row): column.texts.get(_identify(row), "") for row in rows}
+def _format_cells(column: OwnColumn, keys: Sequence[str], ranked: Collection[str]) -> dict[str, Cell]:
+    texts = {key: column.texts.get(key, "") for key in keys}
     numbers = {key: float(text) for key, text in texts.items() if NUMBER_PATTERN.fullmatch(text)}
     competing = [(key, number) for key, number in numbers.items() if key in ranked and column.better != "neither"]
     order = sorted(competing, key=lambda item: item[1], reverse=column.better == "higher")
     best = [key for key, number in order if number == order[0][1]]
     ranking = Ranking(MetricInfo("own", column.title, "", column.better, "1"), order, best)
-    return [
-        Cell(texts[key], ranking.get_mark(key), value=numbers.get(key)) if texts[key] else MISSING
-        for key in map(_identify, rows)
-    ]
+    return {
+        key: Cell(text, ranking.get_mark(key), value=numbers.get(key)) if text else MISSING
+        for key, text in texts.items()
+    }
 
 
 def add_own_fields(frame: pd.DataFrame, keys: Sequence[str], report: Report) -> pd.DataFrame:
