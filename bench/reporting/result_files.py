@@ -8,10 +8,10 @@ from pathlib import Path
 from bench._system.console import count_noun, escape_text, join_words, log_message, pluralize
 from bench._system.containers import group_by
 from bench.analysis.leaderboard.ablation import build_ablation
-from bench.analysis.leaderboard.clip_curves import build_clip_curves
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.leaderboard.prompt_selection import advise_on_shared_prompts, select_prompts
+from bench.analysis.leaderboard.protocol.clip_curves import build_clip_curves
 from bench.analysis.leaderboard.protocol.values import get_import_scale
 from bench.analysis.leaderboard.result_file_lengths import build_length_blocks, merge_by_length, select_in_all_lengths
 from bench.analysis.loader import LoadedResults

@@ -12,7 +12,6 @@ import pandas as pd
 from bench._system.console import abbreviate, escape_text, join_words, log_message, muted_messages
 from bench._system.portability import make_relative
 from bench.analysis.leaderboard.ablation import build_ablation
-from bench.analysis.leaderboard.clip_curves import build_clip_curves
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.lengths import add_shorter_lengths
@@ -20,6 +19,7 @@ from bench.analysis.leaderboard.missing_table_1 import explain_missing_table_1
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
 from bench.analysis.leaderboard.prompt_selection import advise_on_shared_prompts
+from bench.analysis.leaderboard.protocol.clip_curves import build_clip_curves
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.loader import LoadedResults
