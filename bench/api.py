@@ -324,6 +324,8 @@ def report(
     profile: str | Path = "",
     names: str = "",
     baseline: str = "",
+    columns: str | Path | None = None,
+    prompts: str | Path | Sequence[str] = "",
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -334,6 +336,7 @@ def report(
             results folder.
         methods: The models to show, in order, each as "NAME" or "NAME=TITLE". Defaults to all.
         metrics: The metrics to show, in the same form.
+        prompts: Limit every row to the prompts of a list or, with "shared", to those that all models have.
         drift: Show drift in the results table under one definition, such as "start_end_15".
         scale: "vbench" normalizes the results table as VBench's totals do.
         sort: The metric or total to sort the models by.
@@ -351,8 +354,10 @@ def report(
             length.
         title: The heading of the page. Defaults to the name of the results folder.
         baseline: A model to test all others against, for `ablation.tex`. `comparisons.csv` then has only these pairs.
+        columns: A table with the column model, whose other columns are added to the main table and the ablation.
         highlight: A model to emphasize in the figures.
-        filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
+        filmstrip: The prompt to show in `filmstrip.pdf` and `over-time.pdf`: its id, some of its words, or a video's
+            file name.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
             prompts, for other people to judge. Without it, only the report's page offers these studies.
         all_runs: Whether to include the videos that are not shown, such as a sweep's earlier settings.
@@ -369,6 +374,7 @@ def report(
     options = ReportOptions(
         methods=_join_selection(methods),
         metrics=_join_selection(metrics),
+        prompts=str(prompts) if isinstance(prompts, str | Path) else list(prompts),
         drift=drift,
         scale=scale,
         sort=sort,
@@ -380,6 +386,7 @@ def report(
         all_videos=all_videos,
         title=title,
         baseline=baseline,
+        columns=Path(columns) if columns else None,
         highlight=highlight,
         filmstrip=filmstrip,
         review_prompts=review_prompts,

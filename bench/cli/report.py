@@ -71,6 +71,19 @@ def _parse_lengths(
     "--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in order, with optional titles. Default: all."
 )
 @click.option(
+    "--columns",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Add your own columns, such as parameters and FPS, to the main table and the ablation. FILE is a table with "
+    "the column model. A header that ends in ↑ or ↓ gets marks.",
+)
+@click.option(
+    "--prompts",
+    default="",
+    metavar="LIST|shared",
+    help="Limit every row to the prompts of this list or, with 'shared', to those that all models have. Default: all.",
+)
+@click.option(
     "--baseline",
     default="",
     metavar="MODEL",
@@ -132,7 +145,8 @@ def _parse_lengths(
     "--filmstrip",
     default="",
     metavar="PROMPT",
-    help="The prompt to show in filmstrip.pdf: its id, some of its words, or a video's file name. Default: the first.",
+    help="The prompt to show in filmstrip.pdf and over-time.pdf: its id, some of its words, or a video's file name. "
+    "Default: the first.",
 )
 @grouped_option(
     OUTPUT,

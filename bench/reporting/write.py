@@ -18,6 +18,8 @@ from bench.analysis.leaderboard.lengths import add_shorter_lengths
 from bench.analysis.leaderboard.missing_table_1 import explain_missing_table_1
 from bench.analysis.leaderboard.options import ReportOptions, select_frames
 from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
+from bench.analysis.leaderboard.prompt_selection import advise_on_shared_prompts
+from bench.analysis.leaderboard.protocol.clip_curves import build_clip_curves
 from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.loader import LoadedResults
@@ -33,12 +35,18 @@ from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
 from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
+from bench.reporting.figures.over_time import VideoCurves, select_video_curves
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import explain_missing_glyphs
 from bench.reporting.figures.survival_chart import draw_survival
 from bench.reporting.figures.table_1_curves import DATA_FILE as CURVES_FILE
-from bench.reporting.figures.table_1_curves import draw_table_1_curves, write_curves_caption
+from bench.reporting.figures.table_1_curves import (
+    draw_table_1_curves,
+    draw_window_curves,
+    select_table_1_curves,
+    write_curves_caption,
+)
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
 from bench.reporting.figures.time_curves import draw_time_curves
 from bench.reporting.folder import ReportFolder, lock_report_folder
@@ -46,7 +54,7 @@ from bench.reporting.html.evidence import write_evidence
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews, write_previews
 from bench.reporting.html.review import ReviewSample, choose_review_sample, list_review_keys
-from bench.reporting.paper_files import TABLE_1_FILE, list_empty_curves, list_paper_files
+from bench.reporting.paper_files import PROTOCOL_FILE, TABLE_1_FILE, list_empty_curves, list_paper_files
 from bench.reporting.progress import ReportProgress
 from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.markdown import to_markdown
@@ -61,6 +69,7 @@ from bench.reporting.tables.display import (
     select_scored_columns,
 )
 from bench.reporting.tables.over_time import build_first_seconds_tables, format_drift_markdown
+from bench.reporting.tables.own_columns import add_own_fields, load_own_columns
 from bench.reporting.tables.paper_table import build_paper_table
 from bench.reporting.tables.protocol import build_paper_protocol_table, tabulate_protocol
 from bench.reporting.tables.review import build_review_tables
@@ -75,11 +84,12 @@ from bench.store.records import Record
 
 
 def write_report_files(
-    unshortened: LoadedResults, path: Path, options: ReportOptions, progress: ReportProgress
+    unshortened: LoadedResults, path: Path, options: ReportOptions, progress: ReportProgress, arguments: Sequence[str]
 ) -> Path:
     """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`.
 
     `progress.show_summary` prints Table 1 or the scorecard, so that the user sees it before the slow files are written.
+    `arguments` name the inputs and the output in a suggested command.
     """
     # 1. Build the content. This checks all options before the first file is written.
     loaded = select_frames(unshortened, options)
@@ -95,8 +105,10 @@ def write_report_files(
             raise
         raise ConfigError(f"{error}\nnote: {table_1_note}") from error
     report = add_shorter_lengths(report, unshortened, options)
+    report = load_own_columns(report, options.columns)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
     report = replace(report, ablation=build_ablation(report, options))
+    report = replace(report, clip_curves=build_clip_curves(report))
     filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
 
     with lock_report_folder(path):  # The bundle copies the report's files, so it needs the lock too.
@@ -107,6 +119,8 @@ def write_report_files(
                 log_message(f"note: {table_1_note}")
             for advice in advise_on_finishing(report.rows, report.results):
                 log_message(f"note: {escape_text(advice)}")
+            if advice := advise_on_shared_prompts(report.rows, arguments, options):
+                log_message(f"note: {advice}")
 
             # 3. Write the tables, the figures and the previews.
             progress.show_step("tables")
@@ -118,7 +132,8 @@ def write_report_files(
                 videos = _write_videos(report, filmstrip_videos, options, folder, progress)
                 progress.show_step("filmstrips and the page")
                 draw_sheets(arrange_for_figures(report), videos.previews, folder)
-                draw_filmstrip(arrange_for_figures(report), filmstrip_videos, videos.previews, folder)
+                curves = _select_filmstrip_curves(report, filmstrip_videos, loaded, options)
+                draw_filmstrip(arrange_for_figures(report), filmstrip_videos, curves, videos.previews, folder)
 
             # 4. Write the page, which links to all of them.
             for_page = arrange_for_display(report)
@@ -137,8 +152,9 @@ def write_report_files(
             if for_page.review is not None:
                 for_page = replace(for_page, review=bundle.anonymize_summary(for_page.review, sources))
             with muted_messages():  # The first page has logged the same messages.
-                page = None if options.compact else render(for_page, video_links={})
-            bundle.write_bundle(sources, folder, tables, page, options.bundle)
+                page = None if options.compact else render(replace(for_page, own_columns=()), video_links={})
+                texts = _build_captioned_files(replace(report, own_columns=())) if report.own_columns else {}
+            bundle.write_bundle(sources, folder, tables, page, options.bundle, texts)
     return path / "index.html"
 
 
@@ -149,9 +165,23 @@ def draw_plots(report: Report, tables: Mapping[str, pd.DataFrame], folder: Repor
     figures |= draw_time_curves(for_figures, tables[TIME_WINDOWS_FILE], folder)
     if report.table_1 is not None:
         figures |= draw_table_1_curves(for_figures, report.table_1, folder)
+    elif report.clip_curves is not None:
+        figures |= draw_window_curves(for_figures, report.clip_curves, folder)
     if report.stability:
         figures["survival"] = draw_survival(for_figures, folder)
     return figures
+
+
+def _select_filmstrip_curves(
+    report: Report, videos: Sequence[Record], loaded: LoadedResults, options: ReportOptions
+) -> VideoCurves | None:
+    """Return the curves of `over-time.pdf`. If no metric of `--metrics` has one, those of the default page are used."""
+    curves = select_video_curves(arrange_for_display(report), videos)
+    if curves is not None or not options.metrics or not videos:
+        return curves
+    with muted_messages():  # The report has logged the same messages.
+        default_report = build_full_report(loaded, replace(options, metrics="", sort=""))
+    return select_video_curves(arrange_for_display(default_report), videos)
 
 
 class _PageVideos(NamedTuple):
@@ -203,10 +233,7 @@ def _write_tables(
                 "`folder` has each row's own results folder."
             )
     texts = {name: format_csv(table) for name, table in tables.items()}
-    texts |= build_text_files(report)
-    if report.table_1 is not None and not tables[CURVES_FILE].empty:
-        caption = write_curves_caption(arrange_for_figures(report), report.table_1)
-        texts[TABLE_1_FILE] += format_caption_comment(caption)
+    texts |= _build_captioned_files(report)
     if options.export:
         texts |= vbench_files.build_vbench_files(report.with_whole_videos)
     for name, text in texts.items():
@@ -217,6 +244,17 @@ def _write_tables(
     if options.xlsx:
         with folder.replacing(workbook.WORKBOOK_FILE) as temporary:
             workbook.write_workbook(tables, temporary)
+
+
+def _build_captioned_files(report: Report) -> dict[str, str]:
+    """Return `build_text_files`, with the caption of the curves in a comment below their table."""
+    texts = build_text_files(report)
+    name, curves = PROTOCOL_FILE, report.clip_curves
+    if report.table_1 is not None:
+        name, curves = TABLE_1_FILE, select_table_1_curves(report, report.table_1)
+    if curves is not None and curves.metrics:
+        texts[name] += format_caption_comment(write_curves_caption(arrange_for_figures(report), curves))
+    return texts
 
 
 def log_rejected_characters(texts: Mapping[str, str]) -> None:
@@ -247,7 +285,7 @@ def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.Dat
     results = report.results
     whole = report.with_whole_videos
     tables = {
-        "table1.csv": data_files.tabulate_results(report),
+        "table1.csv": add_own_fields(data_files.tabulate_results(report), [row.method for row in report.rows], report),
         "scores.csv": data_files.tabulate_mean_scores(report),
         "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(loaded), results.videos),
         "comparisons.csv": data_files.tabulate_comparisons(report),
@@ -262,6 +300,8 @@ def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.Dat
     }
     if report.table_1 is not None:
         tables[CURVES_FILE] = report.table_1.curves.points
+    elif report.clip_curves is not None:
+        tables[CURVES_FILE] = report.clip_curves.points
     if report.info.reference:
         tables["fidelity.csv"] = fidelity_table(results)
     if report.protocol is not None:

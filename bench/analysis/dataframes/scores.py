@@ -17,9 +17,11 @@ Columns:
 - window, start, stop: the index of the window within the reading, and its frame range. All are 0 for a whole video.
 - value: the score, or NaN if it is undefined. Lost videos are penalized; see `bench.analysis.broken`.
 - measured: the score without this penalty.
+- lost: whether the video is lost, or its undefined score was replaced.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from itertools import product
 from typing import Any
 
 import numpy as np
@@ -29,11 +31,14 @@ from bench._system.containers import group_by
 from bench.analysis.broken import find_lost_videos, is_undefined, penalize_lost
 from bench.analysis.dataframes.score_blocks import ScoreBlock, join_blocks
 from bench.analysis.dataframes.window_scores import describe_unreadable_series, score_time_windows, score_windows
+from bench.analysis.exclusions import Exclusion
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.records.clip_counts import ResultFileRecord
 from bench.analysis.temporal.windows import VBENCH, VIDEO, WINDOW_READINGS, Window
 from bench.analysis.titles import display_title
 from bench.errors import PluginError, wrap_errors
 from bench.store.records import Record, StoredScore
+from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
 from metrics.vbench.scale import RANGES, final_scale
 
@@ -47,6 +52,7 @@ def build_scores_table(
     classes: Mapping[str, type[Any]],
     count_shared_frames: Callable[[Record], int],
     readings: Collection[str] = WINDOW_READINGS,
+    exclusions: Sequence[Exclusion] = (),
 ) -> tuple[pd.DataFrame, tuple[str, ...]]:
     """Return the `scores` DataFrame, and notes on metrics whose stored series cannot be read.
 
@@ -56,11 +62,13 @@ def build_scores_table(
         classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
         count_shared_frames: A function that returns the length of a video's shared first chunk.
         readings: The readings to compute from the series. The stored values are always included.
+        exclusions: The exclusions of the table, which limit the penalty for lost videos.
     """
     names = [metric.name for metric in metrics]
     blocks = [_score_whole_videos(records, name, VIDEO, lambda _metric, score: score.value) for name in names]
     blocks += [_score_whole_videos(records, name, VBENCH, _scale_like_vbench) for name in names if name in RANGES]
     blocks += _score_seams(records)
+    blocks += _list_clip_drifts(records, names, readings)
 
     notes = []
     for metric in metrics:
@@ -76,13 +84,17 @@ def build_scores_table(
         except PluginError as error:
             notes.append(f"No scores over time for {without_backticks(display_title(metric_class.info))}: {error}.")
 
-    blocks += _fill_in_lost(blocks, records)
+    blocks += _fill_in_lost(blocks, records, exclusions)
     scores = join_blocks(blocks, records, [*names, SEAMS])
-    return penalize_lost(scores, records, metrics), tuple(notes)
+    return penalize_lost(scores, records, metrics, exclusions), tuple(notes)
 
 
 def build_curve_scores_table(
-    records: Sequence[Record], metric: MetricInfo, metric_class: type[Any], windows: Mapping[int, Sequence[Window]]
+    records: Sequence[Record],
+    metric: MetricInfo,
+    metric_class: type[Any],
+    windows: Mapping[int, Sequence[Window]],
+    exclusions: Sequence[Exclusion],
 ) -> pd.DataFrame:
     """Return the whole-video rows of the `scores` DataFrame for one metric, restricted to consecutive time windows.
 
@@ -93,6 +105,7 @@ def build_curve_scores_table(
         metric: The metric.
         metric_class: Its class.
         windows: The windows of each finished video, by the index of its record. Equal numbers mean the same time.
+        exclusions: The exclusions of the table.
 
     Raises:
         PluginError: The metric fails on its own series.
@@ -102,13 +115,15 @@ def build_curve_scores_table(
         for video, video_windows in windows.items():
             values = score_time_windows(records[video].scores.get(metric.name), metric_class, video_windows)
             blocks.append(ScoreBlock(metric.name, "segment", [video], video_windows, values))
-    blocks += _fill_in_lost(blocks, records)
-    return penalize_lost(join_blocks(blocks, records, [metric.name]), records, [metric])
+    blocks += _fill_in_lost(blocks, records, exclusions)
+    return penalize_lost(join_blocks(blocks, records, [metric.name]), records, [metric], exclusions)
 
 
-def _fill_in_lost(blocks: Sequence[ScoreBlock], records: Sequence[Record]) -> list[ScoreBlock]:
+def _fill_in_lost(
+    blocks: Sequence[ScoreBlock], records: Sequence[Record], exclusions: Sequence[Exclusion]
+) -> list[ScoreBlock]:
     """Return blocks without values for the windows that a lost video lacks, and that its model's longest video has."""
-    lost = set(find_lost_videos(records))
+    lost = set(find_lost_videos(records, exclusions))
     filled = []
     for metric, metric_blocks in group_by(blocks, lambda block: block.metric).items():
         videos = [video for video, record in enumerate(records) if video in lost or is_undefined(record, metric)]
@@ -145,6 +160,17 @@ def _scale_like_vbench(metric: str, score: StoredScore) -> float | None:
         # An import from VBench-Long has the fraction of dynamic clips here.
         return final_scale(metric, float(score.parts.get("dynamic") or 0))
     return final_scale(metric, score.value)
+
+
+def _list_clip_drifts(records: Sequence[Record], names: Sequence[str], readings: Collection[str]) -> list[ScoreBlock]:
+    """Return the drifts of videos that are known only from result files. The parts of their scores have them."""
+    blocks = []
+    videos = [video for video, record in enumerate(records) if isinstance(record, ResultFileRecord)]
+    for name, drift in product(names if videos else (), filter(DRIFTS.__contains__, readings)):
+        drifts = [records[video].scores.get(name, StoredScore(None)).parts.get(drift) for video in videos]
+        if any(value is not None for value in drifts):
+            blocks.append(ScoreBlock(name, drift, videos, [Window(0, 0, 0)], np.array([drifts], dtype=np.float64)))
+    return blocks
 
 
 def _score_seams(records: Sequence[Record]) -> Iterator[ScoreBlock]:

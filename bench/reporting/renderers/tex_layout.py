@@ -1,16 +1,14 @@
 """Describe a LaTeX table, and make it narrow enough to read in a paper with two columns.
 
-On a page that is 6.875 in wide, the means have a font of at least 6 pt, and the intervals in scores.tex at most 5 pt.
-At their own widths, the curves beside the tables have text of at least 7 pt. A table that is too wide is split into
-several tables in the same file.
+On a page that is 6.875 in wide, no text is smaller than 6 pt. At their own widths, the curves beside the tables have
+text of at least 7 pt. A table that is too wide is split into several tables in the same file.
 """
 
-import math
 import re
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from string import ascii_uppercase
 
 HEADER_WIDTH, UNIT_WIDTH = 11, 15
@@ -19,8 +17,12 @@ HEADER_WIDTH, UNIT_WIDTH = 11, 15
 COLUMN_WIDTH, PAGE_WIDTH = 58, 107
 """The digits that fit into one column of a paper (3.25 in, Times at 8 pt) and across both (6.875 in, at 9 pt)."""
 
-MIN_COLUMN_SCALE, MIN_PAGE_SCALE = 0.85, 0.8
-"""A table that would shrink further spans both columns, or is split. Its numbers then keep about 7 pt."""
+DENSE_PAGE_WIDTH = 122
+"""The digits that fit across both columns at 8 pt."""
+
+MIN_SCALE, MIN_SMALL_PRINT_SCALE = 0.85, 0.97
+"""A table that would shrink further spans both columns, or is split. The second value applies to a table with small
+print, units or signs, which have 7 pt. Both leave room for Computer Modern, which is wider than Times."""
 
 MAX_ROWS = 40
 """The rows, including small print, that fit on a page at 9 pt."""
@@ -28,7 +30,7 @@ MAX_ROWS = 40
 COLUMN_GAP, PAGE_GAP = 1.5, 2.2
 """The space between two columns of a table in either layout, in digits."""
 
-SMALL_PRINT_SCALE, UNIT_SCALE = 0.75, 0.85
+SMALL_PRINT_SCALE = 0.875
 """The width of the small print and of the units, relative to the other text."""
 
 CHARACTER_WIDTHS = {
@@ -67,6 +69,8 @@ class TexTable:
         repeated_caption: The sentences of the caption that every part of a split table needs, as LaTeX source.
         first_header: The header of the first column, as plain text.
         alignments: "l" or "r" for each of `headers`. Empty if all are aligned right.
+        remarks: The sentences that follow the legend, in a split table only below its first part. As LaTeX source.
+        attached: The indices of the `headers` that stay beside the column before them if the table is split.
     """
 
     caption: str
@@ -80,6 +84,8 @@ class TexTable:
     repeated_caption: str = ""
     first_header: str = "Model"
     alignments: str = ""
+    remarks: str = ""
+    attached: Collection[int] = ()
 
 
 def fit_to_page(table: TexTable) -> list[TexTable]:
@@ -89,12 +95,21 @@ def fit_to_page(table: TexTable) -> list[TexTable]:
 
 def fits_one_column(table: TexTable) -> bool:
     """Return whether a table is set in one column of a paper, rather than across both."""
-    return not table.spans_page and _estimate_width(table, COLUMN_GAP) <= COLUMN_WIDTH / MIN_COLUMN_SCALE
+    return not table.spans_page and _fits(table, COLUMN_WIDTH)
 
 
-def is_tall(table: TexTable) -> bool:
-    """Return whether a table needs a smaller font to fit the height of a page with its caption."""
-    return sum(len(rows) for _, rows in table.groups) > MAX_ROWS
+def _fits(table: TexTable, width: float) -> bool:
+    """Return whether a table at 8 pt fits into some digits, if it shrinks as far as its smallest text allows."""
+    rows = [row for _, own in table.groups for row in own]
+    has_signs = any(r"\rlap" in cell for row in rows for cell in row)
+    has_small_print = has_signs or bool(table.units) or any(isinstance(row, SmallPrint) for row in rows)
+    return _estimate_width(table, COLUMN_GAP) <= width / (MIN_SMALL_PRINT_SCALE if has_small_print else MIN_SCALE)
+
+
+def is_dense(table: TexTable) -> bool:
+    """Return whether a table across both columns needs a smaller font and smaller gaps to fit on a page."""
+    num_rows = sum(len(rows) for _, rows in table.groups)
+    return num_rows > MAX_ROWS or _estimate_width(table, PAGE_GAP) > PAGE_WIDTH
 
 
 def _wrap_headers(table: TexTable) -> TexTable:
@@ -106,24 +121,28 @@ def _wrap_headers(table: TexTable) -> TexTable:
 
 
 def _wrap(header: str, width: int) -> str:
-    """Break a header into lines, unless it already has several. An arrow stays with the last word."""
+    """Break a header into lines, unless it already has several. An arrow and a Δ stay with their word."""
     if "\n" in header:
         return header
     words, arrow = header, ""
     if header.endswith((" ↑", " ↓")):
         words, arrow = header[:-2], header[-2:]
-    return textwrap.fill(words, width, break_long_words=False) + arrow
+    sign = "Δ " if words.startswith("Δ ") else ""
+    return textwrap.fill(words.removeprefix(sign), width, initial_indent=sign, break_long_words=False) + arrow
 
 
 def _split_table(table: TexTable) -> list[TexTable]:
-    """Divide the columns evenly among the fewest tables that are readable. Each table repeats the names."""
-    columns = list(range(len(table.headers)))
+    """Divide the width evenly among the fewest tables that are readable. Each table repeats the names."""
+    starts = [column for column in range(1, len(table.headers)) if column not in table.attached]
+    offsets = [0.0, *accumulate(width + COLUMN_GAP for width in _estimate_columns(table)[1:])]
     parts = [table]
-    for num_parts in range(2, len(columns) + 1):
-        if all(_estimate_width(part, PAGE_GAP) <= PAGE_WIDTH / MIN_PAGE_SCALE for part in parts):
+    for num_parts in range(2, len(starts) + 2):
+        if all(_fits(part, DENSE_PAGE_WIDTH) for part in parts):
             break
-        edges = [math.ceil(len(columns) * number / num_parts) for number in range(num_parts + 1)]
-        parts = [_select_columns(table, columns[start:stop]) for start, stop in pairwise(edges)]
+        targets = (offsets[-1] * number / num_parts for number in range(1, num_parts))
+        cuts = {min(starts, key=lambda start: abs(offsets[start] - target)) for target in targets}
+        edges = [0, *sorted(cuts), len(table.headers)]
+        parts = [_select_columns(table, range(start, stop)) for start, stop in pairwise(edges)]
     if len(parts) == 1:
         return parts
     # LaTeX can reorder floats of different widths, so every part spans both columns.
@@ -131,7 +150,7 @@ def _split_table(table: TexTable) -> list[TexTable]:
     captioned = [replace(first, caption=rf"{table.caption} Continued in Table~\ref{{tab:{table.label}-2}}.")]
     for number, part in enumerate(others, 2):
         caption = rf"Further columns of Table~\ref{{tab:{table.label}}}. {table.repeated_caption}".rstrip()
-        captioned.append(replace(part, caption=caption, label=f"{table.label}-{number}", notes=()))
+        captioned.append(replace(part, caption=caption, label=f"{table.label}-{number}", notes=(), remarks=""))
     return captioned
 
 
@@ -153,15 +172,19 @@ def _select_columns(table: TexTable, columns: Sequence[int]) -> TexTable:
 
 def _estimate_width(table: TexTable, gap: float) -> float:
     """Return the approximate width of a table in digits."""
+    return sum(width + gap for width in _estimate_columns(table))
+
+
+def _estimate_columns(table: TexTable) -> list[float]:
+    """Return the approximate width of each column in digits, starting with the names."""
     widths = [[_measure(header) for header in (table.first_header, *table.headers)]]
     if table.units:
-        widths.append([UNIT_SCALE * _measure(unit) for unit in ("", *table.units)])
+        widths.append([SMALL_PRINT_SCALE * _measure(unit) for unit in ("", *table.units)])
     for _, rows in table.groups:
         for row in rows:
             scale = SMALL_PRINT_SCALE if isinstance(row, SmallPrint) else 1.0
             widths.append([scale * _measure(_MARKUP_PATTERN.sub("", cell)) for cell in row])
-    column_widths: list[float] = [max(column) for column in zip(*widths, strict=True)]
-    return sum(column_widths) + gap * len(column_widths)
+    return [max(column) for column in zip(*widths, strict=True)]
 
 
 def _measure(text: str) -> float:

@@ -29,7 +29,7 @@ from bench.analysis.sentences.signs import (
     UNRANKED_SIGN,
 )
 from bench.reporting.renderers.tex_characters import SYMBOLS
-from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable, fit_to_page, fits_one_column, is_tall
+from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable, fit_to_page, fits_one_column, is_dense
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
 
@@ -87,8 +87,8 @@ def _write_table(table: TexTable) -> Iterator[str]:
     """Yield the lines of a table's source."""
     if fits_one_column(table):
         environment, font, gap = "table", r"\footnotesize", "3pt"
-    elif is_tall(table):
-        environment, font, gap = "table*", r"\footnotesize", "5pt"
+    elif is_dense(table):
+        environment, font, gap = "table*", r"\footnotesize", "3pt"
     else:
         environment, font, gap = "table*", r"\small", "5pt"
     alignments = "l" + (table.alignments or "r" * len(table.headers))
@@ -114,8 +114,8 @@ def _write_table(table: TexTable) -> Iterator[str]:
             yield _write_row(row) + _choose_row_spacing(row, row_below)
     yield r"\bottomrule"
     yield r"\end{tabular}}"
-    if table.legend:
-        yield rf"\par\smallskip\parbox{{\linewidth}}{{\scriptsize {table.legend}}}"
+    if below := f"{table.legend} {table.remarks}".strip():
+        yield rf"\par\smallskip\parbox{{\linewidth}}{{\footnotesize {below}}}"
     yield rf"\end{{{environment}}}"
 
 
@@ -126,7 +126,7 @@ def _write_row(cells: TexRow) -> str:
 def _choose_row_spacing(row: TexRow, row_below: TexRow | None) -> str:
     """Return the optional argument of the line break after a row. Small print stays close to the row above it."""
     if isinstance(row_below, SmallPrint):
-        return "[-3pt]"
+        return "[-2pt]"
     if isinstance(row, SmallPrint):
         return "[1pt]"
     return ""

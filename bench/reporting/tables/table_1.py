@@ -3,16 +3,18 @@
 from collections.abc import Collection
 from dataclasses import replace
 
+from bench.analysis.exclusions import STATIC_ROWS
 from bench.analysis.leaderboard.content import Report
 from bench.analysis.leaderboard.stability_curves import find_shared_seconds
 from bench.analysis.leaderboard.table_1 import Table1Analysis
-from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.scorecard.verdict import describe_scope
 from bench.analysis.sentences.names import format_range
 from bench.analysis.sentences.notes import make_remarks, order_notes
 from bench.analysis.sentences.signs import LEGEND, UNRANKED_SIGN
+from bench.analysis.sentences.unfinished import describe_unfinished
 from bench.reporting.tables.display import label_toy_models
 from bench.reporting.tables.drift import format_drift, scale_curves
+from bench.reporting.tables.own_columns import add_own_columns
 from bench.reporting.tables.scorecard import FINDING_COLUMN
 from bench.reporting.tables.scores import describe_sample, tabulate_means
 from bench.reporting.tables.table import Cell, Column, Table
@@ -41,10 +43,11 @@ def _tabulate(report: Report, *, detailed: bool = False) -> Table:
     table = tabulate_means(report, analysis.columns, detailed=detailed, is_table_1=True)
     toys = "toy models, " if any(row.is_toy and row.ok for row in report.rows) else ""
     return replace(
-        table,
+        add_own_columns(table, report),
         name="table1",
         title=f"Table 1 ({toys}{describe_scope(report.results)})",
         answer=analysis.answer,
+        status=describe_unfinished(report.rows, report.results),
         notes=order_notes([*table.notes, *analysis.notes]),
     )
 
@@ -73,7 +76,7 @@ def _add_findings(table: Table, report: Report, linked: Collection[str]) -> Tabl
         method = row.model.method
         cells[method] = Cell(row.table_1_finding_text, link=f"#failures-{method}" if method in linked else "")
     table = table.add_column(replace(FINDING_COLUMN, legend=legend), cells)
-    reasons = {flag.kind for row in report.rows if row.unranked for flag in row.flags if flag.unranked}
-    if rows and reasons == {FlagKind.STATIC}:  # The findings already give these reasons.
+    is_only_static = all(row.without_exclusions(*STATIC_ROWS).ranked for row in report.rows if row.unranked)
+    if rows and is_only_static:  # The findings already give these reasons.
         table = replace(table, signs={**table.signs, UNRANKED_SIGN: LEGEND[UNRANKED_SIGN]})
     return replace(table, notes=order_notes([*table.notes, *meanings]))

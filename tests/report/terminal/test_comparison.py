@@ -1,5 +1,6 @@
 """`compare` ends with a scorecard that fits on a screen and names what newly fails."""
 
+import re
 from dataclasses import replace
 
 import pandas as pd
@@ -115,12 +116,12 @@ def test_a_short_video_and_an_untested_loss_reach_the_screen_beside_many_other_l
 
 def test_the_legend_explains_the_motion_only_if_the_table_shows_it(tmp_path):
     comparison = compare_onsets(tmp_path, [None] * 8, [3.0] * 8)
-    assert "≥: some videos end before failing." in show(comparison)
+    assert "≥: some videos end before failing. Times cover 12 s." in show(comparison)
     motion = Change("relative_motion", "not worse", 50, 100, 50, videos=8, title="Relative motion", better="higher")
     table = pd.DataFrame([*comparison.table.to_dict("records"), motion._asdict()])
     lines = show(replace(comparison, table=table, overview=replace(comparison.overview, motion=2.0)))
     assert "motion 1.0× 2.0×" in lines
-    assert "≥: some videos end before failing. Motion: 1× is the old version." in lines
+    assert any(re.fullmatch(r"≥: .* Motion: 1× is the old version\. Times cover [\d.]+ s\.", line) for line in lines)
 
 
 def test_a_metric_without_a_test_does_not_lead_to_two_counts_of_metrics():
