@@ -17,6 +17,7 @@ from bench.planning.changed_files import refuse_changed_files
 from bench.planning.ignored_settings import refuse_ignored_score_settings
 from bench.planning.options import ScoreOptions
 from bench.planning.prepare import PreparedWork, check_scoring_device, prepare_scoring
+from bench.planning.reuse.origin import follow_origin
 from bench.planning.reuse.stored_grid import selects_stored_videos
 from bench.planning.scoring_settings import read_prompt_requirements
 from bench.reporting.planned_warnings import log_too_few_prompts
@@ -45,8 +46,8 @@ def score_videos(
         The planned work, and a summary of its execution. The summary is None for a dry run.
     """
     refuse_ignored_score_settings(options)
-    videos = []
-    if not selects_stored_videos(options):
+    options, videos = follow_origin(options)
+    if not videos and not selects_stored_videos(options):
         if progress is not None and not open_store(options.out).exists():  # Stored scores may need no device any more.
             check_scoring_device(options, use_fetched=True)
         paths = add_reference_paths(expand_folder_globs(options.paths), options.reference)

@@ -59,6 +59,8 @@ def check_local_arguments(arguments: Mapping[str, object]) -> None:
     for name, value in arguments.items():
         if name in PROMPT_ARGUMENTS and (isinstance(value, list | tuple) or " " in str(value)):
             continue  # The text of a prompt may start with a URL.
+        if name == "prompts" and str(value).endswith("/run.json"):
+            continue  # A results folder may be in object storage.
         for path in value if isinstance(value, list | tuple) else [value]:
             if name == "imports":
                 require_local_input(str(path).partition("=")[2])  # MODEL=FILE

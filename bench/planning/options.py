@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from bench.config.profile import Overrides
 from bench.config.prompt import PromptSet
 from bench.errors import ConfigError
+from bench.store.run_info import RunInfo
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -37,7 +38,8 @@ class ScoreOptions:
     """The options of `score`. See `bench.score` for a description of each.
 
     `overrides` is as in `RunOptions`. `width` and `height` correspond to the argument `size`, and `num_frames` to
-    `frames`. A frame rate, width or height of 0 keeps the value of each file.
+    `frames`. A frame rate, width or height of 0 keeps the value of each file. A new results folder gets the
+    settings of `origin`; see `bench.planning.reuse.origin`.
     """
 
     paths: Sequence[str] = ()
@@ -70,6 +72,7 @@ class ScoreOptions:
     accept_changes: bool = False
     shard: str = ""
     reference: str = ""
+    origin: RunInfo | None = None
 
     def __post_init__(self) -> None:
         if self.redo == "mixed":

@@ -316,7 +316,7 @@ def _choose_scoring_profile(
     run = store.info_or_none()
     continues_named_profile = run is not None and run.profile_named and not (options.paths or options.manifest)
     if not continues_named_profile and not any(map(_is_result, store.records_without_series())):
-        run = None
+        run = options.origin
     metrics_override = {"run.metrics": list(metrics)} if metrics else {}
     settings = scoring_profile(run, profile, merge_overrides(options.overrides, metrics_override), options.device)
     settings, kept_conversion = keep_color_conversion(settings, run, profile, options.overrides)

@@ -79,7 +79,7 @@ class EarlierVideos:
             rate=options.rate or common.rate,
         )
         if own and not (options.seams or inherited.rate):
-            inherited = replace(inherited, seams=_restore_seams(max(own, key=lambda record: record.num_frames)))
+            inherited = replace(inherited, seams=restore_seams(max(own, key=lambda record: record.num_frames)))
         if kept := [option for option in _format_options(inherited) if option not in _format_options(options)]:
             title = escape_text(self._names.titles[method])
             log_message(f"note: keeping the earlier {' '.join(kept)} for {title}. A new --out inherits nothing")
@@ -113,7 +113,7 @@ class EarlierVideos:
                 records = self._find_namesakes(own, options)
             for index, record in zip(indices, records, strict=True):
                 if record is not None and record.prompt.text:
-                    updated[index] = _inherit_prompt(videos[index], record, options)
+                    updated[index] = inherit_prompt(videos[index], record, options)
             inherited = [index for index in indices if updated[index].prompt]
             if not has_prompts and inherited:
                 title = escape_text(self._names.titles[method])
@@ -183,7 +183,7 @@ def _format_options(options: ScoreOptions) -> Iterator[str]:
         yield f"--seams {','.join(map(str, options.seams[:2]))}{',...' if options.seams[2:] else ''}"
 
 
-def _restore_seams(record: Record) -> Sequence[int]:
+def restore_seams(record: Record) -> Sequence[int]:
     """Return the seams of a video. Regular ones continue past its end, as with `--chunk`."""
     if len(record.seams) < 2 or record.seams[0] >= record.seams[1]:
         return record.seams
@@ -200,7 +200,8 @@ def _find_namesake(records: Sequence[Record]) -> Record | None:
     return replace(records[0], extra={})
 
 
-def _inherit_prompt(video: VideoEntry, record: Record, options: ScoreOptions) -> VideoEntry:
+def inherit_prompt(video: VideoEntry, record: Record, options: ScoreOptions) -> VideoEntry:
+    """Return a video with the parts of a record's prompt that the command omits."""
     prompt = record.prompt
     switches = Switches(prompt.changes, prompt.cuts, prompt.exact_switches, prompt.nominal_starts)
     has_same_rate = options.rate in (0, record.fps) and options.fps in (0, record.fps)
