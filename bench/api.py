@@ -320,6 +320,7 @@ def report(
     profile: str | Path = "",
     names: str = "",
     baseline: str = "",
+    accept_changes: bool = False,
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -354,9 +355,10 @@ def report(
         all_runs: Whether to include the videos that are not shown, such as a sweep's earlier settings.
         profile: Build this protocol's table from the result files in `runs` and `imports` alone, without videos.
         names: With `profile`, the pattern of the videos' file names, as in `score`. `{model}` may also be a folder.
+        accept_changes: Show the stored scores of videos that have changed since they were scored. Nothing is recorded.
 
     Raises:
-        BenchError: A run cannot be read, a model is unknown, or the report cannot be written.
+        BenchError: A run cannot be read, a model is unknown, videos have changed, or the report cannot be written.
     """
     from bench.analysis.leaderboard.options import ReportOptions, list_lengths
     from bench.reporting import write_report
@@ -380,6 +382,7 @@ def report(
         filmstrip=filmstrip,
         review_prompts=review_prompts,
         all_runs=all_runs,
+        accept_changes=accept_changes,
         plugins=_to_strings(plugins),
     ).with_lengths(list_lengths(frames, int), list_lengths(seconds, float))
     if profile or names:
@@ -404,6 +407,7 @@ def compare(
     allow_missing: bool = False,
     reference: bool = False,
     all_runs: bool = False,
+    accept_changes: bool = False,
 ) -> VersionComparison:
     """Test whether a new version of a model is worse than the old one, on videos with the same prompts and seeds.
 
@@ -419,6 +423,8 @@ def compare(
         reference: Compare the videos frame by frame instead of their scores. `margin` then sets the required values,
             such as {"psnr": 30}.
         all_runs: Whether to include the prompts and seeds that a report does not show.
+        accept_changes: Compare the stored scores although the new version's videos have changed since they were
+            scored. Nothing is recorded.
 
     Returns:
         A comparison with the gate's verdict in `passed`, the reasons in `failures`, and the numbers in `table`. An
@@ -443,7 +449,8 @@ def compare(
     if reference:
         comparison = compare_videos(str(old), str(new), options)
     else:
-        comparison = compare_versions(open_versions(str(old), str(new), all_runs=all_runs), options)
+        versions = open_versions(str(old), str(new), all_runs=all_runs, accepts_changes=accept_changes)
+        comparison = compare_versions(versions, options)
     return PrintableComparison(**vars(comparison))
 
 

@@ -39,6 +39,7 @@ class Selection:
         plugins: Plugin files, in addition to the trusted ones that the folders list.
         all_runs: Whether to include the hidden videos of earlier commands.
         wanted: Models that the caller will select. Like those in `methods`, they are included even if they are hidden.
+        accepts_changes: See `Sources`.
     """
 
     methods: str = ""
@@ -47,6 +48,7 @@ class Selection:
     plugins: Sequence[str] = ()
     all_runs: bool = False
     wanted: str = ""
+    accepts_changes: bool = False
 
 
 EVERYTHING = Selection()
@@ -62,6 +64,7 @@ def load_results(stores: Sequence[Store], selection: Selection = EVERYTHING) -> 
     sources = gather(stores, selection.methods, selection.imports, all_runs=selection.all_runs, wanted=selection.wanted)
     if selection.keys is not None:
         sources = sources.with_videos(selection.keys).with_named_variants()
+    sources = replace(sources.with_changed_videos(), accepts_changes=selection.accepts_changes)
     return LoadedResults(sources, selection.plugins)
 
 

@@ -58,6 +58,11 @@ STANDARD_OUTPUT = "-"
 @click.option("--allow-missing", is_flag=True, help="Do not fail because of missing scores or errors.")
 @click.option("--all-runs", is_flag=True, help="Include the prompts and seeds that a report does not show.")
 @click.option(
+    "--accept-changes",
+    is_flag=True,
+    help="Compare the stored scores although NEW's videos have changed since they were scored. Nothing is recorded.",
+)
+@click.option(
     "--json",
     "json_path",
     metavar="[FILE]",
@@ -77,6 +82,7 @@ def compare(
     reference: bool,
     allow_missing: bool,
     all_runs: bool,
+    accept_changes: bool,
     json_path: str | None,
     junit: str | None,
     markdown: str | None,
@@ -130,7 +136,8 @@ def compare(
     if reference:
         result = compare_videos(old, new, options)
     else:
-        result = compare_versions(open_versions(old, new, all_runs=all_runs), options)
+        versions = open_versions(old, new, all_runs=all_runs, accepts_changes=accept_changes)
+        result = compare_versions(versions, options)
     used_stdout = False
     for _, name, formatter in files:
         if name == STANDARD_OUTPUT:

@@ -111,6 +111,11 @@ def _parse_lengths(
     help="Include the videos that are not shown, such as a sweep's earlier settings. Default: the latest settings.",
 )
 @click.option(
+    "--accept-changes",
+    is_flag=True,
+    help="Show the stored scores of videos that have changed since they were scored. Nothing is recorded.",
+)
+@click.option(
     "--all-videos",
     is_flag=True,
     help="Preview every video. Default: at most 24 per model, and fewer if the videos are long.",

@@ -34,16 +34,19 @@ def write_report(
             An unfinished run is reported with the videos that it has so far.
         folder: The output folder. Defaults to `report` inside the first results folder.
         options: Selects the models, metrics and extra files.
-        loaded: The contents of `stores`, if the caller has already loaded them.
+        loaded: The contents of `stores`, if the caller has already loaded them. Changed videos are then not
+            refused.
         progress: Receives the summary as soon as it is known, and then the progress of the files.
         inputs: The paths from which `stores` were opened. A bundle replaces none of them.
 
     Raises:
-        ConfigError: An option names an unknown model, metric or drift definition, or the bundle path is invalid.
+        ConfigError: An option names an unknown model, metric or drift definition, the bundle path is invalid, or
+            videos have changed since they were scored.
         StoreError: A results folder cannot be read, or the report cannot be written.
     """
     from bench.analysis.leaderboard.options import ReportOptions
     from bench.analysis.loader import load_results
+    from bench.analysis.records.outdated_videos import refuse_changed_videos
     from bench.reporting.export.workbook import require_openpyxl
     from bench.reporting.write import write_report_files
     from bench.store.output_files import BUNDLE, check_output
@@ -63,7 +66,9 @@ def write_report(
     if options.bundle is not None:
         check_output(options.bundle, BUNDLE, made=folder, inputs=inputs)
     try:
-        loaded = loaded or load_results(stores, options.selection)
+        if loaded is None:
+            loaded = load_results(stores, options.selection)
+            refuse_changed_videos(loaded.stored.outdated_videos)
         loaded.stored.log_warnings()
         for store in stores:
             if store.is_remote:

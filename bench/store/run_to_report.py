@@ -2,6 +2,7 @@
 
 from contextlib import suppress
 from datetime import UTC, datetime
+from itertools import count
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, log_message, pluralize
@@ -11,7 +12,14 @@ from bench.store.files import (
     list_visible,
 )
 from bench.store.records import read_record
-from bench.store.store import Store
+from bench.store.store import Store, open_store
+
+
+def find_unused_folder(store: Store) -> str:
+    """Return the name of a new results folder beside a store, for advice."""
+    stem = str(store).rstrip("/") if store.path.name else "results/run"
+    candidates = (f"{stem}-{number}" for number in count(2))
+    return next(folder for folder in candidates if not open_store(folder, records=False).exists())
 
 
 def find_run_to_report(results: Path) -> Path:

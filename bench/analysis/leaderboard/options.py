@@ -46,12 +46,19 @@ class ReportOptions:
     review_prompts: int = 0
     all_runs: bool = False
     compact: bool = False
+    accept_changes: bool = False
     shorter_lengths: Sequence[float] | None = None
 
     @property
     def selection(self) -> Selection:
         """The models, imports and plugins that the report loads."""
-        return Selection(methods=self.methods, imports=self.imports, plugins=self.plugins, all_runs=self.all_runs)
+        return Selection(
+            methods=self.methods,
+            imports=self.imports,
+            plugins=self.plugins,
+            all_runs=self.all_runs,
+            accepts_changes=self.accept_changes,
+        )
 
     def with_lengths(self, frames: Sequence[int], seconds: Sequence[float]) -> "ReportOptions":
         """Return these options with any number of lengths, in any order."""

@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from statistics import fmean
@@ -58,6 +58,7 @@ class FlagKind(Enum):
     OTHER_FRAMING = auto()
     UNFINISHED = auto()
     MIXED = auto()
+    CHANGED = auto()
     ERRORS = auto()
     MIXED_LENGTHS = auto()
     CONVERTED = auto()
@@ -130,6 +131,9 @@ FLAGS: Mapping[FlagKind, Flag] = {
     ),
     FlagKind.UNFINISHED: Flag("unfinished", "has only {count} prompts.", "it has only {count} prompts"),
     FlagKind.MIXED: Flag("mixed", "{why}.", "{why}"),
+    FlagKind.CHANGED: Flag(
+        "changed", "its videos have changed since they were scored.", "its videos have changed since they were scored"
+    ),
     FlagKind.ERRORS: Flag("{what} {count}", "{clause}.", "{why}"),
     FlagKind.MIXED_LENGTHS: Flag("mixed lengths", "its videos have {lengths} frames."),
     FlagKind.CONVERTED: Flag("{detail}", "{videos} were converted to {detail} while decoding."),
@@ -222,6 +226,7 @@ def collect_flags(
     *,
     has_pending: bool = False,
     shortfalls: Mapping[str, Shortfall] = MappingProxyType({}),
+    changed: Collection[str] = (),
 ) -> dict[str, tuple[Flag, ...]]:
     """Return the flags of every model, by method name. `infos` describes the methods that are known."""
     mismatched = [(kind, find_mismatched_models(records, name)) for name, kind in MISMATCH_FLAGS.items()]
@@ -247,6 +252,8 @@ def collect_flags(
             found.append(_fill_flag(FlagKind.UNFINISHED, count=f"{shortfall.present} of {shortfall.usual}"))
         if why := explain_mixture(model_records):
             found.append(_fill_flag(FlagKind.MIXED, why=why))
+        if method in changed:
+            found.append(_fill_flag(FlagKind.CHANGED))
         errors = sum(map(has_own_error, model_records))
         lost, attempted = errors + sum(bool(record.broken) for record in finished), errors + len(finished)
         if finished and errors and lost >= MIN_STATIC_FRACTION * attempted:

@@ -202,8 +202,9 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     coverage = measure_coverage(
         [video for video in records if find_block(results.method_infos.get(video.method)) == "systems"]
     )
+    changed = {video.row.method for video in results.sources.outdated_videos}
     flags = collect_flags(
-        info.methods, records, results.method_infos, has_pending=has_pending, shortfalls=coverage.rows
+        info.methods, records, results.method_infos, has_pending=has_pending, shortfalls=coverage.rows, changed=changed
     )
     imported_means = results.sources.imported.means if results.sources.imported else {}
     for name in info.methods:

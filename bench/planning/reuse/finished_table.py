@@ -5,7 +5,6 @@ put videos into one row that were generated or scored in different ways.
 """
 
 from collections.abc import Iterable, Sequence
-from itertools import count
 
 from bench._system.console import abbreviate, count_noun, escape_text, join_words
 from bench.config.catalog import Catalog
@@ -16,7 +15,8 @@ from bench.planning.task import TaskPlanner
 from bench.store.findings.hidden_videos import compare_formats, list_shown_records, read_format
 from bench.store.records import Record
 from bench.store.run_info import list_video_sets
-from bench.store.store import Store, open_store
+from bench.store.run_to_report import find_unused_folder
+from bench.store.store import Store
 
 
 def list_kept_records(grid: Grid, store: Store) -> list[Record]:
@@ -138,8 +138,5 @@ def count_videos(records: Sequence[Record]) -> str:
 
 def conflict(store: Store, finding: str, remedies: Remedies | None = None) -> ConflictError:
     """Return the error for a finding about a results folder. A new folder is always one of its remedies."""
-    stem = str(store).rstrip("/") if store.path.name else "results/run"
-    candidates = (f"{stem}-{number}" for number in count(2))
-    new_folder = next(folder for folder in candidates if not open_store(folder, records=False).exists())
-    remedies = {"To use a new folder": {"--out": new_folder}, **(remedies or {})}
+    remedies = {"To use a new folder": {"--out": find_unused_folder(store)}, **(remedies or {})}
     return ConflictError(escape_text(f"{store} {finding}"), remedies)

@@ -5,6 +5,7 @@ import os
 import shlex
 import shutil
 import zlib
+from operator import attrgetter
 from pathlib import Path
 
 import numpy as np
@@ -17,8 +18,10 @@ from bench.inputs.collection import collect
 from bench.store.ffv1 import VideoWriter
 from bench.store.findings.verify import verify
 from bench.store.store import Store
+from tests.e2e.score.experiments import load_levels, score_levels
 from tests.e2e.score.scoring import get_brightness, load_model_titles, replace_stored_score, score
 from tests.support.commands import call
+from tests.support.video_files import write_gray_videos
 
 pytestmark = pytest.mark.usefixtures("here")
 
@@ -98,7 +101,7 @@ def test_a_chosen_name_is_never_changed():
 def test_an_overwritten_video_is_named_by_report_and_score(capsys):
     score(write_folder("ours"))
     shutil.copy("a.mkv", "ours/1.mkv")
-    bench.report("results/scores")
+    bench.report("results/scores", accept_changes=True)
     assert f"1 video has changed since scoring: {Path.cwd()}/ours/1.mkv" in capsys.readouterr().err
     score("ours")
     assert f"1 video has changed and is scored again: {Path.cwd()}/ours/1.mkv" in capsys.readouterr().err
@@ -145,7 +148,75 @@ def test_compare_refuses_a_new_version_that_has_changed_since_scoring(is_same_si
     bench.compare("results/scores:ours", "results/scores:base")
     with pytest.raises(ConfigError, match="1 video of ours changed since scoring") as refusal:
         bench.compare("results/scores:base", "results/scores:ours")
-    assert call(*shlex.split(str(refusal.value).partition("python -m bench ")[2])) == 0
+    accepted = bench.compare("results/scores:base", "results/scores:ours", accept_changes=True)
+    assert "1 video has changed since scoring" in str(accepted.notes)
+    _, replace_command, _ = refusal.value.remedies.values()
+    assert call(*shlex.split(replace_command)[3:]) == 0
     bench.compare("results/scores:base", "results/scores:ours")
     shutil.rmtree("ours")
     bench.compare("results/scores:base", "results/scores:ours")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
+def test_the_commands_that_a_refused_report_prints_keep_prompts_seeds_and_options(run_command):
+    def write_arrays(level):
+        for number, name in enumerate("cab"):
+            np.save(f"{name}.npy", np.full((8, 32, 32, 3), level + number, np.uint8))
+
+    def describe(folder):
+        read = attrgetter("title", "prompt.text", "seed", "fps", "num_frames", "width", "seams")
+        videos = {video.source: (read(video), video.scores["brightness"].settings) for video in Store(folder).records()}
+        return videos, sorted(bench.load(folder).query("metric == 'brightness'")["value"])
+
+    write_arrays(10)
+    Path("list.csv").write_text(
+        "path,prompt,method,seed\nc.npy,A fox,Our v2,7\na.npy,A moth,Our v2,7\nb.npy,A fox,Our v2,9\n"
+    )
+    options = "--fps 12 --frames 6 --size 16x16 --chunk 2 --set metrics.brightness.limit=50 --executor serial --out out"
+    score("--manifest", "list.csv", *options.split())
+    videos, _ = describe("out")
+    write_arrays(20)
+
+    _, error = run_command("report out --title Mine", code=2)
+    new_folder, replacing, accepting = (line.partition("python -m bench ")[2] for line in error.splitlines()[1:])
+    assert accepting == "report out --accept-changes --title Mine"
+    run_command(accepting)
+    run_command("report out", code=2)
+    assert call(*shlex.split(new_folder)) == 0
+    assert (describe("out"), describe("out-2")) == ((videos, [10, 11, 12]), (videos, [20, 21, 22]))
+    assert call(*shlex.split(replacing)) == 0
+    assert describe("out") == (videos, [20, 21, 22])
+    run_command("report out")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.parametrize("is_last_corrupt", [False, True])
+def test_a_report_on_several_steps_needs_the_latest(is_last_corrupt):
+    for step in (1, 2, 3):
+        write_gray_videos("samples", [10 * step, 10 * step + 1])
+        if step == 3 and is_last_corrupt:
+            Path("samples/1.mkv").write_bytes(b"corrupt")
+        score_levels("all", "samples", method=f"step{step}")
+        score_levels(str(step), "samples")
+
+    bench.report("all/results", methods="step1,step3")
+    bench.report("1/results", "3/results", out="report")
+    with pytest.raises(ConfigError, match=r"4 videos of step1.* step2 changed") as refusal:
+        bench.report("all/results", methods="step1,step2")
+    assert "--method step1" not in str(refusal.value)
+    with pytest.raises(ConfigError, match="changed since scoring"):
+        bench.report("1/results", "2/results", out="report")
+    assert load_levels("1") == {"samples": [10, 11]}
+
+
+@pytest.mark.slow
+def test_a_model_with_changed_videos_is_not_ranked_outside_a_report(run_command):
+    folders = [write_gray_videos(name, levels) for name, levels in {"a": [1, 2], "b": [3, 4], "c": [5, 6]}.items()]
+    score_levels(".", *folders)
+    write_gray_videos("c", [7, 6])
+    summary = bench.load("results").summarize().query("metric == 'brightness'")
+    assert dict(zip(summary["method"], summary["ranked"], strict=True)) == {"a": True, "b": True, "c": False}
+    table, _ = run_command("score --out results --metrics brightness --plugin plugin.py")
+    assert [line[0] for line in table.splitlines() if line[1:2] == " " and "*" in line[1:]] == ["b"]

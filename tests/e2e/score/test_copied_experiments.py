@@ -12,12 +12,14 @@ import pytest
 
 import bench
 from bench._system.containers import group_by
+from bench.analysis.loader import load_results
 from bench.analysis.records.replaced_samples import find_replacements
 from bench.analysis.records.sources import gather
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.store import index
 from bench.store.bundles import open_records
+from bench.store.findings.changed_videos import describe_changed_videos
 from bench.store.findings.verify import verify
 from bench.store.records import Record, read_record, write_record
 from bench.store.store import Store
@@ -62,7 +64,7 @@ def test_a_record_does_not_follow_to_another_video_of_the_same_size(capsys):
     video = Path("exp2/ours/1.mkv")
     video.write_bytes(video.read_bytes()[::-1])
     assert list_projects("exp2") == ["exp2", "exp1"]
-    gather([Store("exp2/results")]).log_warnings()
+    load_results([Store("exp2/results")]).stored.log_warnings()
     assert f"changed since scoring: {video.resolve()}" in capsys.readouterr().err
 
 
@@ -194,7 +196,7 @@ def test_an_added_file_that_shifts_the_seeds_is_no_new_version():
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("blank_figures")
-@pytest.mark.parametrize("command", ["report two/out", "score --metrics exposure --out two/out"])
+@pytest.mark.parametrize("command", ["report two/out --accept-changes", "score --metrics exposure --out two/out"])
 def test_commands_say_that_the_scores_belong_to_the_old_videos(command, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     bench = QuickRuns(monkeypatch, capsys)
@@ -220,8 +222,8 @@ def test_videos_that_another_model_has_scored_are_not_called_unscored(transfer, 
 
     assert load_levels(project, methods="ours") == {"ours": [1, 2]}
     assert ("1 file was overwritten" in capsys.readouterr().err) == (transfer is None)
-    sources = gather([Store(out)], "ours")
-    assert not sources.describe_changed_videos()
+    sources = gather([Store(out)], "ours").with_changed_videos()
+    assert not describe_changed_videos(sources.changed_videos)
     bench.score(out=out, metrics="flickering", executor="serial")
     verification = verify(Store(out))
     messages = [capsys.readouterr().err, *sources.changed(sources.records), *verification.damage, *verification.away]
@@ -229,7 +231,7 @@ def test_videos_that_another_model_has_scored_are_not_called_unscored(transfer, 
     assert not re.search("replaced|changed since|`score`|score its model", " ".join(messages))
 
     write_gray_videos(f"{project}/ours", [1, 4])
-    assert len(gather([Store(out)], "ours").describe_changed_videos()) == 1
+    assert len(describe_changed_videos(gather([Store(out)], "ours").with_changed_videos().changed_videos)) == 1
 
 
 @pytest.mark.parametrize("project", ["exp1", "exp2"])

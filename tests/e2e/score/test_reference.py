@@ -252,7 +252,7 @@ def test_a_second_report_names_videos_that_have_changed_or_are_gone(rows: Path, 
     for name in ("fox", "boat"):
         shutil.rmtree(rows / "bf16" / name)
     video(rows / "bf16" / "fox", added=4)
-    page = report(rows / "out").read_text()
+    page = report(rows / "out", accept_changes=True).read_text()
     assert "fox: the video has changed since it was scored" in page
     assert "boat: the video was moved or deleted" in page
 

@@ -357,7 +357,7 @@ def test_the_page_shows_external_videos_from_their_original_location(shown: Stor
 def test_moved_or_changed_external_videos_are_named(shown: Store, tmp_path: Path) -> None:
     (tmp_path / "one 40.mkv").rename(tmp_path / "elsewhere.mkv")
     write_flat_video(tmp_path / "two 80.mkv", 7)
-    text = write_report(shown).read_text()
+    text = write_report(shown, options=ReportOptions(accept_changes=True)).read_text()
     assert re.search(r"one 40\.mkv: the video was moved or deleted", text)
     assert re.search(r"two 80\.mkv: the video has changed since it was scored", text)
     assert {row.title: row.scores["wobble"].mean for row in build_report(shown).rows} == {"One": 80.0, "Two": 80.0}
