@@ -216,12 +216,42 @@ def test_videos_that_were_renamed_in_their_folder_get_a_warning(run_command, ren
     assert "8 prompts with 2 samples" in output.err
 
 
-def test_a_stray_video_is_named_and_unranks_only_its_own_model(run_command):
+@pytest.mark.parametrize(
+    ("rivals", "is_counted"),
+    [
+        ([NAMES], False),
+        ([NAMES, [*NAMES, "demo"]], False),
+        ([[*NAMES, "demo"]], True),
+        ([[*NAMES, "demo"], NAMES[:2]], True),
+        ([NAMES[:2]], True),
+    ],
+    ids=["lacked", "lacked by one", "shared", "shared beside a trial", "only a trial lacks it"],
+)
+def test_an_oddly_named_video_counts_unless_a_finished_model_lacks_it(run_command, rivals, is_counted):
+    write_long_files("eval/ours", [*NAMES, "demo"])
+    file = next(file for file in Path("eval/ours").iterdir() if "imaging_quality" in file.read_text())
+    _, clips, *_ = json.loads(file.read_text())["imaging_quality"]
+    for clip in clips:
+        clip["video_results"] = 25.0 if "demo" in clip["video_path"] else 70.0
+    file.write_text(json.dumps({"imaging_quality": [0.65, clips, clips]}))
+    for number, names in enumerate(rivals):
+        write_long_files(f"eval/rival{number}", names, gain=0.01 * (number + 1))
+    assert ": demo." in run_command(f"{COMMAND} eval/*").err
+    assert read_imaging()["ours"] == pytest.approx(65 if is_counted else 70)
+    assert pd.read_csv("tables/protocol.csv")["ranked"].sum() == 1 + sum(len(names) > 2 for names in rivals)
+
+
+@pytest.mark.parametrize("num_videos", [2, 30])
+@pytest.mark.parametrize("owners", [["ours"], ["base", "ours"]])
+def test_a_file_of_another_suite_unranks_no_model(run_command, owners, num_videos):
     write_long_files("eval/base")
-    write_long_files("eval/ours", [*NAMES, "demo"], gain=0.01)
-    (warning,) = re.findall("warning: .*", run_command(f"{COMMAND} eval/base eval/ours").err)
-    assert ": demo." in warning
-    assert pd.read_csv("tables/protocol.csv")["ranked"].tolist() == [True, False]
+    write_long_files("eval/ours", gain=0.01)
+    for model in owners:
+        paths = [f"i2v/{model}/a {'very ' * number}old bridge-0.mp4" for number in range(num_videos)]
+        videos = [{"video_path": path, "video_results": 0.2 * len(model) + 0.1 * (model == "ours")} for path in paths]
+        Path(f"eval/{model}/z_eval_results.json").write_text(json.dumps({"i2v_subject": [0.9, videos]}))
+    assert "named like" not in run_command(f"{COMMAND} eval/base eval/ours").err
+    assert pd.read_csv("tables/protocol.csv")["ranked"].tolist() == [True, True]
 
 
 def test_a_later_mean_by_hand_replaces_a_score_with_a_warning(run_command):

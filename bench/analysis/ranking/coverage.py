@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from bench._system.containers import group_by
 from bench.analysis.broken import has_own_error
-from bench.analysis.records.clip_counts import ResultFileRecord, is_stray
+from bench.analysis.records.clip_counts import ResultFileRecord
 from bench.analysis.result_files.reader import omits_videos
 from bench.store.records import Record
 
@@ -59,7 +59,7 @@ def measure_coverage(records: Sequence[Record]) -> Coverage:
     videos: dict[str, set[str]] = {}
     scores: dict[str, dict[str, set[str]]] = {}  # by metric and method
     for method, own in group_by(records, lambda record: record.method).items():
-        finished = [record for record in own if record.status == "ok" and not is_stray(record)]
+        finished = [record for record in own if record.status == "ok"]
         errors = {record.prompt_key for record in own if has_own_error(record)}
         if finished and not isinstance(finished[0], ResultFileRecord):
             videos[method] = errors | {record.prompt_key for record in finished}

@@ -13,9 +13,8 @@ import numpy as np
 from bench._system.console import join_words, pluralize
 from bench.analysis.broken import has_own_error
 from bench.analysis.metric_names import EXPOSURE, PROMPT_TRUNCATED_KEY, STILLNESS
-from bench.analysis.ranking.coverage import MAX_MISSING_FRACTION, Shortfall
+from bench.analysis.ranking.coverage import Shortfall
 from bench.analysis.ranking.mismatches import find_mismatched_models, find_other_framing
-from bench.analysis.records.clip_counts import is_stray
 from bench.analysis.records.first_frames import list_rates
 from bench.analysis.result_files.imports import PARTLY_REPLACED, RENAMED_DIMENSIONS, is_imported
 from bench.identity.mixtures import describe_mixed_videos
@@ -431,8 +430,6 @@ def explain_mixture(records: Sequence[Record]) -> str:
         return "its videos come from several versions"
     if any(PARTLY_REPLACED in score.parts for record in records for score in record.scores.values()):
         return "its result files are not one evaluation of this model"
-    if sum(map(is_stray, records)) > MAX_MISSING_FRACTION * len(records):
-        return "its result files include stray videos"
     return ""
 
 

@@ -12,16 +12,9 @@ class ResultFileRecord(Record):
 
     Attributes:
         num_clips: The average number of clips in its model's videos, or None if the files do not show it.
-        is_stray: Whether its name has another form than those of its model's other videos.
     """
 
     num_clips: int | None = None
-    is_stray: bool = False
-
-
-def is_stray(record: Record) -> bool:
-    """Return whether result files list a video that does not seem to belong to its model's others."""
-    return isinstance(record, ResultFileRecord) and record.is_stray
 
 
 def get_num_clips(record: Record) -> int | None:

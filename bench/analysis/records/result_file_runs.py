@@ -4,7 +4,7 @@ Each video in the files gets a record without a length, size or frame rate. The 
 videos, so both routes give the same numbers.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, join_words, pluralize, to_one_line
@@ -12,6 +12,7 @@ from bench._system.containers import group_by
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.clip_counts import ResultFileRecord, have_similar_lengths
 from bench.analysis.records.sources import Sources
+from bench.analysis.records.stray_videos import Evaluation, ListedVideo, find_stray_paths, remove_paths
 from bench.analysis.result_files.history import MatchedFile, Remedy, VideoName
 from bench.analysis.result_files.import_warnings import (
     ModelFolders,
@@ -43,6 +44,9 @@ from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.store.store import Store
 from metrics.aggregation.drift import WINDOW_SECONDS
 from metrics.decoding.natural_order import natural_order
+
+LEFT_OUT = "The means leave out such videos, because another model lacks them."
+COUNTED = "The means include such videos. To leave one out, remove it and run VBench again into an empty folder."
 
 
 class _Videos:
@@ -99,8 +103,8 @@ def gather_result_files(
         ConfigError: The names of the videos are ambiguous, the pattern does not fit them, or the files contradict
             their model or their length.
     """
-    videos = {title: _Videos(title, files, pattern) for title, files in found.files.items()}
-    samples = align_prompts({title: number_samples([*own.readings.values()]) for title, own in videos.items()})
+    files, videos, stray_warnings = _leave_out_strays(found.files, pattern)
+    samples = _identify_samples(videos)
     records: list[Record] = []
     matched_files = []
     for title, own in videos.items():
@@ -109,7 +113,7 @@ def gather_result_files(
         records += by_name.values()
         matched = {path: by_name[name] for path, name in own.names.items()}
         names = {path: own.interpret(path) for path in own.names}
-        for file in found.files[title]:
+        for file in files[title]:
             if "" not in file.means:  # A table of Helios' ratings has a row for this model.
                 file = assign_results([*by_name.values()], methods[title], file)[0].results
             matched_files.append(MatchedFile(methods[title], title, file, matched, names))
@@ -119,7 +123,7 @@ def gather_result_files(
     refuse_wrong_files(find_wrong_files([(file.method, file.results) for file in matched_files], folders))
     imported = merge_files(run, matched_files, remedy)
     problems = [*found.warnings, *imported.warnings]
-    problems += [*summarize_problems(imported.problems), *_describe_strays(found.files, videos)]
+    problems += [*summarize_problems(imported.problems), *stray_warnings]
     problems += [*describe_shifted_numbers(samples), *_describe_other_lengths(videos, seconds)]
     warnings = tuple(map(without_backticks, problems))
     store = Store(folder)
@@ -129,19 +133,49 @@ def gather_result_files(
     )
 
 
-def _describe_strays(files: Mapping[str, Sequence[ResultsFile]], videos: Mapping[str, _Videos]) -> Iterator[str]:
-    """Yield a warning for each model that has a few names of another form than its other names."""
-    for title, own in videos.items():
-        strays = dict.fromkeys(name for name, reading in own.readings.items() if reading.is_stray)
-        if not strays:
-            continue
-        file = next(results for results in files[title] if any(own.names[path] in strays for path in results.paths))
-        usual = next(name for name in own.readings if name not in strays)
-        subject = pluralize(len(strays), "a video that is", "videos that are")
-        yield to_one_line(
-            f"{file.file} ({title}): lists {subject} not named like {usual}, and counted in the means: "
-            f"{abbreviate([*strays], 3)}. To leave out a video, remove it and run VBench again into an empty folder."
-        )
+def _identify_samples(videos: Mapping[str, _Videos]) -> dict[str, list[Sample]]:
+    """Return the sample behind each of `_Videos.readings`, by model."""
+    return align_prompts({title: number_samples([*own.readings.values()]) for title, own in videos.items()})
+
+
+def _leave_out_strays(
+    files: Mapping[str, Sequence[ResultsFile]], pattern: str
+) -> tuple[dict[str, Sequence[ResultsFile]], dict[str, _Videos], list[str]]:
+    """Return each model's files and videos without its stray videos, and warnings on all unusual names."""
+    videos = {title: _Videos(title, own, pattern) for title, own in files.items()}
+    evaluations = {}
+    for title, samples in _identify_samples(videos).items():
+        readings, names = videos[title].readings, videos[title].names
+        listed = {name: ListedVideo(own, readings[name].is_stray) for name, own in zip(readings, samples, strict=True)}
+        evaluations[title] = Evaluation(files[title], {path: listed[name] for path, name in names.items()})
+
+    kept = dict(files)
+    warnings: list[str] = []
+    for title, own in evaluations.items():
+        strays = find_stray_paths(own, (evaluations[other] for other in evaluations if other != title))
+        counted = {path for path, video in own.videos.items() if video.has_unusual_name} - strays
+        warnings += _describe_unusual_names(title, own, videos[title], strays, LEFT_OUT)
+        warnings += _describe_unusual_names(title, own, videos[title], counted, COUNTED)
+        if strays:
+            kept[title] = remove_paths(own.files, strays)
+            videos[title] = _Videos(title, kept[title], pattern)
+    return kept, videos, warnings
+
+
+def _describe_unusual_names(
+    title: str, evaluation: Evaluation, videos: _Videos, paths: Set[str], outcome: str
+) -> Iterator[str]:
+    """Yield a warning that names some of a model's videos. Other suites have their own names, and get none."""
+    files = [file for file in evaluation.files if any(map(file.fits_protocols, file.suites))]
+    listed = [(file, path) for file in files for path in file.paths if path in paths]
+    usual = [
+        videos.names[path] for file in files for path in file.paths if not evaluation.videos[path].has_unusual_name
+    ]
+    if listed and usual:
+        names = [*dict.fromkeys(videos.names[path] for _, path in listed)]
+        subject = pluralize(len(names), "a video that is", "videos that are")
+        finding = f"lists {subject} not named like {usual[0]}: {abbreviate(names, 3)}"
+        yield to_one_line(f"{listed[0][0].file} ({title}): {finding}. {outcome}")
 
 
 def _describe_other_lengths(videos: Mapping[str, _Videos], seconds: float | None) -> Iterator[str]:
@@ -223,7 +257,6 @@ def _build_records(method: str, title: str, samples: Mapping[str, Sample], video
             "ok",
             source=f"{name}.mp4",
             num_clips=videos.num_clips or None,
-            is_stray=videos.readings[name].is_stray,
         )
     return records
 
