@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -25,8 +25,10 @@ from bench.store.external_videos import (
     stated_rate,
     truncation_flag,
 )
+from bench.store.findings.interim_saves import MOTION_SERIES, with_motion
 from bench.store.records import Failure, Record, StoredScore
 from bench.store.store import Store
+from metrics.api import Frames
 from metrics.content import ContentCheck, ContentFindings
 from metrics.decoding import ColorConversion, VideoReader
 from metrics.decoding.rates import same_rate
@@ -34,6 +36,7 @@ from metrics.decoding.revisions import READER_REVISION
 from metrics.decoding.sources import stored_file
 from metrics.errors import VideoError
 from metrics.features.cache import CachedFeatures, FeatureCache
+from metrics.features.frame_statistics import FrameStatisticsPass
 
 
 def score_external(
@@ -98,7 +101,8 @@ def save_chunk_times(timing: Mapping[str, Timing], cells: Iterable[Cell], store:
                     f"{name}: chunk times are ignored: they cover {frames} frames, the video has {record.num_frames}"
                 )
             else:
-                store.save_changes(replace(record, chunks=times.chunks, timed_on=times.hardware), record)
+                cost = {**record.cost, "cold": float(times.is_cold)}
+                store.save_changes(replace(record, chunks=times.chunks, timed_on=times.hardware, cost=cost), record)
     return warnings
 
 
@@ -107,6 +111,13 @@ def _had_stated_rate(record: Record, file_fps: float) -> bool:
     if record.status != "ok" or is_resampled(record) or not stated_rate(record):
         return False
     return not same_rate(stated_rate(record), file_fps)
+
+
+def _measure(chunks: Iterable[Frames], statistics: FrameStatisticsPass) -> Iterator[Frames]:
+    """Add chunks of frames to some statistics while passing them on."""
+    for frames in chunks:
+        statistics.prepare(frames)
+        yield frames
 
 
 def _read_and_score(
@@ -139,7 +150,9 @@ def _read_and_score(
     if record.status == "ok" and not video_scorer.active:
         return record.with_scores(video_scorer.scores(()))
     check = ContentCheck(rate)
-    count = video_scorer.read(check.watch(reader.frames(num_frames=external.num_frames, wanted=target)))
+    motion = FrameStatisticsPass([MOTION_SERIES])
+    chunks = _measure(reader.frames(num_frames=external.num_frames, wanted=target), motion)
+    count = video_scorer.read(check.watch(chunks))
     if record.status == "ok" and count != record.num_frames:  # Decoders mistake a read error for the end of the file.
         raise TransientStorageError(
             f"{path}: only {count} of {record.num_frames} frames could be read. Run the command again."
@@ -152,7 +165,7 @@ def _read_and_score(
     if hashed.content != external.content:
         raise VideoError("changed", f"{path} changed while the command ran. Run the command again.")
     seams = tuple(seam for seam in external.seams if seam < count)
-    record = record.with_scores(video_scorer.scores(seams))
+    record = with_motion(record.with_scores(video_scorer.scores(seams)), motion.arrays()[MOTION_SERIES])
     seconds = (record.cost.get("metric_seconds") or 0.0) + sum(video_scorer.seconds.values())
     flags = [*reader.condition.flags(), *([str(target)] if target is not None else [])]
     if count == external.num_frames:

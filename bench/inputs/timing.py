@@ -4,18 +4,20 @@ Example:
     >>> import tempfile
     >>> file = Path(tempfile.mkdtemp()) / "chunks.csv"
     >>> _ = file.write_text("video,seconds,frames,hardware\nfox.mp4,2.5,16,NVIDIA H100\nfox.mp4,3.5,16,NVIDIA H100\n")
-    >>> read_timing(file)["fox.mp4"]
-    Timing(chunks=(ChunkTime(seconds=2.5, frames=16), ChunkTime(seconds=3.5, frames=16)), hardware='NVIDIA H100')
+    >>> timing = read_timing(file)["fox.mp4"]
+    >>> timing.chunks, timing.hardware
+    ((ChunkTime(seconds=2.5, frames=16), ChunkTime(seconds=3.5, frames=16)), 'NVIDIA H100')
 """
 
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import product
 from pathlib import Path, PurePath
 
 from bench._system.console import abbreviate, escape_text, log_message, to_one_line
+from bench._system.containers import group_by
 from bench._system.portability import get_stem
 from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import normalize_integer
@@ -34,10 +36,16 @@ MAX_FIRST_CHUNK_SECONDS = 24 * 3600.0
 
 @dataclass(frozen=True)
 class Timing:
-    """The chunk times of one video, and the hardware that generated it (empty if unknown)."""
+    """The chunk times of one video.
+
+    Attributes:
+        hardware: The hardware that generated the video, or "" if it is unknown.
+        is_cold: Whether the table lists it as its model's first video on this hardware, which includes the warm-up.
+    """
 
     chunks: tuple[ChunkTime, ...]
     hardware: str = ""
+    is_cold: bool = False
 
 
 def match_timings(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
@@ -50,7 +58,8 @@ def match_timings(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
         ConfigError: the table is invalid, a name is ambiguous, or no name matches a video.
     """
     videos_by_tail: dict[PurePath, set[str]] = defaultdict(set)
-    for video in (cell.external.path for cell in cells if cell.external is not None):
+    methods = {cell.external.path: cell.method for cell in cells if cell.external is not None}
+    for video in methods:
         *folders, name = PurePath(video).parts
         for start, last in product(range(len(folders) + 1), (name, get_stem(name))):
             videos_by_tail[PurePath(*folders[start:], last)].add(video)
@@ -74,6 +83,8 @@ def match_timings(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
         if not timings:
             raise ConfigError(f"{problem}. Use the videos' file names")
         log_message(f"warning: {problem}")
+    for first, *_ in group_by(timings, lambda video: (methods[video], timings[video].hardware)).values():
+        timings[first] = replace(timings[first], is_cold=True)
     return timings
 
 

@@ -50,7 +50,8 @@ def with_finished_scores(record: Record, earlier: Record) -> Record:
     if record.video_sha256 != earlier.video_sha256:
         return record
     if not record.chunks:
-        record = replace(record, chunks=earlier.chunks, timed_on=earlier.timed_on)
+        cold = {"cold": earlier.cost["cold"]} if record.source and "cold" in earlier.cost else {}
+        record = replace(record, chunks=earlier.chunks, timed_on=earlier.timed_on, cost={**record.cost, **cold})
     if record.reader_revision != earlier.reader_revision:  # The earlier scores were computed on different frames.
         return record
     others = [name for name in earlier.scores if name not in record.scores]

@@ -245,6 +245,7 @@ class Record:
             if it is unknown.
         outdated: What was generated or measured differently than today, such as `OUTDATED_PEAKS`.
         earlier_weights: The hash of the model's toy weights if they have been retrained since, and otherwise "".
+        series: The series by which an external video is recognized as an interim save, unless a score has it.
     """
 
     key: Key
@@ -302,6 +303,7 @@ class Record:
     outdated: tuple[str, ...] = ()
     earlier_weights: str = ""
     frozen_spans: tuple[tuple[Count, Count], ...] | None = None
+    series: Mapping[str, Sequence[float | None]] = field(default_factory=dict)
 
     @property
     def cell_name(self) -> str:
@@ -351,7 +353,7 @@ class Record:
     def with_packed_series(self) -> Self:
         """Return an equal record that takes a quarter of the memory. Use it to hold all records of a run."""
         scores = {name: replace(score, series=PackedSeries(score.series)) for name, score in self.scores.items()}
-        return replace(self, scores=scores)
+        return replace(self, scores=scores, series=PackedSeries(self.series) if self.series else {})
 
     def list_content_warnings(self) -> list[str]:
         """Return the warnings of the check for broken videos, as far as they concern the first `num_frames` frames."""
@@ -426,6 +428,7 @@ def _decode_with_checks(path: Path, text: bytes, series: bool) -> Record:
         raise schema_error(path, "checksum mismatch")
     scores = record.scores
     if not series:
+        record = replace(record, series={})
         scores = {name: replace(score, series={}) for name, score in scores.items()}
     # Errors may quote a path with surrogates. `_decode_fast` rejects such records, so they all come here.
     scores = {name: replace(score, reason=escape_surrogates(score.reason)) for name, score in scores.items()}

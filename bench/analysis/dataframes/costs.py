@@ -88,6 +88,8 @@ def video_costs(record: Record) -> dict[str, float | None]:
         costs["generation_seconds"] = seconds
         costs["seconds_to_first_chunk"] = record.chunks[0].seconds
         costs["seconds_per_frame"] = seconds / sum(chunk.frames for chunk in record.chunks)
+        if record.cost.get("cold") and (steady_fps := costs["steady_fps"]):  # The first chunk includes the warm-up.
+            costs["seconds_per_frame"] = 1 / steady_fps
     return costs
 
 

@@ -1,12 +1,14 @@
 """Find external videos that are the beginning or the end of another video of their model.
 
 Some generators save the video so far after each section. Such a file is encoded separately, so its bytes differ, but
-the stored change from frame to frame follows the same course. No video is decoded.
+the stored change from frame to frame follows the same course. No video is decoded. If no metric stores that series, the
+record itself does.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,7 +18,10 @@ from bench.store.findings.hidden_videos import HiddenVideo
 from bench.store.records import Record
 
 MOTION_METRICS = ("stillness", "flickering")
-"""The metrics whose series `difference` is the change between adjacent frames."""
+"""The metrics that may store `MOTION_SERIES`."""
+
+MOTION_SERIES = "difference"
+"""The mean absolute difference between adjacent frames, in gray levels."""
 
 MIN_FRAME_PAIRS = 16
 """The length of the shortest series that is compared. Shorter ones may agree by chance."""
@@ -45,10 +50,18 @@ def find_interim_saves(records: Iterable[Record]) -> list[HiddenVideo]:
     return list(parts.values())
 
 
+def with_motion(record: Record, differences: NDArray[np.float32]) -> Record:
+    """Return a record that has `MOTION_SERIES`, in one of its scores or else in its own series."""
+    record = replace(record, series={})
+    if len(_read_motion(record)):
+        return record
+    return replace(record, series={MOTION_SERIES: differences.astype(np.float64).round(3).tolist()})
+
+
 def _read_motion(record: Record) -> NDArray[np.float64]:
-    """Return the change between adjacent frames, or an empty array if no metric has stored it."""
-    for metric in MOTION_METRICS:
-        if metric in record.scores and (values := record.scores[metric].series.get("difference")):
+    """Return the change between adjacent frames, or an empty array if an earlier release has not stored it."""
+    for series in (*(record.scores[name].series for name in MOTION_METRICS if name in record.scores), record.series):
+        if values := series.get(MOTION_SERIES):
             return np.array(values, dtype=np.float64)
     return np.empty(0)
 

@@ -84,13 +84,15 @@ def make_frames(seed, count):
     ],
     ids=["beginning", "end", "same first frame", "same opening"],
 )
-def test_parts_of_other_videos_count_in_no_mean(short, num_counted, capsys):
+@pytest.mark.parametrize("metric", ["stillness", "brightness"])
+def test_parts_of_other_videos_count_in_no_mean(short, num_counted, metric, capsys):
     noise = np.random.default_rng(0).integers(0, 3, short.shape, np.uint8)  # Each file is encoded separately.
     Path("outputs").mkdir()
     for name, frames in (("long", make_frames(0, 60).copy()), ("short", short + noise)):
         with VideoWriter(Path(f"outputs/{name}.mkv"), 8.0) as video:
             video.write(frames)
-    written = score("outputs", "--set", 'metrics.stillness.flow=""', metrics="stillness")
+    options = ["--set", 'metrics.stillness.flow=""'] if metric == "stillness" else []
+    written = score("outputs", *options, metrics=metric)
     assert written["rows"][0]["videos"] == num_counted
     assert ("interim saves" in capsys.readouterr().err) == (num_counted == 1)
     assert sorted(set(load("results/scores", methods="outputs").frames), reverse=True) == [60, len(short)][:num_counted]

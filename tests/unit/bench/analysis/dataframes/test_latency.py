@@ -14,6 +14,8 @@ from bench import score
 from bench.analysis.dataframes.costs import LIVE_COSTS, timed_records_by_hardware, video_costs
 from bench.analysis.dataframes.latency import Playback, prompt_latency, simulate_playback
 from bench.analysis.hardware import hardware_name
+from bench.analysis.leaderboard.report import build_run_report
+from bench.analysis.loader import load_results
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError
 from bench.execution.cost import CostMeter
@@ -23,6 +25,7 @@ from bench.store.ffv1 import VideoWriter
 from bench.store.records import ChunkTime, Record, read_record, write_record
 from bench.store.store import Store
 from generators.api import TextChange
+from tests.support.video_files import write_gray_videos
 
 
 def chunks(*times: float, frames: int = 8) -> tuple[ChunkTime, ...]:
@@ -206,3 +209,16 @@ def test_chunk_times_are_added_to_scored_videos_and_persist(
     assert "b.mkv: chunk times are ignored: they cover 99 frames, the video has 16" in capsys.readouterr().err
     assert scored(redo="all") == (1.0, 3.0, 2.0, "NVIDIA H100")
     assert [len(record.chunks) for record in Store("out").records()] == [2, 0]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("workdir")
+def test_the_first_listed_video_of_each_model_is_its_warm_up() -> None:
+    for model in ("base", "ours"):
+        write_gray_videos(model, [10, 20, 30])
+    times = {"ours/2": 12, "base/1": 14, "ours/0": 2, "ours/1": 2, "base/0": 3, "base/2": 3}
+    Path("t.csv").write_text("video,seconds,frames\n" + "".join(f"{name},{time},2\n" for name, time in times.items()))
+    for options in ({"timing": "t.csv"}, {"redo": "all"}):
+        score(["base", "ours"], metrics="scuts", out="out", cache=False, executor="serial", **options)
+        rows = build_run_report(load_results([Store("out")])).rows
+        assert {row.method: row.cost["seconds_to_first_chunk"] for row in rows} == {"base": 3, "ours": 2}
