@@ -355,7 +355,8 @@ def report(
         all_runs: Whether to include the videos that are not shown, such as a sweep's earlier settings.
         profile: Build this protocol's table from the result files in `runs` and `imports` alone, without videos.
         names: With `profile`, the pattern of the videos' file names, as in `score`. `{model}` may also be a folder.
-        accept_changes: Show the stored scores of videos that have changed since they were scored. Nothing is recorded.
+        accept_changes: Show the stored scores of videos that have changed since they were scored, and test models
+            against each other although a file that they share was edited between their runs. Nothing is recorded.
 
     Raises:
         BenchError: A run cannot be read, a model is unknown, videos have changed, or the report cannot be written.
@@ -424,7 +425,7 @@ def compare(
             such as {"psnr": 30}.
         all_runs: Whether to include the prompts and seeds that a report does not show.
         accept_changes: Compare the stored scores although the new version's videos have changed since they were
-            scored. Nothing is recorded.
+            scored, or although a file that both models share was edited between their runs in one folder.
 
     Returns:
         A comparison with the gate's verdict in `passed`, the reasons in `failures`, and the numbers in `table`. An

@@ -63,6 +63,7 @@ class Cause(Enum):
     CHANGED_VIDEOS = auto()
     ERRORS = auto()
     FIRST_PROMPT_ONLY = auto()
+    EDITED_FILES = auto()
     STAGNANT = auto()
     NO_DEGRADATION_SCORE = auto()
     GUARD = auto()

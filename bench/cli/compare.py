@@ -60,7 +60,8 @@ STANDARD_OUTPUT = "-"
 @click.option(
     "--accept-changes",
     is_flag=True,
-    help="Compare the stored scores although NEW's videos have changed since they were scored. Nothing is recorded.",
+    help="Compare the stored scores although NEW's videos have changed since they were scored, or although "
+    "a file that both models share was edited between their runs in one folder. Nothing is recorded.",
 )
 @click.option(
     "--json",

@@ -113,7 +113,8 @@ def _parse_lengths(
 @click.option(
     "--accept-changes",
     is_flag=True,
-    help="Show the stored scores of videos that have changed since they were scored. Nothing is recorded.",
+    help="Show the stored scores of videos that have changed since they were scored, and test models against each "
+    "other although a file that they share was edited between their runs. Nothing is recorded.",
 )
 @click.option(
     "--all-videos",

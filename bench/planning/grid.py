@@ -23,7 +23,7 @@ from bench._system.console import escape_text
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.method_source import MethodSource, locate_class, locate_method
 from bench.config.plugin import Plugin, find_section
-from bench.config.profile import Profile
+from bench.config.profile import Overrides, Profile
 from bench.config.prompt import Prompt, PromptSet
 from bench.config.provenance import collect_provenance, current_release
 from bench.config.resolved_settings import metric_settings, resolve_and_validate
@@ -119,6 +119,7 @@ class Grid:
         is_stored: Whether the cells are the finished videos of the results folder, which only get more scores.
         num_unfinished: The number of that folder's videos that are left out, because they failed or have no record.
         kept_keys: The stored external videos of the command's models that it does not name, and that stay listed.
+        profile_source, overrides: The `--profile` and `--set` of a `run` command.
         secrets: Those in the settings, and in the variables that plugins set when they are imported.
     """
 
@@ -155,6 +156,8 @@ class Grid:
     start_format: NativeFormat | None = None
     is_stored: bool = False
     num_unfinished: int = 0
+    profile_source: str = ""
+    overrides: Overrides = field(default=(), repr=False)
     secrets: Secrets = field(default_factory=dict, repr=False)
     resumed_ids: frozenset[str] = frozenset()
     wrong_starts: Mapping[str, str] = field(default_factory=dict)

@@ -169,6 +169,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         grid = repair.select_cells(grid)
     unkeyed = {name: select_unkeyed_settings(catalog.methods[name].cls, grid.methods[name]) for name in grid.methods}
     grid = replace(grid, unkeyed_settings=unkeyed)
+    grid = replace(grid, profile_source=options.profile, overrides=options.overrides)
     notes += note_changed_settings(grid, store)
 
     # 4. Check the plan, and report what the user should know before it starts.

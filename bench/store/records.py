@@ -31,6 +31,7 @@ from bench.store.cell import Positional, make_prompt_key
 from bench.store.cell_names import format_cell_name
 from bench.store.files import read_bytes, write_text
 from bench.store.json_files import check_format, nan_to_none, parse_as, parse_json, schema_error
+from bench.store.method_files import EditedFile
 from bench.store.migrations.releases import infer_release
 from generators.native_format import NativeFormat
 from generators.seeds import LARGEST_SEED
@@ -246,6 +247,7 @@ class Record:
         outdated: What was generated or measured differently than today, such as `OUTDATED_PEAKS`.
         earlier_weights: The hash of the model's toy weights if they have been retrained since, and otherwise "".
         series: The series by which an external video is recognized as an interim save, unless a score has it.
+        edited_files: See `bench.analysis.records.edited_files`. Only a bundle stores them.
     """
 
     key: Key
@@ -304,6 +306,7 @@ class Record:
     earlier_weights: str = ""
     frozen_spans: tuple[tuple[Count, Count], ...] | None = None
     series: Mapping[str, Sequence[float | None]] = field(default_factory=dict)
+    edited_files: tuple[EditedFile, ...] = ()
 
     @property
     def cell_name(self) -> str:

@@ -20,6 +20,7 @@ from bench.config.settings import AFFECTS_FRAMES_KEY
 from bench.errors import ConfigError
 from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.json_files import check_format, nan_to_none, parse_as, read_json, schema_error, write_json
+from bench.store.method_files import MethodFiles
 from bench.store.records import Name, Record, Seed
 from generators.api import MethodInfo
 from generators.supervision.redaction import Secrets, find_env_values, find_secrets, redact_settings
@@ -73,6 +74,7 @@ class VideoSet:
         earlier_paths: See `bench.planning.reuse.moved_project`.
         earlier_settings: The differences from `settings` with which earlier commands planned some of these videos. They
             did not change the frames, but may be part of the keys. See `bench.planning.reuse.stored_videos`.
+        files: Where the method's files were, or None if it has none, or if an earlier release planned the videos.
     """
 
     method: Name
@@ -81,6 +83,7 @@ class VideoSet:
     keys: tuple[str, ...]
     earlier_paths: EarlierPaths = field(default_factory=dict)
     earlier_settings: tuple[Mapping[str, Any], ...] = ()
+    files: MethodFiles | None = None
 
     def list_settings(self) -> list[Settings]:
         """Return the settings of each command that has planned these videos, the latest first."""

@@ -4,11 +4,15 @@ import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from statistics import fmean
 
+from bench._system.console import abbreviate, escape_text
 from bench.analysis.broken import has_own_error
+from bench.analysis.inline_code import without_backticks
+from bench.analysis.ranking.comparable import MAX_NAMED
 from bench.analysis.ranking.contest import Contest, Match, list_columns
 from bench.analysis.ranking.coverage import MAX_MISSING_FRACTION, Coverage, count_unscored, measure_coverage
 from bench.analysis.ranking.flags import Flag, find_broken_flag, find_lost_flag, find_static_flag, ignores_changes
 from bench.analysis.ranking.mismatches import find_isolated_models
+from bench.analysis.records.edited_files import format_run_command, list_later_edits
 from bench.analysis.result_files.imports import PARTLY_REPLACED, RENAMED_DIMENSIONS, is_imported
 from bench.identity.mixtures import describe_mixed_videos
 from bench.store.records import Record
@@ -128,6 +132,28 @@ def find_changed_models(contest: Contest) -> Iterator[Match]:
     videos = contest.sources.outdated_videos if contest.sources else ()
     methods = {video.row.method for video in videos} & contest.by_method.keys()
     yield Match(methods, "its videos have changed since they were scored", advice=["score them again"])
+
+
+def find_models_before_edits(contest: Contest) -> Iterator[Match]:
+    """Match each model with the rivals that were generated after an edit of a file that both use."""
+    if contest.sources is not None and contest.sources.accepts_changes:
+        return
+    rows = {method: own for method, own in contest.finished.items() if any(video.edited_files for video in own)}
+    for method, videos in rows.items():
+        edits = {other: list(list_later_edits(videos, rows[other])) for other in rows if other != method}
+        if files := sorted({name for names in edits.values() for name in names}):
+            reason = f"was generated before {without_backticks(escape_text(abbreviate(files, MAX_NAMED)))} changed"
+            rivals = [other for other, names in edits.items() if names]
+            yield Match([method], reason, advice=_advise_on_edits(contest, videos), rivals=rivals)
+
+
+def _advise_on_edits(contest: Contest, videos: Sequence[Record]) -> list[str]:
+    advice = ["if the edit is the experiment, pass `--accept-changes` to `report` or `compare`"]
+    places = [contest.sources.places[video.key] for video in videos] if contest.sources else []
+    if places and (command := format_run_command(places[0][0], [record for _, record in places])):
+        rerun = f"to generate it again, run `{command} --redo all`"
+        return [f"{rerun}; if the edit changes no frame, run `{command} --accept-changes`; {advice[0]}"]
+    return advice
 
 
 def find_ignored_prompt_changes(contest: Contest) -> Iterator[Match]:

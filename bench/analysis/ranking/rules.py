@@ -66,6 +66,7 @@ RULES = (
     Rule(Cause.ERRORS, Level.NOT_RANKED, eligible.find_failing_models),
     Rule(Cause.FIRST_PROMPT_ONLY, Level.NOT_RANKED, eligible.find_ignored_prompt_changes),
     # Ranked models that cannot win a column
+    Rule(Cause.EDITED_FILES, Level.CANNOT_WIN, eligible.find_models_before_edits),
     Rule(Cause.STAGNANT, Level.CANNOT_WIN, winners.find_stagnant_models, [TABLE]),
     Rule(Cause.NO_DEGRADATION_SCORE, Level.CANNOT_WIN, winners.find_unchecked_degradation, [TABLE]),
     Rule(Cause.GUARD, Level.CANNOT_WIN, winners.find_guard_metrics, [TABLE]),

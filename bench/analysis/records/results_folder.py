@@ -10,6 +10,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from bench._system.console import escape_surrogates, to_one_line
+from bench.analysis.records.edited_files import note_edited_files
 from bench.analysis.records.reference_scores import drop_outdated_scores
 from bench.analysis.records.setting_titles import RowDefinition, define_rows
 from bench.analysis.result_files.imports import name_suites
@@ -70,7 +71,7 @@ def read_results_folder(store: Store, *, all_runs: bool = False, hidden_rows: Co
     stored_info = store.info()
     selection = _select_records(store, stored_info, all_runs, hidden_rows)
     records, outdated_notes = _clean_records(selection.records, store, stored_info)
-    shown = _move_to_rows(records, selection.included)
+    shown = note_edited_files(_move_to_rows(records, selection.included), selection.records, stored_info, store)
     info = name_suites(_describe_run(stored_info, selection, shown), shown)
     # These are named after a folder and a file.
     info = replace(info, name=escape_surrogates(info.name), prompt_set=escape_surrogates(info.prompt_set))
