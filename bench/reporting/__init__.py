@@ -68,15 +68,15 @@ def write_report(
     if options.bundle is not None:
         check_output(options.bundle, BUNDLE, made=folder, inputs=inputs)
     try:
+        selected = select_prompts(loaded or load_results(stores, options.selection), options.prompts)
         if loaded is None:
-            loaded = load_results(stores, options.selection)
-            refuse_changed_videos(loaded.stored.outdated_videos)
-        loaded.stored.log_warnings()
+            refuse_changed_videos(selected.stored.outdated_videos)
+        selected.stored.log_warnings()
         for store in stores:
             if store.is_remote:
                 store.remote_report.fetch(for_update=folder == store.remote_report.path)
         arguments = [*(inputs or map(str, stores)), *out_arguments]
-        return write_report_files(select_prompts(loaded, options.prompts), folder, options, progress, arguments)
+        return write_report_files(selected, folder, options, progress, arguments)
     except OSError as cause:
         raise StoreError(
             f"{folder}: the report cannot be written ({cause.strerror or cause}). "

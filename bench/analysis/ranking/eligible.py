@@ -130,7 +130,7 @@ def explain_mixture(records: Sequence[Record]) -> str:
 def find_changed_models(contest: Contest) -> Iterator[Match]:
     """Match the models whose videos were regenerated after scoring. `report` and the gate refuse them instead."""
     videos = contest.sources.outdated_videos if contest.sources else ()
-    methods = {video.row.method for video in videos} & contest.by_method.keys()
+    methods = {video.row.method for video in videos}
     yield Match(methods, "its videos have changed since they were scored", advice=["score them again"])
 
 

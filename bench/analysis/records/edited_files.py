@@ -91,7 +91,8 @@ def list_later_edits(own: Sequence[Record], other: Sequence[Record]) -> Iterator
 def format_run_command(store: Store, records: Sequence[Record]) -> str:
     """Return the command that plans the stored videos of a model again, or "" if its folder does not describe one."""
     example = records[0]
-    history = [own for own in store.info().history if own.method == example.method]
+    info = store.info_or_none()
+    history = [own for own in info.history if own.method == example.method] if info else []
     files = history[-1].files if history and example.key in history[-1].keys else None
     if files is None:
         return ""

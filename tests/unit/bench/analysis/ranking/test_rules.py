@@ -18,6 +18,7 @@ from bench.analysis.sentences.signs import SIGNIFICANT
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting.tables.ablation import build_ablation_table
+from bench.store.method_files import EditedFile
 from bench.store.records import Record, StoredScore
 from generators.api import MethodInfo, TextChange
 from metrics.api import MetricInfo
@@ -108,6 +109,11 @@ def switch_prompts(videos):
     return [replace(video, prompt=replace(video.prompt, changes=(TextChange(40, "then"),))) for video in videos]
 
 
+def edit_file_after_ours(videos):
+    versions = {"ours": EditedFile("a.py", "a", "x" * 16, order=0), "base": EditedFile("a.py", "a", "y" * 16, order=1)}
+    return [replace(video, edited_files=(versions[video.method],)) for video in videos]
+
+
 def import_frozen_results(video):
     values = {"dynamic_degree": 0.0, "flickering": 1.0}
     imported = {name: StoredScore(value, settings={"imported": "VBench"}) for name, value in values.items()}
@@ -165,6 +171,7 @@ CASES = {
         ("unmarked", "untested", "no difference shown"),
     ),
     Cause.FIRST_PROMPT_ONLY: (switch_prompts, {}, ("unmarked", "tested", "better")),
+    Cause.EDITED_FILES: (edit_file_after_ours, {}, NOWHERE),
     Cause.STAGNANT: (lambda videos: add_stability(videos, stagnation=1.0), {"metric": "stable_time"}, NO_MARK),
     Cause.GUARD: (list, {"metric": "stagnation"}, NO_MARK),
     Cause.SHORT_FILES: (shorten_files, {}, NO_MARK),
@@ -194,8 +201,11 @@ def test_the_table_the_ablation_and_the_gate_agree_on_each_rule(rule):
 
 
 def test_every_rule_has_a_case():
-    """A model that lacks `degradation` beside one that has it gets no time at all, so it never is a rival."""
-    assert {rule.cause for rule in RULES} == {*CASES, Cause.NO_DEGRADATION_SCORE}
+    """A model that lacks `degradation` beside one that has it gets no time at all, so it never is a rival.
+
+    Changed videos need files, and `report` and the gate refuse them. See tests/e2e/score/test_changing_folders.py.
+    """
+    assert {rule.cause for rule in RULES} == {*CASES, Cause.NO_DEGRADATION_SCORE, Cause.CHANGED_VIDEOS}
 
 
 @pytest.mark.parametrize(
@@ -224,6 +234,12 @@ def test_nobody_inherits_the_mark_of_a_model_that_cuts():
         "d": "",
     }
     assert ("cuts" in ranking.beats, ranking.differ("best", "cuts")) == (False, True)
+
+
+def test_a_trial_after_an_edit_takes_no_mark_from_the_older_model():
+    videos = edit_file_after_ours([*make_videos("ours", 4.0), *make_videos("base", 8.0)[:2]])
+    videos += make_videos("other", 6.0)
+    assert make_report(describe_run(videos), videos).rankings["mawe"].get_mark("ours") == "best"
 
 
 def test_requested_cuts_exclude_nobody():

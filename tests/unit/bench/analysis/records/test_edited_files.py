@@ -52,7 +52,7 @@ def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path / "project")
     monkeypatch.setattr(sys, "path", [*sys.path])
     for name in SHARED_FILES:
-        Path(name).write_text("")
+        Path(name).write_text("# first version\n")
     write_plugin("base", step=10)
     write_plugin("ours", step=20)
 
