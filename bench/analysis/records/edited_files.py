@@ -5,9 +5,9 @@ its files with its original. Videos of earlier releases have no known paths, and
 """
 
 import posixpath
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import combinations
+from itertools import combinations, groupby
 from pathlib import Path
 
 from bench._system.console import escape_text
@@ -16,9 +16,9 @@ from bench._system.portability import join_arguments, make_relative
 from bench.config.importing.file_log import normalize_path
 from bench.config.importing.file_versions import UNKNOWN, has_same_content
 from bench.config.profile import is_profile_file
-from bench.identity.comparison import IGNORED, LOCATION_SEPARATOR, shorten_outside_path, strip_location
+from bench.identity.comparison import IGNORED, LOCATION_SEPARATOR, ignore_written, shorten_outside_path, strip_location
 from bench.identity.keys import content_key
-from bench.identity.plugin import IN_WEIGHTS_DIR
+from bench.identity.plugin import IN_HUB_CACHE, IN_WEIGHTS_DIR
 from bench.store.method_files import HOME, EditedFile, MethodFiles
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
@@ -54,12 +54,10 @@ def note_edited_files(
 
 def _list_used_files(files: MethodFiles, records: Sequence[Record], folder: Path) -> dict[Path, tuple[str, str]]:
     """Return the name and the fingerprint of each file that some videos have used, by path."""
+    versions = [version for version, _ in groupby(record.fingerprints or {} for record in records)]
     fingerprints: dict[str, str] = {}
-    previous: Mapping[str, str] = {}
-    for record in records:
-        if record.fingerprints and record.fingerprints != previous:
-            previous = record.fingerprints
-            fingerprints |= {name: value for name, value in previous.items() if value not in (IGNORED, UNKNOWN)}
+    for version in ignore_written(versions):
+        fingerprints |= {name: value for name, value in version.items() if value not in (IGNORED, UNKNOWN)}
     fingerprints |= files.own_code
     paths = {name: _locate(name, files) for name in fingerprints}
     return {normalize_path(folder / path): (name, fingerprints[name]) for name, path in paths.items() if path}
@@ -69,10 +67,10 @@ def _locate(name: str, files: MethodFiles) -> str:
     """Return the path behind a name in a method's fingerprints, as in `MethodFiles`, or "" if it is unknown."""
     if name in files.paths or LOCATION_SEPARATOR not in name:
         return files.paths.get(name, "")
-    base = IN_WEIGHTS_DIR if name.startswith(IN_WEIGHTS_DIR) else HOME
+    base = next((base for base in (IN_WEIGHTS_DIR, IN_HUB_CACHE) if name.startswith(f"{base}/")), HOME)
     if base not in files.paths:
         return ""
-    return posixpath.join(files.paths[base], name.removeprefix(f"{IN_WEIGHTS_DIR}/"))
+    return posixpath.join(files.paths[base], name.removeprefix(f"{base}/"))
 
 
 def _differ(first: EditedFile, second: EditedFile) -> bool:

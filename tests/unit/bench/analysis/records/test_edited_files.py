@@ -130,6 +130,15 @@ def test_an_edit_of_the_plugin_counts_after_an_earlier_one_was_accepted():
     assert read_outcome() == (False, False)
 
 
+def test_a_cache_that_both_models_update_is_no_edit():
+    Path("cache.json").write_text("[]")
+    update = 'Path("cache.json").write_text(Path("cache.json").read_text() + " ")\n        image ='
+    for name in ("base", "ours"):
+        Path(f"{name}.py").write_text(Path(f"{name}.py").read_text().replace("image =", update))
+        run(name)
+    assert read_outcome() == (True, True)
+
+
 def test_two_folders_measure_the_edit():
     run("base")
     edit("my_sampler.py")
