@@ -67,10 +67,12 @@ def _locate(name: str, files: MethodFiles) -> str:
     """Return the path behind a name in a method's fingerprints, as in `MethodFiles`, or "" if it is unknown."""
     if name in files.paths or LOCATION_SEPARATOR not in name:
         return files.paths.get(name, "")
-    base = next((base for base in (IN_WEIGHTS_DIR, IN_HUB_CACHE) if name.startswith(f"{base}/")), HOME)
+    if name.startswith(IN_HUB_CACHE):  # All models share that cache, so the name identifies the file.
+        return name
+    base = IN_WEIGHTS_DIR if name.startswith(IN_WEIGHTS_DIR) else HOME
     if base not in files.paths:
         return ""
-    return posixpath.join(files.paths[base], name.removeprefix(f"{base}/"))
+    return posixpath.join(files.paths[base], name.removeprefix(f"{IN_WEIGHTS_DIR}/"))
 
 
 def _differ(first: EditedFile, second: EditedFile) -> bool:

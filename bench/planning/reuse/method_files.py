@@ -8,9 +8,8 @@ from pathlib import Path
 from bench._system.portability import make_relative
 from bench.config.catalog import Catalog
 from bench.config.importing.file_log import normalize_path
-from bench.config.importing.hub_cache import get_default_cache
 from bench.config.profile import is_profile_file, merge_overrides
-from bench.identity.plugin import IN_HUB_CACHE, IN_WEIGHTS_DIR, WEIGHTS_DIR, Identity, read_versions
+from bench.identity.plugin import IN_WEIGHTS_DIR, WEIGHTS_DIR, Identity, read_versions
 from bench.planning.grid import Grid
 from bench.store.method_files import HOME, MethodFiles
 from bench.store.run_info import RunInfo
@@ -43,7 +42,7 @@ def _describe(method: str, grid: Grid, catalog: Catalog, store: Store) -> Method
     code = normalize_path(source.location)
     own_code = {name: path for name, path in identity.files.items() if source.digest and path.is_relative_to(code)}
     versions = read_versions(own_code)
-    folders = {HOME: Path(), IN_HUB_CACHE: get_default_cache()}
+    folders = {HOME: Path()}
     if source.digest:
         folders[HOME] = code if code.is_dir() else code.parent
     elif source.owner == "program":
