@@ -59,6 +59,7 @@ class PretrainedPlan:
     def __init__(self, work: PreparedWork, pending: PendingWork, estimate: TimeEstimate) -> None:
         self._grid = work.part
         self._store = work.store
+        self._catalog = work.catalog
         self._all_shards_gb = len(work.grid.cells) * video_gb(work.grid) if work.is_shard else 0.0
         run = self._grid.profile.run
         self._machine = None  # A cluster's hardware is unknown here.
@@ -70,9 +71,9 @@ class PretrainedPlan:
         self._largest_gpu_gb = self._machine.largest_gpu_gb if self._machine else None
         self._too_large = list(filter(self._is_too_large, pending_methods))
         unfinished = [cell for cell in unfinished if cell.method not in self._too_large]
-        needs_start = {
-            cell.method for cell in unfinished if cell.start_key and not work.store.first_chunks.exists(cell.start_key)
-        }
+        starts = {cell.start_key for cell in unfinished if cell.start_key and work.table is None}
+        self._missing_starts = {key for key in starts if not work.store.first_chunks.exists(key)}
+        needs_start = {cell.method for cell in unfinished if cell.start_key in self._missing_starts}
         methods = dict.fromkeys(cell.method for cell in unfinished)
         self._downloads = find_downloads(self._grid, work.catalog, methods, needs_start)
         self._incomplete_programs = program_skip_reasons(self._grid, work.catalog).keys()
@@ -100,6 +101,7 @@ class PretrainedPlan:
     def describe(self) -> Iterator[str]:
         """Yield one labelled sentence for each thing that the run needs."""
         yield f"prompts: {_describe_prompts(self._grid)}"
+        yield from _describe_own_first_frames(self._grid, self._catalog)
         for pipeline in self._pipelines.values():
             yield pipeline.format_for_plan(self._largest_gpu_gb)
         if self._too_large:
@@ -199,8 +201,7 @@ class PretrainedPlan:
         if not self._assumed_hours:
             return 0.0
         models = {cell.method for cell in cells} & self._assumed_hours.keys()
-        starts = {cell.start_key for cell in cells if cell.start_key}
-        num_missing = sum(not self._store.first_chunks.exists(key) for key in starts)
+        num_missing = len(self._missing_starts.intersection(cell.start_key for cell in cells))
         num_loaded = len(models) + bool(num_missing)
         return (num_loaded * LOADING_MINUTES + num_missing * FIRST_CHUNK_MINUTES) / 60
 
@@ -282,6 +283,17 @@ def _describe_prompts(grid: Grid) -> str:
     if protocol is not None and protocol.own_prompts:  # A plain list would lack the dimension of each prompt.
         advice = "Pass `--prompts VBench_full_info.json`"
     return f"{text}. These are {'ours, ' if is_packaged else ''}not {' or '.join(accepted.values())}. {advice}"
+
+
+def _describe_own_first_frames(grid: Grid, catalog: Catalog) -> Iterator[str]:
+    """Yield a sentence for each model that continues the shared first chunk only on request, as FreeNoise does."""
+    for name in grid.methods:
+        plugin = catalog.methods[name]
+        if hasattr(plugin.cls, "continues_start_with") and not plugin.info.continues_start:
+            yield (
+                f"first frames: {grid.titles[name]} generates its own. To make it continue the shared first chunk, "
+                f"pass --set methods.{name}.shared_start=continue"
+            )
 
 
 def _describe_gpus(machine: Machine | None) -> str:

@@ -246,6 +246,7 @@ class Record:
             if it is unknown.
         outdated: What was generated or measured differently than today, such as `OUTDATED_PEAKS`.
         earlier_weights: The hash of the model's toy weights if they have been retrained since, and otherwise "".
+        joined_from: The name of the table from which `run --join` copied the record without its video, or "".
         series: The series by which an external video is recognized as an interim save, unless a score has it.
         edited_files: See `bench.analysis.records.edited_files`. Only a bundle stores them.
     """
@@ -305,6 +306,7 @@ class Record:
     outdated: tuple[str, ...] = ()
     earlier_weights: str = ""
     frozen_spans: tuple[tuple[Count, Count], ...] | None = None
+    joined_from: str = ""
     series: Mapping[str, Sequence[float | None]] = field(default_factory=dict)
     edited_files: tuple[EditedFile, ...] = ()
 
