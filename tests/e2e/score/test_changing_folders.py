@@ -9,6 +9,7 @@ from operator import attrgetter
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import bench
@@ -220,3 +221,14 @@ def test_a_model_with_changed_videos_is_not_ranked_outside_a_report(run_command)
     assert dict(zip(summary["method"], summary["ranked"], strict=True)) == {"a": True, "b": True, "c": False}
     table, _ = run_command("score --out results --metrics brightness --plugin plugin.py")
     assert [line[0] for line in table.splitlines() if line[1:2] == " " and "*" in line[1:]] == ["b"]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("blank_figures")
+def test_judge_imports_answers_on_videos_that_have_changed(run_command):
+    score_levels(".", write_gray_videos("a", [1]), write_gray_videos("b", [2]), prompts=["a gray wall"])
+    first, second = (record.key for record in Store("results").records())
+    Path("answers.csv").write_text(f"a,b,answer\n{first},{second},b\n")
+    write_gray_videos("b", [3])
+    run_command("judge answers.csv --run results")
+    assert pd.read_csv("results/report/table1.csv").set_index("method")["ranked"].to_dict() == {"a": True, "b": False}
