@@ -228,8 +228,12 @@ def collect_flags(
 
 def _fill_flag(kind: FlagKind, **fields: object) -> Flag:
     template = FLAGS[kind]
-    word, sentence = template.word.format(**fields), template.sentence.format(**fields)
-    return Flag(word, sentence, kind, precise_word=template.precise_word.format(**fields))
+    return Flag(
+        word=template.word.format(**fields),
+        sentence=template.sentence.format(**fields),
+        kind=kind,
+        precise_word=template.precise_word.format(**fields),
+    )
 
 
 def _flag_exclusion(exclusion: Exclusion, finished: Sequence[Record]) -> Flag:
