@@ -31,6 +31,7 @@ from bench.store.cell import Positional, make_prompt_key
 from bench.store.cell_names import format_cell_name
 from bench.store.files import read_bytes, write_text
 from bench.store.json_files import check_format, nan_to_none, parse_as, parse_json, schema_error
+from bench.store.method_files import EditedFile
 from bench.store.migrations.releases import infer_release
 from generators.native_format import NativeFormat
 from generators.seeds import LARGEST_SEED
@@ -246,6 +247,8 @@ class Record:
         outdated: What was generated or measured differently than today, such as `OUTDATED_PEAKS`.
         earlier_weights: The hash of the model's toy weights if they have been retrained since, and otherwise "".
         joined_from: The name of the table from which `run --join` copied the record without its video, or "".
+        series: The series by which an external video is recognized as an interim save, unless a score has it.
+        edited_files: See `bench.analysis.records.edited_files`. Only a bundle stores them.
     """
 
     key: Key
@@ -304,6 +307,8 @@ class Record:
     earlier_weights: str = ""
     frozen_spans: tuple[tuple[Count, Count], ...] | None = None
     joined_from: str = ""
+    series: Mapping[str, Sequence[float | None]] = field(default_factory=dict)
+    edited_files: tuple[EditedFile, ...] = ()
 
     @property
     def cell_name(self) -> str:
@@ -353,7 +358,7 @@ class Record:
     def with_packed_series(self) -> Self:
         """Return an equal record that takes a quarter of the memory. Use it to hold all records of a run."""
         scores = {name: replace(score, series=PackedSeries(score.series)) for name, score in self.scores.items()}
-        return replace(self, scores=scores)
+        return replace(self, scores=scores, series=PackedSeries(self.series) if self.series else {})
 
     def list_content_warnings(self) -> list[str]:
         """Return the warnings of the check for broken videos, as far as they concern the first `num_frames` frames."""
@@ -428,6 +433,7 @@ def _decode_with_checks(path: Path, text: bytes, series: bool) -> Record:
         raise schema_error(path, "checksum mismatch")
     scores = record.scores
     if not series:
+        record = replace(record, series={})
         scores = {name: replace(score, series={}) for name, score in scores.items()}
     # Errors may quote a path with surrogates. `_decode_fast` rejects such records, so they all come here.
     scores = {name: replace(score, reason=escape_surrogates(score.reason)) for name, score in scores.items()}

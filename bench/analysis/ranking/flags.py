@@ -49,6 +49,7 @@ class FlagKind(Enum):
     OTHER_FRAMING = auto()
     UNFINISHED = auto()
     MIXED = auto()
+    CHANGED = auto()
     ERRORS = auto()
     MIXED_LENGTHS = auto()
     CONVERTED = auto()
@@ -114,6 +115,7 @@ FLAGS: Mapping[FlagKind, Flag] = {
     ),
     FlagKind.UNFINISHED: Flag("unfinished", "{reason}."),
     FlagKind.MIXED: Flag("mixed", "{reason}."),
+    FlagKind.CHANGED: Flag("changed", "{reason}."),
     FlagKind.ERRORS: Flag("{what} {count}", "{clause}."),
     FlagKind.MIXED_LENGTHS: Flag("mixed lengths", "its videos have {lengths} frames."),
     FlagKind.CONVERTED: Flag("{detail}", "{videos} were converted to {detail} while decoding."),
@@ -167,6 +169,7 @@ EXCLUSION_FLAGS: Mapping[Cause, FlagKind] = {
     Cause.OTHER_FRAMING: FlagKind.OTHER_FRAMING,
     Cause.UNFINISHED: FlagKind.UNFINISHED,
     Cause.MIXED: FlagKind.MIXED,
+    Cause.CHANGED_VIDEOS: FlagKind.CHANGED,
 }
 """The flags that only label an exclusion.
 
