@@ -324,7 +324,9 @@ def report(
     profile: str | Path = "",
     names: str = "",
     baseline: str = "",
+    columns: str | Path | None = None,
     prompts: str | Path | Sequence[str] = "",
+    accept_changes: bool = False,
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -353,16 +355,20 @@ def report(
             length.
         title: The heading of the page. Defaults to the name of the results folder.
         baseline: A model to test all others against, for `ablation.tex`. `comparisons.csv` then has only these pairs.
+        columns: A table with the column model, whose other columns are added to the main table and the ablation.
         highlight: A model to emphasize in the figures.
-        filmstrip: The prompt to show in `filmstrip.pdf`: its id, some of its words, or a video's file name.
+        filmstrip: The prompt to show in `filmstrip.pdf` and `over-time.pdf`: its id, some of its words, or a video's
+            file name.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
             prompts, for other people to judge. Without it, only the report's page offers these studies.
         all_runs: Whether to include the videos that are not shown, such as a sweep's earlier settings.
         profile: Build this protocol's table from the result files in `runs` and `imports` alone, without videos.
         names: With `profile`, the pattern of the videos' file names, as in `score`. `{model}` may also be a folder.
+        accept_changes: Show the stored scores of videos that have changed since they were scored, and test models
+            against each other although a file that they share was edited between their runs. Nothing is recorded.
 
     Raises:
-        BenchError: A run cannot be read, a model is unknown, or the report cannot be written.
+        BenchError: A run cannot be read, a model is unknown, videos have changed, or the report cannot be written.
     """
     from bench.analysis.leaderboard.options import ReportOptions, list_lengths
     from bench.reporting import write_report
@@ -383,10 +389,12 @@ def report(
         all_videos=all_videos,
         title=title,
         baseline=baseline,
+        columns=Path(columns) if columns else None,
         highlight=highlight,
         filmstrip=filmstrip,
         review_prompts=review_prompts,
         all_runs=all_runs,
+        accept_changes=accept_changes,
         plugins=_to_strings(plugins),
     ).with_lengths(list_lengths(frames, int), list_lengths(seconds, float))
     if profile or names:
@@ -411,6 +419,7 @@ def compare(
     allow_missing: bool = False,
     reference: bool = False,
     all_runs: bool = False,
+    accept_changes: bool = False,
 ) -> VersionComparison:
     """Test whether a new version of a model is worse than the old one, on videos with the same prompts and seeds.
 
@@ -426,6 +435,8 @@ def compare(
         reference: Compare the videos frame by frame instead of their scores. `margin` then sets the required values,
             such as {"psnr": 30}.
         all_runs: Whether to include the prompts and seeds that a report does not show.
+        accept_changes: Compare the stored scores although the new version's videos have changed since they were
+            scored, or although a file that both models share was edited between their runs in one folder.
 
     Returns:
         A comparison with the gate's verdict in `passed`, the reasons in `failures`, and the numbers in `table`. An
@@ -450,7 +461,8 @@ def compare(
     if reference:
         comparison = compare_videos(str(old), str(new), options)
     else:
-        comparison = compare_versions(open_versions(str(old), str(new), all_runs=all_runs), options)
+        versions = open_versions(str(old), str(new), all_runs=all_runs, accepts_changes=accept_changes)
+        comparison = compare_versions(versions, options)
     return PrintableComparison(**vars(comparison))
 
 

@@ -17,7 +17,7 @@ COLLAPSED_URL = re.compile(r"(s3a?|r2|gs|gcs|az|abfss?|adl|oss|hdfs|hf|https?|s?
 PROMPT_ARGUMENTS = frozenset({"prompts", "score_prompt"})
 INPUT_ARGUMENTS = PROMPT_ARGUMENTS | {
     *("file", "files", "imports", "manifest", "paths", "plugins", "profile", "reference", "report_folder", "table"),
-    *("timing", "video"),
+    *("columns", "timing", "video"),
 }
 OUTPUT_ARGUMENTS = frozenset({"bundle", "json_path", "junit", "markdown"})
 WEIGHTS_ARGUMENTS = frozenset({"flow_weights", "weights_dir"})
@@ -59,6 +59,8 @@ def check_local_arguments(arguments: Mapping[str, object]) -> None:
     for name, value in arguments.items():
         if name in PROMPT_ARGUMENTS and (isinstance(value, list | tuple) or " " in str(value)):
             continue  # The text of a prompt may start with a URL.
+        if name == "prompts" and str(value).endswith("/run.json"):
+            continue  # A results folder may be in object storage.
         for path in value if isinstance(value, list | tuple) else [value]:
             if name == "imports":
                 require_local_input(str(path).partition("=")[2])  # MODEL=FILE

@@ -71,6 +71,13 @@ def _parse_lengths(
     "--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in order, with optional titles. Default: all."
 )
 @click.option(
+    "--columns",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Add your own columns, such as parameters and FPS, to the main table and the ablation. FILE is a table with "
+    "the column model. A header that ends in ↑ or ↓ gets marks.",
+)
+@click.option(
     "--prompts",
     default="",
     metavar="LIST|shared",
@@ -120,6 +127,12 @@ def _parse_lengths(
     help="Include the videos that are not shown, such as a sweep's earlier settings. Default: the latest settings.",
 )
 @click.option(
+    "--accept-changes",
+    is_flag=True,
+    help="Show the stored scores of videos that have changed since they were scored, and test models against each "
+    "other although a file that they share was edited between their runs. Nothing is recorded.",
+)
+@click.option(
     "--all-videos",
     is_flag=True,
     help="Preview every video. Default: at most 24 per model, and fewer if the videos are long.",
@@ -138,7 +151,8 @@ def _parse_lengths(
     "--filmstrip",
     default="",
     metavar="PROMPT",
-    help="The prompt to show in filmstrip.pdf: its id, some of its words, or a video's file name. Default: the first.",
+    help="The prompt to show in filmstrip.pdf and over-time.pdf: its id, some of its words, or a video's file name. "
+    "Default: the first.",
 )
 @grouped_option(
     OUTPUT,

@@ -187,6 +187,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         grid = repair.select_cells(grid)
     unkeyed = {name: select_unkeyed_settings(catalog.methods[name].cls, grid.methods[name]) for name in grid.methods}
     grid = replace(grid, unkeyed_settings=unkeyed)
+    grid = replace(grid, profile_source=options.profile, overrides=options.overrides)
     notes += note_changed_settings(grid, store)
 
     # 4. Check the plan, and report what the user should know before it starts.
@@ -337,7 +338,7 @@ def _choose_scoring_profile(
     run = store.info_or_none()
     continues_named_profile = run is not None and run.profile_named and not (options.paths or options.manifest)
     if not continues_named_profile and not any(map(_is_result, store.records_without_series())):
-        run = None
+        run = options.origin
     metrics_override = {"run.metrics": list(metrics)} if metrics else {}
     settings = scoring_profile(run, profile, merge_overrides(options.overrides, metrics_override), options.device)
     settings, kept_conversion = keep_color_conversion(settings, run, profile, options.overrides)

@@ -34,17 +34,20 @@ def write_report(
             An unfinished run is reported with the videos that it has so far.
         folder: The output folder. Defaults to `report` inside the first results folder.
         options: Selects the models, metrics and extra files.
-        loaded: The contents of `stores`, if the caller has already loaded them.
+        loaded: The contents of `stores`, if the caller has already loaded them. Changed videos are then not
+            refused.
         progress: Receives the summary as soon as it is known, and then the progress of the files.
         inputs: The paths from which `stores` were opened. A bundle replaces none of them.
 
     Raises:
-        ConfigError: An option names an unknown model, metric or drift definition, or the bundle path is invalid.
+        ConfigError: An option names an unknown model, metric or drift definition, the bundle path is invalid, or
+            videos have changed since they were scored.
         StoreError: A results folder cannot be read, or the report cannot be written.
     """
     from bench.analysis.leaderboard.options import ReportOptions
     from bench.analysis.leaderboard.prompt_selection import select_prompts
     from bench.analysis.loader import load_results
+    from bench.analysis.records.outdated_videos import refuse_changed_videos
     from bench.reporting.export.workbook import require_openpyxl
     from bench.reporting.write import write_report_files
     from bench.store.output_files import BUNDLE, check_output
@@ -65,13 +68,15 @@ def write_report(
     if options.bundle is not None:
         check_output(options.bundle, BUNDLE, made=folder, inputs=inputs)
     try:
-        loaded = loaded or load_results(stores, options.selection)
-        loaded.stored.log_warnings()
+        selected = select_prompts(loaded or load_results(stores, options.selection), options.prompts)
+        if loaded is None:
+            refuse_changed_videos(selected.stored.outdated_videos)
+        selected.stored.log_warnings()
         for store in stores:
             if store.is_remote:
                 store.remote_report.fetch(for_update=folder == store.remote_report.path)
         arguments = [*(inputs or map(str, stores)), *out_arguments]
-        return write_report_files(select_prompts(loaded, options.prompts), folder, options, progress, arguments)
+        return write_report_files(selected, folder, options, progress, arguments)
     except OSError as cause:
         raise StoreError(
             f"{folder}: the report cannot be written ({cause.strerror or cause}). "

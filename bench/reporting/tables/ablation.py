@@ -14,12 +14,15 @@ from bench.analysis.leaderboard.protocol.warnings import list_protocol_warnings
 from bench.analysis.ranking.marks import Ranking, get_sign
 from bench.analysis.ranking.precision import widen_decimals
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.sentences.notes import Note, make_warnings, order_notes
+from bench.analysis.sentences.notes import Note, make_scope_notes, make_warnings, order_notes
 from bench.analysis.sentences.signs import NOT_COMPARED, SIGNIFICANT
 from bench.analysis.stats.joint_test import MIN_PROMPTS
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.titles import display_title
+from bench.reporting.tables.display import order_columns
 from bench.reporting.tables.formatting import explain_signs, format_name, format_score
+from bench.reporting.tables.own_columns import add_own_columns
+from bench.reporting.tables.paper_table import shorten_unit
 from bench.reporting.tables.scores import describe_sample, list_standing_warnings
 from bench.reporting.tables.table import MISSING, MODEL_COLUMN, Cell, Column, Row, Table
 from metrics.api import MetricInfo
@@ -30,8 +33,8 @@ MAX_NAMED_MODELS = 4
 
 def build_ablation_table(report: Report) -> Table:
     """Return the table of a report that has a baseline. Each column of means is followed by its differences."""
-    ablation = report.ablation
-    assert ablation is not None
+    assert report.ablation is not None
+    ablation = replace(report.ablation, columns=_order_columns(report, report.ablation.columns))
     titles = {row.method: row.title for row in report.rows}  # These are the titles that the caller chose.
     models = [replace(row, title=titles[row.method]) for row in (ablation.baseline, *ablation.variants)]
     baseline = models[0]
@@ -39,9 +42,9 @@ def build_ablation_table(report: Report) -> Table:
     headers = [MODEL_COLUMN]
     for column in ablation.columns:
         info = column.info
-        headers.append(Column(display_title(info), info.better, definition=info.definition))
+        headers.append(Column(display_title(info), info.better, shorten_unit(info), definition=info.definition))
         if info.better != "neither":
-            headers.append(Column(f"Δ {display_title(info)}"))
+            headers.append(Column(f"Δ {display_title(info)}", unit=shorten_unit(info), is_attached=True))
     groups = {
         heading: [_format_row(ablation, block, replace(row, title=titles[row.method])) for row in block.rows]
         for heading, block in zip(_name_blocks(ablation.blocks), ablation.blocks, strict=True)
@@ -49,18 +52,26 @@ def build_ablation_table(report: Report) -> Table:
 
     metrics = [column.info for column in ablation.columns if not column.is_from_protocol]
     meaning = _explain_differences(ablation.comparisons, baseline.title)
-    return Table(
+    table = Table(
         name="ablation",
         title=f"Ablation against {baseline.title}",
         columns=headers,
         groups=groups,
         caption=_describe_samples(report, ablation, models),
         answer=_write_answer(ablation, models),
+        significance=_describe_tests(ablation),
         notes=order_notes(
             [*make_warnings(meaning, _describe_tests(ablation), in_caption=True), *_list_notes(report, models, metrics)]
         ),
         signs=_explain_signs(ablation, titles),
     )
+    return add_own_columns(table, report)
+
+
+def _order_columns(report: Report, columns: Sequence[AblationColumn]) -> tuple[AblationColumn, ...]:
+    """Return the columns in the order of the main table, which a protocol's columns already have."""
+    positions = {column.name: position for position, column in enumerate(order_columns(report))}
+    return tuple(sorted(columns, key=lambda column: -1 if column.is_from_protocol else positions[column.info.name]))
 
 
 def _name_blocks(blocks: Sequence[AblationBlock]) -> list[str]:
@@ -180,7 +191,7 @@ def _describe_tests(ablation: Ablation) -> str:
     if not titles:
         return f"{test}."
     correction = ", with Holm's correction for the models" if (totals["family_size"] > 1).any() else ""
-    return f"{test}. {join_words(titles)} {pluralize(len(titles), 'is', 'are each')} tested alone{correction}."
+    return f"{test}; {join_words(titles)} {pluralize(len(titles), 'is', 'are each')} tested alone{correction}."
 
 
 def _write_answer(ablation: Ablation, models: Sequence[TableRow]) -> str:
@@ -219,6 +230,6 @@ def _list_notes(report: Report, models: Sequence[TableRow], metrics: Sequence[Me
     if report.leads_with_protocol and report.protocol is not None and report.protocol.ranking is not None:
         yield from make_warnings(*report.protocol.ranking.notes)
         yield from list_protocol_warnings(report)
-        yield from make_warnings(report.shortening_note, in_caption=True)
+        yield from make_scope_notes(report.shortening_note)
     if metrics:
         yield from list_notes(replace(report, rows=tuple(models), comparisons=report.comparisons[:0]), metrics)
