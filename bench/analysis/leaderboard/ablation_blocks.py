@@ -8,6 +8,7 @@ import numpy as np
 
 from bench.analysis.dataframes.comparisons import as_tested
 from bench.analysis.leaderboard.ablation_content import AblationBlock, AblationColumn
+from bench.analysis.metric_names import is_survival_time
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.stats.intervals import DECIBELS, Array, Summary, summarize_decibels, summarize_rows
 from bench.analysis.stats.joint_test import mean_over_prompts
@@ -115,10 +116,12 @@ def _summarize(
         return whole
     info = as_tested(column.info)
     mean = mean_over_prompts(info, values, prompts)
-    if column.is_from_protocol and all_values is not None and mean is not None:
-        is_complete = np.array_equal(np.isfinite(values), np.isfinite(all_values))
-        if is_complete and math.isclose(mean, np.nanmean(all_values)):
-            return whole  # A result file states its mean.
+    if all_values is not None and mean is not None and np.array_equal(np.isfinite(values), np.isfinite(all_values)):
+        # A result file states its mean, and the median of a survival time comes from the survival curve.
+        whole_mean = np.nanmean(all_values) if column.is_from_protocol else whole.mean
+        if whole_mean is not None and math.isclose(mean, whole_mean):
+            return whole
     summarize = summarize_decibels if info.unit == DECIBELS else summarize_rows
     (summary,) = summarize(column.scale * values[None], prompts, intervals=False)
-    return replace(summary, mean=None if mean is None else column.scale * mean)
+    median = None if is_survival_time(column.info) else summary.median  # The plain one may be the length of a video.
+    return replace(summary, mean=None if mean is None else column.scale * mean, median=median)

@@ -136,6 +136,14 @@ def test_a_difference_is_that_of_the_two_means_beside_it(baseline):
     assert table.caption == "Means over the 27 videos of 24 prompts that the tested models share."
 
 
+def test_a_median_survival_time_is_that_of_the_main_table():
+    onsets = {"base": [None] * 4, "ours": [0.5, 1.0, 2.0, None]}
+    content = stability_report({name: [stability_scores(onset) for onset in own] for name, own in onsets.items()})
+    (block,) = add_ablation(content).ablation.blocks
+    (row,) = (row for row in content.rows if row.method == "ours")
+    assert block.means["stable_time"]["ours"].scores["stable_time"].median == row.scores["stable_time"].median
+
+
 def test_a_variant_that_lacks_planned_videos_is_listed_apart():
     content = build_from_videos([*draw_videos("base", 0, 16), *draw_videos("whole", -1, 16), *draw_videos("half", -2)])
     info = replace(content.info, cells=(*content.info.cells, *(f"half/{number}" for number in range(8))))
