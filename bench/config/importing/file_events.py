@@ -19,6 +19,7 @@ from bench.config.environment import apply_variable_changes
 from bench.config.importing.file_log import CommandLine, FileLog
 from generators.supervision.startup.sitecustomize import (
     FILE_EVENTS,
+    IMPORT_SYSTEM,
     audit_compiled_accesses,
     audit_readlink,
     describe_access,
@@ -26,7 +27,7 @@ from generators.supervision.startup.sitecustomize import (
     report_access,
 )
 
-THREAD_EVENT = "bench.start_thread"
+THREAD_EVENT = "longvideo.start_thread"
 """Python's own event differs between its versions, and some raise none."""
 
 RECORDED_EVENTS = FILE_EVENTS | {THREAD_EVENT, "subprocess.Popen", "os.system"}
@@ -54,7 +55,7 @@ class _Recording:
             self._add_command(["sh", "-c", arguments[0]], None, None)
         elif event == "subprocess.Popen":
             self._add_command(*arguments[1:])
-        elif access := describe_access(event, arguments, caller):
+        elif access := describe_access(event, arguments, caller, (*IMPORT_SYSTEM, "bench.")):
             kind, path = access
             audit_compiled_accesses()
             if is_own_thread and os.getpid() == self._process:

@@ -21,14 +21,14 @@ TRACE_VARIABLE = "LONGVIDEO_BENCH_FILE_TRACE"
 RUN, READ, WRITE, LIST, RESOLVE = "run", "read", "write", "list", "resolve"
 """The kinds of access: to run code, to read or write a file, to list a folder, and to resolve a link."""
 
-READLINK_EVENT = "bench.readlink"
+READLINK_EVENT = "longvideo.readlink"
 LISTING_EVENTS = frozenset({"os.listdir", "os.scandir"})
 FILE_EVENTS = frozenset({"exec", "open", "os.rename", READLINK_EVENT, *LISTING_EVENTS})
 
 LISTING_MODULES = ("glob", "os", "pathlib")
 """The modules that list folders for their callers."""
 
-IMPORT_SYSTEM = ("importlib", "_frozen_importlib", "pkgutil", "bench.", "generators.weights.")
+IMPORT_SYSTEM = ("importlib", "_frozen_importlib", "pkgutil", "generators.weights.")
 """Prefixes of the modules that list folders in search of code, or to see whether a download is complete."""
 
 ENVIRONMENT_FOLDERS = ("bin", "conda-meta", "envs", "lib", "lib64", "pyvenv.cfg")
@@ -43,8 +43,15 @@ COMPILED_ACCESSES = (
 """The callables that open a file in compiled code: their module, their name, the path's position, and the flags."""
 
 
-def describe_access(event: str, arguments: tuple[Any, ...], caller: Any) -> tuple[str, str] | None:
-    """Return the kind of access and the absolute path for one of `FILE_EVENTS`, which the frame `caller` raised."""
+def describe_access(
+    event: str, arguments: tuple[Any, ...], caller: Any, ignored: tuple[str, ...] = IMPORT_SYSTEM
+) -> tuple[str, str] | None:
+    """Return the kind of access and the absolute path for one of `FILE_EVENTS`, or None if it is of no interest.
+
+    Args:
+        caller: The frame that has raised the event.
+        ignored: Prefixes of the modules whose listings of folders do not count.
+    """
     if event == "exec":
         kind, name = RUN, getattr(arguments[0], "co_filename", "")
         if not name.endswith(".py"):
@@ -55,7 +62,7 @@ def describe_access(event: str, arguments: tuple[Any, ...], caller: Any) -> tupl
         kind, name = WRITE, arguments[1]
     elif event == READLINK_EVENT:
         kind, name = RESOLVE, arguments[0]
-    elif _is_import_system(caller):
+    elif _find_calling_module(caller).startswith(ignored):
         return None
     else:
         kind, name = LIST, os.curdir if arguments[0] is None else arguments[0]
@@ -64,10 +71,10 @@ def describe_access(event: str, arguments: tuple[Any, ...], caller: Any) -> tupl
     return kind, os.path.abspath(os.fsdecode(name))
 
 
-def _is_import_system(frame: Any) -> bool:
+def _find_calling_module(frame: Any) -> str:
     while frame is not None and str(frame.f_globals.get("__name__")).partition(".")[0] in LISTING_MODULES:
         frame = frame.f_back
-    return frame is not None and str(frame.f_globals.get("__name__")).startswith(IMPORT_SYSTEM)
+    return "" if frame is None else str(frame.f_globals.get("__name__"))
 
 
 def audit_readlink(readlink: Callable[..., Any]) -> Callable[..., Any]:

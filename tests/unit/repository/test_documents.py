@@ -122,7 +122,8 @@ def test_sources_name_only_pages_that_exist() -> None:
 def test_changelog_and_citation_state_the_current_version() -> None:
     version = tomllib.loads((REPOSITORY / "pyproject.toml").read_text(encoding="utf-8"))["project"]["version"]
     assert (
-        re.findall(r"^## (\d\S+)", (REPOSITORY / "CHANGELOG.md").read_text(encoding="utf-8"), re.MULTILINE)[0] == version
+        re.findall(r"^## (\d\S+)", (REPOSITORY / "CHANGELOG.md").read_text(encoding="utf-8"), re.MULTILINE)[0]
+        == version
     )
     assert f"\nversion: {version}\n" in (REPOSITORY / "CITATION.cff").read_text(encoding="utf-8")
 
