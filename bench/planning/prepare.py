@@ -55,7 +55,7 @@ from bench.planning.prompt_selection import note_default_prompts
 from bench.planning.readiness import describe_load_problems, refuse_unusable_loras
 from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
-from bench.planning.reuse.accepted_edits import keep_accepted_videos, list_acceptable_methods
+from bench.planning.reuse.accepted_edits import has_acceptable_edit, keep_accepted_videos
 from bench.planning.reuse.earlier_keys.presets import (
     keep_inherited_settings,
     list_earlier_groups,
@@ -187,7 +187,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         grid = repair.select_cells(grid)
     unkeyed = {name: select_unkeyed_settings(catalog.methods[name].cls, grid.methods[name]) for name in grid.methods}
     grid = replace(grid, unkeyed_settings=unkeyed)
-    grid = replace(grid, profile_source=options.profile, overrides=options.overrides)
+    grid = replace(grid, profile_source=given.profile, overrides=given.overrides)
     notes += note_changed_settings(grid, store)
 
     # 4. Check the plan, and report what the user should know before it starts.
@@ -195,7 +195,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     refuse_unusable_loras(grid, store)
     if repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
         refuse_ignored_run_settings(given, planned.grid)
-        check_run(grid, catalog, store, list_acceptable_methods(grid, catalog, store))
+        check_run(grid, catalog, store, partial(has_acceptable_edit, grid, catalog, store))
     refuse_changed_files(grid, catalog, store)
     notes += note_edited_plugins(grid, catalog, store)
     if table is None or ABLATED_MODEL not in table.rows:

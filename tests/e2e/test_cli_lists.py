@@ -269,7 +269,7 @@ def test_method_is_ready_once_its_weights_exist(capsys: pytest.CaptureFixture[st
 @pytest.mark.parametrize(
     ("command", "first"),
     [
-        ("run", "methods prompts frames seeds metrics profile out"),
+        ("run", "methods prompts frames seeds metrics profile join out"),
         ("score", "prompts manifest method title metrics out"),
     ],
 )

@@ -50,12 +50,10 @@ def keep_accepted_videos(grid: Grid, catalog: Catalog, store: Store) -> Grid:
     return grid
 
 
-def list_acceptable_methods(grid: Grid, catalog: Catalog, store: Store) -> list[str]:
-    """Return the edited methods whose stored videos `--accept-changes` would keep."""
-    if store.info_or_none() is None or grid.redo == "all":
-        return []
-    methods = [method for method in grid.methods if grid.sources[method].digest]
-    return [method for method in methods if _History(method, grid, catalog, store).find_edited_set()]
+def has_acceptable_edit(grid: Grid, catalog: Catalog, store: Store, method: str) -> bool:
+    """Return whether `--accept-changes` would keep a method's videos from before an edit."""
+    is_edited = method in grid.methods and bool(grid.sources[method].digest) and grid.redo != "all"
+    return is_edited and _History(method, grid, catalog, store).find_edited_set() is not None
 
 
 @dataclass

@@ -4,7 +4,7 @@ A command adds its videos to those that a report shows. It is refused if it woul
 put videos into one row that were generated or scored in different ways.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from bench._system.console import abbreviate, count_noun, escape_text, join_words
 from bench.config.catalog import Catalog
@@ -53,10 +53,10 @@ def list_same_version_keys(grid: Grid, store: Store) -> set[str]:
     return keys
 
 
-def check_run(grid: Grid, catalog: Catalog, store: Store, edited_methods: Collection[str]) -> None:
+def check_run(grid: Grid, catalog: Catalog, store: Store, is_acceptable: Callable[[str], bool]) -> None:
     """Raise ConflictError if a `run` would hide finished videos, or replace only a part of a model's row.
 
-    `edited_methods` are those whose videos `--accept-changes` would keep.
+    `is_acceptable` says whether `--accept-changes` would keep the videos of a method.
     """
     finished = [record for record in list_shown_records(store) if record.status == "ok"]
     if unprompted := [record for record in finished if not record.prompt.text]:
@@ -71,7 +71,7 @@ def check_run(grid: Grid, catalog: Catalog, store: Store, edited_methods: Collec
     kept_keys = {record.key for record in kept}
     if replaced := [record for record in _omit_named(generated, grid) if record.key not in kept_keys]:
         remedies: Remedies = {"To replace them": select_samples(replaced, grid, store)}
-        if all(record.method in edited_methods for record in replaced):
+        if all(map(is_acceptable, {record.method for record in replaced})):
             remedies["If the edit changes no frame"] = {"--accept-changes": True}
         raise conflict(
             store,

@@ -335,5 +335,18 @@ def test_a_sweep_in_a_joined_folder_names_only_its_own_settings_and_its_hidden_v
 
 
 @pytest.mark.slow
+def test_the_advice_after_an_edit_works_in_a_joined_folder(run, share):
+    share()
+    Path("hold.py").write_text(PLUGIN)
+    run("run --plugin hold.py --methods hold --join theirs.zip --executor serial --out mine")
+    Path("hold.py").write_text(PLUGIN + "# edited")
+    Path("variant.toml").write_text('extends = "mini"\n[methods.first]\nclass = "hold"\nindex = 0')
+    run("run --plugin hold.py --profile variant.toml --methods first --executor serial --out mine")
+    note = " ".join(run("report mine").split())
+    run(re.search(r"no frame, run `?python -m bench (.*? --accept-changes)", note)[1])
+    assert "hold.py changed" not in run("report mine")
+
+
+@pytest.mark.slow
 def test_a_table_of_external_videos_cannot_be_joined(run):
     assert "first chunk" in refuse(run, f"{JOIN} --join {REPOSITORY / 'results/published/five-models.zip'}")
