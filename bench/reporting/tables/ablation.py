@@ -180,6 +180,8 @@ def _select_tests(ablation: Ablation, column: AblationColumn) -> pd.DataFrame:
 def _describe_tests(ablation: Ablation) -> str:
     """Name the test and its corrections."""
     tests = ablation.comparisons
+    if tests["prompts"].max() < MIN_PROMPTS:
+        return "No difference can be significant with so few prompts."
     is_total = tests["correction"] == HOLM
     joint, totals = tests[~is_total], tests[is_total]
     test = "Paired sign-flip test over prompts"

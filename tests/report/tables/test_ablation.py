@@ -23,6 +23,7 @@ from tests.support.protocol_runs import build_report, draw_scores, write_protoco
 from tests.support.reports import make_report
 from tests.support.stable_runs import stability_report, stability_scores
 from tests.support.table_1 import build_from_videos, make_scored_video, save_run
+from tests.support.tables import read_caption
 
 
 def draw_videos(model, cuts=0.0, num_prompts=8, **options):
@@ -162,6 +163,7 @@ def test_five_prompts_give_a_difference_but_no_interval_and_no_star():
     difference = table.get_cell("a", "Δ SCuts")
     assert (difference.text, difference.interval, difference.signs) == ("+1.00", "", "")
     assert table.answer.startswith("Too few prompts")
+    assert "sign-flip" not in read_caption(table)
 
 
 @pytest.mark.parametrize(
