@@ -123,7 +123,7 @@ def test_readme_and_troubleshooting() -> None:
     write_models("videos/ours", "videos/baseline")
     for model in ("base", "ours"):
         write_long_files(f"eval/{model}")
-    assert "5 of 5 checks passed" in follow("README.md", skip="clip,mawe")
+    assert "5 of 5 checks passed" in follow("README.md", skip="clip,mawe|results/mine")
     assert Path("tables/protocol.tex").is_file()
     assert Path("results/scores/report/scores.tex").is_file()
     assert "all intact" in follow("docs/troubleshooting.md")

@@ -94,5 +94,6 @@ def test_an_interim_table_is_printed_only_for_a_new_leader(monkeypatch):
     monkeypatch.setattr(summary, "load_results", lambda stores: None)
     monkeypatch.setattr(summary, "build_run_report", lambda sources: next(reports))
     monkeypatch.setattr(summary, "format_summary", lambda *arguments: "table")
+    monkeypatch.setattr(summary, "without_hidden_notes", lambda report: report)
     interim = summary.InterimSummary(None, PIPE, ())
     assert [interim.format_if_new() for _ in range(7)] == ["", "table", "", "table", "", "table", ""]
