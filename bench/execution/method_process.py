@@ -272,6 +272,7 @@ def _answer_attempts(connection: Connection, setup: Setup) -> None:
         while attempt is not None:
             connection.send(_answer(method, attempt, connection.send))
             attempt = connection.recv()
+    method.record_exit()
 
 
 def _answer(method: LoadedMethod, attempt: Attempt, write: Callable[[Frames], None]) -> Reply:

@@ -251,11 +251,16 @@ class LoadedMethod:
             sentences.append(f"It was {describe_exit(-number)}")
         return Failure(stage, cause, ". ".join(filter(None, sentences)), format_traceback(error))
 
+    def record_exit(self) -> None:
+        """Record the files that the method saves when its own process exits."""
+        self._identity.record_exit()
+
     def unload(self) -> None:
         """Free the method's weights, and forget the global settings that it has changed while it was loaded."""
         self._instance = self._meter = None
         self._global_settings = self._get_import_settings()
         gc.collect()  # Networks have reference cycles, and two large ones must not be in memory at once.
+        self._identity.finish()
         release_free_memory()
 
 

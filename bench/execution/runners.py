@@ -106,6 +106,9 @@ class Runners:
                 process.kill()
             else:
                 process.unload()
+        for name, method in self._methods.items():
+            if not now and self._grid.methods.get(name, {}).get("serve"):  # Its program may save files when it exits.
+                method.runner.unload()
 
     def _may_stay_loaded(self, name: str) -> bool:
         """Return whether a method may keep its memory while others run, so that it need not be loaded again."""

@@ -28,7 +28,7 @@ from bench.identity.named_files import (
     CONFIGURATION_EXTENSIONS,
 )
 from bench.identity.plugin import IN_HUB_CACHE, IN_WEIGHTS_DIR, WEIGHTS_DIR, Identity, read_versions
-from bench.identity.updated_files import is_updated_by
+from bench.identity.updated_files import is_updated
 from generators.paths import exists, is_dir
 
 
@@ -57,7 +57,7 @@ class CurrentIdentity(Identity):
         return self._changes[key]
 
     def _is_own_output(self, name: str, changed: Sequence[str]) -> bool:
-        return strip_location(name) in changed and is_updated_by(self.class_name, self._locate(name))
+        return strip_location(name) in changed and is_updated(self._locate(name))
 
     def list_source_changes(self, stored: Fingerprints) -> list[str]:
         """Return the plugin's file, or the Python files of its package, that were edited, added or removed."""

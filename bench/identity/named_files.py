@@ -22,6 +22,7 @@ from bench.config.damaged_weights import list_local_weights
 from bench.config.importing.file_log import CHECKPOINT_EXTENSIONS, LOG_EXTENSIONS, OUTPUT_EXTENSIONS
 from bench.config.importing.hub_cache import HUB_PREFIX
 from bench.config.importing.local_imports import find_script_imports
+from bench.config.importing.local_imports import list_strings as list_literals
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.sections import Settings
 from bench.identity.command_lines import list_path_words
@@ -71,9 +72,9 @@ def find_setting_files(settings: Settings, own_folders: Sequence[Path]) -> dict[
     """Return the files and folders that settings name, in the working directory or else in the plugin's own folders."""
     files: dict[str, Path] = {}
     for value in list_setting_texts(settings):
-        found = find_named_files(value, Path())
+        found = _find_named_files(value, Path())
         for folder in own_folders if not found and not isabs(value) else ():
-            candidates = find_named_files(value, folder)
+            candidates = _find_named_files(value, folder)
             if isfile(folder / value) or any(map(is_checkpoint, candidates)):  # Other folders match a word by chance.
                 found = candidates
                 break
@@ -120,7 +121,7 @@ def find_program_files(settings: Settings) -> dict[str, Path]:
     """Return the files that the command line, templates, environment and requirements of an external program name."""
     folder = Path(expanduser(settings["cwd"]))
     required = [requirement.path for requirement in parse_requirements(settings.get("requires", ()))]
-    files = find_named_files([*list_program_paths(settings), *required], folder)
+    files = find_command_files([*list_program_paths(settings), *required], folder)
     for template in settings.get("files", {}).values():
         _add_configured_files(files, template, folder)
     for variable, value in settings[ENVIRONMENT].items():
@@ -130,7 +131,17 @@ def find_program_files(settings: Settings) -> dict[str, Path]:
     return files
 
 
-def find_named_files(value: object, folder: Path) -> dict[str, Path]:
+def find_command_files(words: Sequence[str], folder: Path) -> dict[str, Path]:
+    """Return the files that a command line leads to. Without a checkpoint, those in its scripts' text are added."""
+    files = _find_named_files(words, folder)
+    if not any(map(is_checkpoint, files)):
+        scripts = [files[word] for word in words if word in files and word.endswith(".py")]
+        defaults = [text for script in scripts for text in list_literals(script) if is_checkpoint(text)]
+        files |= _find_named_files(defaults, folder)
+    return files
+
+
+def _find_named_files(value: object, folder: Path) -> dict[str, Path]:
     """Return the paths that the strings in a setting name, with the content of folders and the files they refer to."""
     files: dict[str, Path] = {}
     for name in list_strings(value):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import os
 import sys
+import weakref
 from collections.abc import Mapping
 from contextlib import AbstractContextManager, nullcontext
 from functools import cached_property
@@ -17,7 +18,7 @@ from bench._system.file_state import read_state
 from bench.config.discovery import format_origin, list_code_files
 from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.conflicts import explain_failed_import, find_conflicts
-from bench.config.importing.file_events import pause_recording, trace_children
+from bench.config.importing.file_events import pause_recording, record_until_exit, trace_children
 from bench.config.importing.file_log import WEIGHT_EXTENSIONS, FileLog, normalize_path
 from bench.config.importing.file_versions import FileVersion
 from bench.config.importing.hub_cache import HUB_PREFIX, get_default_cache
@@ -44,7 +45,7 @@ from bench.identity.named_files import (
 )
 from bench.identity.program_libraries import select_program_libraries
 from bench.identity.unloaded_files import Evidence, add_command_files, has_unseen_script
-from bench.identity.updated_files import remember_update
+from bench.identity.updated_files import is_updated, remember_updates
 from generators.paths import is_dir
 from metrics.api import MetricInfo
 
@@ -280,6 +281,17 @@ class Identity:
             names = abbreviate([name for name, path in self._started.items() if path in outdated] or [outdated[0].name])
             raise ConfigError(escape_text(f"{names} changed, but cannot be imported again. Restart Python"))
 
+    @pause_recording()
+    def finish(self) -> None:
+        """Take note of the files that a method or its program has saved after the last video."""
+        self._log.read_trace(self._project_folders)
+        remember_updates(self._log)
+
+    def record_exit(self) -> None:
+        """In a method's own process, record the exit handlers too."""
+        record_until_exit(self._log)
+        weakref.finalize(self, self.finish)  # Unlike `atexit`, this runs after the handlers of the plugin.
+
     def begin_video(self) -> None:
         """Take note that a loaded method starts its next video."""
         self._log.begin_result()
@@ -301,14 +313,14 @@ class Identity:
     def get_fingerprints(self) -> dict[str, str]:
         """Return the fingerprints of the files as the plugin has loaded them so far."""
         log = self._log
-        log.read_trace(self._project_folders)
-        while log.commands:
-            self._has_unseen_script |= add_command_files(log.commands.pop(0), log, self._project_folders)
-        for path in log.used.keys() & log.written:
-            remember_update(self.class_name, path)
+        log.read_trace([*self._project_folders, *(command.folder for command in log.commands)])
+        for command in log.commands:
+            self._has_unseen_script |= add_command_files(command, log, self._project_folders)
+        log.commands.clear()
+        remember_updates(log)
         names = {name: path for name, path in self._started.items() if path in log.named}
         for path in sorted(log.used.keys() - set(names.values()) - {log.source}):
-            name = self._name_used_file(path)
+            name = self._name_in_folder(path) or self._name_used_file(path)
             namesake = next((other for other in names if strip_location(other) == strip_location(name)), None)
             if namesake is None:
                 names[name] = path
@@ -322,7 +334,8 @@ class Identity:
             if any(path.is_relative_to(self._started[name]) and is_checkpoint(path.name) for path in log.written):
                 fingerprints[name] = IGNORED
         for name, path in names.items():
-            fingerprints[name] = WRITTEN if path in log.written else (log.used.get(path) or log.named[path]).fingerprint
+            is_output = path in log.written or (path in log.used and is_updated(path))
+            fingerprints[name] = WRITTEN if is_output else (log.used.get(path) or log.named[path]).fingerprint
         return {name: fingerprints[name] for name in sorted(fingerprints) if fingerprints[name]}
 
     def _describe_searches(self, names: Mapping[str, Path]) -> dict[str, str]:
@@ -368,6 +381,13 @@ class Identity:
     def _project_folders(self) -> list[Path]:
         program = [self._program_folder] if self._is_program else []
         return [*([] if self._scope is None else self._scope.project_folders), *program]
+
+    def _name_in_folder(self, path: Path) -> str:
+        """Return the name of a checkpoint that has appeared in a named folder since `start`, or "" for other files."""
+        for name in self._folder_names if is_checkpoint(path.name) else ():
+            if path.is_relative_to(self._started[name]):
+                return (name / path.relative_to(self._started[name])).as_posix()
+        return ""
 
     def _name_used_file(self, path: Path) -> str:
         """Return "LOCATION/./NAME" for a file that only the running plugin has revealed."""

@@ -10,19 +10,15 @@ from functools import cached_property
 from os.path import expanduser, isfile
 from pathlib import Path
 
-from bench.config.importing.file_log import CommandLine, FileLog, normalize_path
+from bench.config.importing.file_log import COMPILED_FORMATS, CommandLine, FileLog, holds_weights, normalize_path
 from bench.config.importing.hub_cache import HUB_PREFIX
 from bench.config.importing.local_imports import is_local
 from bench.identity.command_lines import list_path_words, list_shell_words
 from bench.identity.comparison import is_checkpoint
-from bench.identity.named_files import MAX_CONFIGURATION_BYTES, find_named_files, without_outputs
+from bench.identity.named_files import MAX_CONFIGURATION_BYTES, find_command_files, without_outputs
 from generators.paths import is_dir
-from generators.supervision.startup.sitecustomize import READ, RUN
 
 NOTE_EXTENSIONS = frozenset({".md", ".rst", ".txt"})
-
-COMPILED_FORMATS = frozenset({".engine", ".gguf", ".h5", ".onnx"})
-"""Extensions of the weights that compiled libraries read, which raises no event."""
 
 
 def has_unseen_script(words: Iterable[str], folder: Path, log: FileLog) -> bool:
@@ -40,13 +36,17 @@ def add_command_files(command: CommandLine, log: FileLog, folders: Sequence[Path
     """Record the files that a plugin has passed to a program. Return whether the program has an unseen script."""
     words = list_path_words(command.argv, command.folder)
     is_unseen = has_unseen_script(words, command.folder, log)
-    if is_unseen or not any(word.endswith(".py") and isfile(command.folder / word) for word in words):
-        files = list(without_outputs(find_named_files(words, command.folder)).values())
-        files = files if is_unseen else [file for file in files if file.suffix != ".py"]
-    else:
-        files = [command.folder / expanduser(word) for word in words]
+    files = [command.folder / expanduser(word) for word in words]
+    if is_unseen or not any(file.suffix == ".py" and isfile(file) for file in files):
+        reachable = without_outputs(find_command_files(words, command.folder)).values()
+        if is_unseen:
+            files += reachable
+        elif log.list_opened_weights():  # A tool such as git does not read the checkpoints in a folder that it gets.
+            files += [file for file in reachable if file.suffix in COMPILED_FORMATS]
+        else:
+            files += [file for file in reachable if file.suffix != ".py"]
     for file in filter(isfile, files):
-        log.add_access(RUN if file.suffix == ".py" else READ, normalize_path(file), [*folders, command.folder])
+        log.add_argument(normalize_path(file), [*folders, command.folder])
     return is_unseen
 
 
@@ -78,7 +78,9 @@ class Evidence:
                 unloaded.add(name)
         for name, folder in self._folders.items():  # A new checkpoint counts in every folder that stays.
             may_be_read = not _contains_any(folder, self._weights) and (self.is_blind or _contains_any(folder, unseen))
-            if name.startswith(HUB_PREFIX) or not (may_be_read or folder in log.listed_folders):
+            is_empty_search = folder in log.listed_folders and not _contains_any(folder, log.used)
+            is_searched = is_empty_search or any(search.folder == folder for search in log.searched.values())
+            if name.startswith(HUB_PREFIX) or not (may_be_read or is_searched):
                 unloaded.add(name)
         return unloaded
 
@@ -89,7 +91,7 @@ class Evidence:
     @cached_property
     def _weights(self) -> list[Path]:
         """The weights that the method has opened."""
-        return list(filter(_holds_weights, self.log.used.keys() - self.log.written))
+        return self.log.list_opened_weights()
 
     def _is_output(self, path: Path) -> bool:
         """Return whether a program has written a file during the video."""
@@ -107,12 +109,8 @@ class Evidence:
         if path.suffix in (".py", ".sh"):  # A shell reads its scripts, and a configuration may be parsed as text.
             return not folders and (path.suffix == ".sh" or "config" in name)
         is_beside_used_code = any(_contains_any(folder, self.log.used) for folder in folders)
-        return not self._weights and (_holds_weights(path) or not is_beside_used_code)
+        return not self._weights and (holds_weights(path) or not is_beside_used_code)
 
 
 def _contains_any(folder: Path, paths: Iterable[Path]) -> bool:
     return any(path.is_relative_to(folder) for path in paths)
-
-
-def _holds_weights(path: Path) -> bool:
-    return is_checkpoint(path.name) or path.suffix == ".npy"

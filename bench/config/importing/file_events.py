@@ -109,6 +109,11 @@ def record_files(log: FileLog, list_folders: Callable[[], Sequence[Path]]) -> It
             threading.Thread.start = start  # type: ignore[method-assign]
 
 
+def record_until_exit(log: FileLog) -> None:
+    """Go on recording after `record_files`, in a process that is about to exit."""
+    _Hook.recording = _Recording(log, list)
+
+
 @contextmanager
 def pause_recording() -> Iterator[None]:
     """Keep the harness's own accesses out of the log. A method's own process records all the time."""

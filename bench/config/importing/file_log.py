@@ -22,7 +22,7 @@ from bench._system.file_state import read_state
 from bench.config.importing.file_versions import UNKNOWN, FileVersion
 from bench.config.importing.hub_cache import BranchFile, find_branch, get_cache_part
 from bench.config.importing.local_imports import is_local
-from generators.supervision.startup.sitecustomize import LIST, RESOLVE, RUN, WRITE
+from generators.supervision.startup.sitecustomize import LIST, READ, RESOLVE, RUN, WRITE
 
 LOG_EXTENSIONS = frozenset({".err", ".log", ".out"})
 OUTPUT_EXTENSIONS = LOG_EXTENSIONS | {".csv", ".gif", ".jpg", ".jsonl", ".mkv", ".mp4", ".png", ".pyc"}
@@ -39,6 +39,9 @@ CACHE_FOLDER = re.compile(r"^\.|cache|^torchinductor|^triton", re.IGNORECASE)
 
 OUTSIDE_EXTENSIONS = CHECKPOINT_EXTENSIONS | {".json", ".npy", ".toml", ".yaml", ".yml"}
 """Extensions of the files that also count outside the project, unless they are in a cache or belong to the system."""
+
+COMPILED_FORMATS = frozenset({".engine", ".gguf", ".h5", ".onnx"})
+"""Extensions of the weights that compiled libraries read and write, which raises no event."""
 
 SYSTEM_FOLDERS = ("/etc", "/proc", "/run", "/sys", "/usr/lib", "/usr/share")
 
@@ -127,6 +130,10 @@ class FileLog:
         """Record a module that is about to run."""
         self.used[path] = FileVersion(path)
 
+    def list_opened_weights(self) -> list[Path]:
+        """Return the files of weights that the plugin has read, and not written."""
+        return list(filter(holds_weights, self.used.keys() - self.written))
+
     def begin_result(self) -> None:
         """Mark the start of a video. A file that has changed before it cannot be that video's product."""
         self._started_ns = time.time_ns()
@@ -157,7 +164,8 @@ class FileLog:
         elif kind == WRITE:
             if path.suffix not in OUTPUT_EXTENSIONS or path in self.named:  # A program may write every frame.
                 self.written.add(path)
-        elif path not in self.written and (kind == RUN or path.suffix != ".py"):  # Tracebacks read any source.
+        elif path not in self.written and path != self.source and (kind == RUN or path.suffix != ".py"):
+            # Tracebacks read the source of any caller, and the loader has recorded the plugin's own.
             self._add_input(path, [*self.weights_folders, *folders], changed_ns)
 
     def _add_input(self, path: Path, folders: Sequence[Path], changed_ns: int | None) -> None:
@@ -173,12 +181,12 @@ class FileLog:
         state = read_state(path) if is_known or is_local(path) else None
         if state is None or not (state.size or is_known):
             return
-        changed_ns = changed_ns or state.changed_ns
-        if not is_known and changed_ns >= self._started_ns and not get_cache_part(path):
-            self.written.add(path)  # Compiled code or another program has produced it.
+        is_recent = (changed_ns or state.changed_ns) >= self._started_ns
+        if not is_known and is_recent and self._may_be_product(path, is_own_access=changed_ns is None):
+            self.written.add(path)
             return
         earlier = self.used.get(path) or self.named.get(path)
-        if changed_ns == state.changed_ns:
+        if changed_ns in (None, state.changed_ns):
             self.used[path] = earlier if earlier is not None and earlier.is_current() else FileVersion(path)
         elif earlier is not None:  # It was overwritten after this access.
             self.used[path] = earlier
@@ -190,19 +198,45 @@ class FileLog:
             if branch_file := find_branch(path, self._branch_references):
                 self.branch_files[path] = branch_file
             elif path.suffix in CHECKPOINT_EXTENSIONS:
-                self._add_origin(path)
+                self._add_origin(path, folders)
 
-    def _add_origin(self, checkpoint: Path) -> None:
+    def _may_be_product(self, path: Path, *, is_own_access: bool) -> bool:
+        """Return whether compiled code or a program may have written a file that has changed during the video.
+
+        PyTorch and `safetensors` report their writes, so a recent checkpoint comes from a training that is going on.
+        """
+        if get_cache_part(path):
+            return False
+        if path.suffix not in CHECKPOINT_EXTENSIONS - COMPILED_FORMATS:
+            return True
+        return is_own_access and any(path.name in word for command in self.commands for word in command.argv)
+
+    def add_argument(self, path: Path, folders: Sequence[Path]) -> None:
+        """Record a file that the plugin has passed to a finished program. It is an output if it has changed since."""
+        state = read_state(path)
+        if state is not None and state.changed_ns < self._started_ns:
+            self.add_access(RUN if path.suffix == ".py" else READ, path, folders)
+
+    def _add_origin(self, checkpoint: Path, folders: Sequence[Path]) -> None:
         """Record the link or the folder through which the plugin has found a checkpoint. Both change with training."""
         for link, target in self._link_targets.items():
             if checkpoint.is_relative_to(target):
                 through_link = link / checkpoint.relative_to(target)
                 self.used.setdefault(through_link, FileVersion(through_link))
         listed = [folder for folder in checkpoint.parents[:MAX_SEARCH_DEPTH] if folder in self.listed_folders]
+        is_in_step_folder = bool(re.search(r"\d", checkpoint.parent.name))
+        if not is_in_step_folder:  # Code lists its project for other reasons, too.
+            projects = {*folders, *(path.parent for path in self.used if path.suffix == ".py")}
+            listed = [folder for folder in listed if folder == checkpoint.parent or folder not in projects]
         if listed:
             folder = listed[-1]
             pattern = "*/" * checkpoint.parents.index(folder) + f"*{checkpoint.suffix}"
             self.searched[checkpoint] = Search(folder, pattern, tuple(folder.glob(pattern)))
+
+
+def holds_weights(path: Path) -> bool:
+    """Return whether a file has an extension of checkpoints or of arrays."""
+    return path.suffix in CHECKPOINT_EXTENSIONS or path.suffix == ".npy"
 
 
 def _remove_trace(trace: str) -> None:

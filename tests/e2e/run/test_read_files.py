@@ -19,8 +19,9 @@ from tests.support.repositories import define_method, get_means, run, write
 pytestmark = pytest.mark.usefixtures("shared_imports")
 
 SCRIPT = """
-import argparse, json, os, sys
+import argparse, glob, json, os, sys
 import sampler
+glob.glob("*.tmp")
 parser = argparse.ArgumentParser()
 parser.add_argument("out")
 parser.add_argument("--checkpoint", default="runs/1.pt")
@@ -72,6 +73,7 @@ PROGRAMS = {
     "configuration": ["python", "sample.py", "{out_dir}", "--config", "experiment.json"],
     "shell": ["sh", "-c", "export A=1 && python sample.py {out_dir} > /dev/null"],
     "script": ["sh", "start.sh", "{out_dir}"],
+    "unseen default": ["sh", "-c", "PYTHONPATH=. python sample.py {out_dir}"],
     "unseen shell": ["sh", "-c", "cd ../repo; PYTHONPATH=. python sample.py {out_dir} --checkpoint=runs/1.pt"],
 }
 
@@ -166,6 +168,57 @@ def test_a_new_checkpoint_counts_only_in_the_folder_that_the_model_has_listed(fo
         run_plugin()
 
 
+@pytest.mark.slow
+def test_a_folder_that_a_plugin_passes_to_a_tool_is_not_read():
+    body = "import os; os.system('mkdir -p repo'); level = int(Path('repo/runs/1.pt').read_text())"
+    write({"model.py": define_method("ours", body)})
+    run_plugin()
+    go_on_training()
+    assert run_plugin() == 100
+
+
+@pytest.mark.slow
+def test_a_checkpoint_that_training_saves_while_the_model_starts_is_watched():
+    save = "os.link('next.pt', 'repo/runs/2.pt') if request.seed == 0 else None"  # A link raises no event of a write.
+    body = f"import os; {save}; level = int(max(Path(self.folder).iterdir()).read_text())"
+    write({"model.py": define_method("ours", body, fields=f"folder: str = {str(Path('repo/runs').absolute())!r}")})
+    write({"next.pt": 120})
+    assert run_plugin() == run_plugin(seeds=[0, 1]) == 120
+    assert_watched("repo/runs/2.pt", 200, run_plugin)
+
+
+SAVES_AT_EXIT = """
+import atexit
+def load():
+    calls = int(Path('calls.json').read_text())
+    atexit.register(Path('calls.json').absolute().write_text, str(calls + 1))
+"""
+SERVED = """
+import json, sys
+calls = int(open("calls.json").read())
+for line in sys.stdin:
+    sys.argv[1:] = [json.loads(line)["out_dir"]]
+    exec(open("sample.py").read())
+    print(json.dumps({"done": True}), flush=True)
+open("calls.json", "w").write(str(calls + 1))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["plugin", "served"])
+def test_a_file_that_the_model_saves_when_it_exits_is_its_output(kind):
+    write({"model.py": define_method("ours", "load(); level = 100", SAVES_AT_EXIT), "calls.json": 0})
+    write({"repo/serve.py": SERVED, "repo/calls.json": 0})
+    section = f'class = "command"\ncwd = "repo"\nresult = "out"\nserve = true\nargv = {[sys.executable, "serve.py"]}'
+    write({"mine.toml": f'extends = "mini"\nname = "mine"\n[methods.ours]\n{section}'})
+    command = [sys.executable, "-m", "bench", "run", "--methods", "ours", "--prompts", "1", "--frames", "2"]
+    command += ["--metrics", "flickering", "--executor", "serial", "--out", "out", "--quiet"]
+    command += ["--plugin", "model.py"] if kind == "plugin" else ["--profile", "mine.toml"]
+    for seeds in ("0", "0,1"):
+        subprocess.run([*command, "--seeds", seeds], check=True)
+    assert Path("calls.json" if kind == "plugin" else "repo/calls.json").read_text() == "2"
+
+
 SAVES = {
     "open": "Path('cache.pt').write_bytes(pickle.dumps(known))",
     "rename": "Path('new.tmp').write_bytes(pickle.dumps(known)); Path('new.tmp').replace('cache.pt')",
@@ -189,7 +242,7 @@ def test_a_cache_that_the_model_updates_is_its_output(way, capsys):
     run_plugin(out="trial")
     run_plugin(out="read")
     run_plugin(out="updated", seeds=[0, 1])
-    assert run_plugin(out="read") == 100
+    assert run_plugin(out="read", seeds=[0, 1]) == 100
     shutil.rmtree(Path(os.environ["XDG_CACHE_HOME"], "longvideo-bench", "updated"))
     assert run_plugin(out="updated", seeds=[0, 1, 2]) == 100
     assert "different versions" not in capsys.readouterr().err
