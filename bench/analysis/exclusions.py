@@ -12,7 +12,7 @@ from enum import Enum, IntEnum, auto
 
 
 class Level(IntEnum):
-    """How much an exclusion withholds. Each level includes the lower ones.
+    """The severity of an exclusion. Each level includes the lower ones.
 
     Attributes:
         CANNOT_LEAD: No sentence names the model as the winner. It keeps its mark.
@@ -77,7 +77,7 @@ STATIC_ROWS = (Cause.FROZEN_RESULTS, Cause.STATIC)
 """The causes that say that most of a model's videos are frozen or loop."""
 
 OTHER_FORMATS = (Cause.OTHER_SIZE, Cause.OTHER_RATE, Cause.OTHER_COMPRESSION, Cause.OTHER_FRAMING)
-"""The causes that lie in the format of the videos. Their `label` names the property that differs."""
+"""The causes that concern the format of the videos. Their `label` names the property that differs."""
 
 DOUBTFUL_STABILITY = (*STATIC_ROWS, Cause.STAGNANT, Cause.NO_DEGRADATION_SCORE)
 """The causes for which a video without a failure is not to a model's credit."""

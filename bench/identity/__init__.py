@@ -14,7 +14,7 @@ What is watched:
   GiB in total, only samples are compared. Only the content counts, so a copy of a file is the same file.
 - A file that a setting, a command line or an applicable entry of `requires` names counts, unless the method writes it.
 - Every local module that runs counts, and so does every opened file of the project, of `weights_dir` or of the Hub
-  cache. Elsewhere, checkpoints and configurations count. Logs, images and videos do not. See `FileLog`.
+  cache. Elsewhere, checkpoints and configurations count. Logs and videos do not. See `FileLog`.
 - The files in a named folder (its first 256), and those that a configuration names, count if they were opened. They
   all count if the method's reads are not visible. See `unloaded_files`.
 - If the method finds a checkpoint by listing a folder or resolving a link, a newer checkpoint there is a change.

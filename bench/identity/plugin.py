@@ -294,7 +294,7 @@ class Identity:
 
     def begin_video(self) -> None:
         """Take note that a loaded method starts its next video."""
-        self._log.begin_result()
+        self._log.begin_video()
 
     def _list_outdated_code(self) -> list[Path]:
         """Return the edited files of compiled modules and of libraries, which a process loads only once."""

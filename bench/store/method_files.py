@@ -1,4 +1,4 @@
-"""Where a generated model's files were, and which of them changed between the runs of two models."""
+"""The locations of a generated model's files, and the files that changed between the runs of two models."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

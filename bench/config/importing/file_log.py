@@ -25,8 +25,12 @@ from bench.config.importing.local_imports import is_local
 from generators.supervision.startup.sitecustomize import LIST, READ, RESOLVE, RUN, WRITE
 
 LOG_EXTENSIONS = frozenset({".err", ".log", ".out"})
-OUTPUT_EXTENSIONS = LOG_EXTENSIONS | {".csv", ".gif", ".jpg", ".jsonl", ".mkv", ".mp4", ".png", ".pyc"}
-"""Extensions of the files that training or generation writes, and that do not define the model."""
+IMAGE_EXTENSIONS = frozenset({".gif", ".jpg", ".png"})
+UNWATCHED_EXTENSIONS = LOG_EXTENSIONS | {".mkv", ".mp4", ".pyc"}
+"""Extensions of the files that do not count even if a plugin reads them."""
+
+OUTPUT_EXTENSIONS = UNWATCHED_EXTENSIONS | IMAGE_EXTENSIONS | {".csv", ".jsonl"}
+"""Extensions of the files that training or generation writes. They never count without having been read."""
 
 WEIGHT_EXTENSIONS = frozenset({".ckpt", ".gguf", ".onnx", ".pt", ".pth", ".safetensors"})
 """Extensions of the files that count wherever they are."""
@@ -100,6 +104,8 @@ class FileLog:
         self._branch_references: set[Path] = set()
         self._link_targets: dict[Path, Path] = {}
         self._started_ns = time.time_ns()
+        self._is_generating = False
+        self._video_outputs: set[Path] = set()  # A program may write every frame, so they are not kept for long.
         self._num_data_files = 0
 
     def copy_events(self, other: FileLog) -> None:
@@ -134,8 +140,10 @@ class FileLog:
         """Return the files of weights that the plugin has read, and not written."""
         return list(filter(holds_weights, self.used.keys() - self.written))
 
-    def begin_result(self) -> None:
+    def begin_video(self) -> None:
         """Mark the start of a video. A file that has changed before it cannot be that video's product."""
+        self._is_generating = True
+        self._video_outputs.clear()
         self._started_ns = time.time_ns()
 
     def read_trace(self, folders: Sequence[Path]) -> None:
@@ -162,8 +170,8 @@ class FileLog:
         elif get_cache_part(path) == "refs":
             self._branch_references.add(path)
         elif kind == WRITE:
-            if path.suffix not in OUTPUT_EXTENSIONS or path in self.named:  # A program may write every frame.
-                self.written.add(path)
+            is_plain_output = path.suffix in OUTPUT_EXTENSIONS and path not in self.named and path not in self.used
+            (self._video_outputs if is_plain_output else self.written).add(path)
         elif path not in self.written and path != self.source and (kind == RUN or path.suffix != ".py"):
             # Tracebacks read the source of any caller, and the loader has recorded the plugin's own.
             self._add_input(path, [*self.weights_folders, *folders], changed_ns)
@@ -172,11 +180,7 @@ class FileLog:
         is_new = path not in self.used
         is_known = not is_new or path in self.named
         is_data = path.suffix != ".py"
-        if (
-            not is_known
-            and is_data
-            and (self._num_data_files >= MAX_DATA_FILES or not _may_define_model(path, folders))
-        ):
+        if not is_known and is_data and not self._is_watched(path, folders):
             return
         state = read_state(path) if is_known or is_local(path) else None
         if state is None or not (state.size or is_known):
@@ -199,6 +203,13 @@ class FileLog:
                 self.branch_files[path] = branch_file
             elif path.suffix in CHECKPOINT_EXTENSIONS:
                 self._add_origin(path, folders)
+
+    def _is_watched(self, path: Path, folders: Sequence[Path]) -> bool:
+        """Return whether a data file counts although no setting leads to it."""
+        if path.suffix in IMAGE_EXTENSIONS and not self._is_generating:
+            return False  # Beside a metric, the harness may be decoding a folder of frames.
+        has_room = self._num_data_files < MAX_DATA_FILES
+        return has_room and path not in self._video_outputs and _may_define_model(path, folders)
 
     def _may_be_product(self, path: Path, *, is_own_access: bool) -> bool:
         """Return whether compiled code or a program may have written a file that has changed during the video.
@@ -247,7 +258,7 @@ def _remove_trace(trace: str) -> None:
 
 def _may_define_model(path: Path, folders: Sequence[Path]) -> bool:
     """Return whether a file holds weights or a configuration, or is a visible part of the plugin's project."""
-    if path.suffix in OUTPUT_EXTENSIONS or path.parent.suffix in (".dist-info", ".egg-info"):
+    if path.suffix in UNWATCHED_EXTENSIONS or path.parent.suffix in (".dist-info", ".egg-info"):
         return False
     if path.suffix in WEIGHT_EXTENSIONS or (path.suffix in CHECKPOINT_EXTENSIONS and "model" in path.stem):
         return True

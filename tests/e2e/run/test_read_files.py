@@ -168,6 +168,16 @@ def test_a_new_checkpoint_counts_only_in_the_folder_that_the_model_has_listed(fo
         run_plugin()
 
 
+@pytest.mark.parametrize("file", ["anchor.png", "schedule.csv"])
+def test_an_image_or_a_table_counts_unless_the_model_adds_to_it(file):
+    append = "Path('times.csv').write_text(Path('times.csv').read_text() + '1')"
+    write({"model.py": define_method("ours", f"{append}; level = int(Path('{file}').read_text())")})
+    write({file: 100, "times.csv": "0"})
+    run_plugin()
+    assert run_plugin(seeds=[0, 1]) == 100
+    assert_watched(file, 200, run_plugin)
+
+
 @pytest.mark.slow
 def test_a_folder_that_a_plugin_passes_to_a_tool_is_not_read():
     body = "import os; os.system('mkdir -p repo'); level = int(Path('repo/runs/1.pt').read_text())"

@@ -42,7 +42,7 @@ ROLES = {
 """The end of a key, by the role of its tensor. A layer's weight changes by alpha / rank * up @ down."""
 
 DIFFERENCE_ENDINGS = {"weight difference": "", "bias difference": ".bias", "modulation difference": ".modulation"}
-"""What follows a layer's name in the name of the parameter that a difference changes, by role."""
+"""The suffix of the parameter that a difference changes, after its layer's name, by role."""
 
 _PREFIX = re.compile(
     r"((base_model|diffusion_model|dit2?|model|module|pipe|transformer|unet|vace)\.)*(lora_(unet|transformer)_)?"
