@@ -26,6 +26,7 @@ from metrics.features.base import Arrays, Loaded
 from metrics.features.buffers import DeviceRows
 from metrics.features.preprocessing import frames_to_tensor, pad_to_multiple
 from metrics.flow.raft_streaming import look_up_correlations, make_coordinate_grid, make_window_offsets
+from metrics.runtime.convolution.layers import speed_up_convolutions
 from metrics.runtime.precision import find_widest_float, full_float32
 from metrics.runtime.weights import load_weights, require_weights_file
 
@@ -55,7 +56,7 @@ def load(weights: str, device: str) -> Loaded:
     """Load AMT-S from a checkpoint file onto a device."""
     network = AmtS()
     load_weights(network, require_weights_file(weights, "AMT-S", "amt-s.pth"), "AMT-S", entry="state_dict")
-    network.eval().to(device)
+    speed_up_convolutions(network.eval().to(device))
     return Loaded(lambda prompt: InterpolationPass(network, device))
 
 

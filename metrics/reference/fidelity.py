@@ -313,6 +313,8 @@ class Lpips(Fidelity):
         import lpips  # imports torch, so it comes after the check for weights
         import torch
 
+        from metrics.runtime.convolution.layers import speed_up_convolutions
+
         with warnings.catch_warnings(), torch.random.fork_rng(devices=()):
             warnings.simplefilter("ignore", UserWarning)  # the package uses names that torchvision renamed
             network = lpips.LPIPS(net="alex", version="0.1", pretrained=False, pnet_rand=True, verbose=False)
@@ -322,6 +324,7 @@ class Lpips(Fidelity):
             {name: alexnet[f"features.{name.partition('.')[2]}"] for name in network.net.state_dict()}
         )
         on_device: torch.nn.Module = network.to(self.device)
+        speed_up_convolutions(on_device.get_submodule("net"))
         return on_device
 
 
