@@ -47,13 +47,15 @@ class GroupedLinear:
     """
 
     def __init__(self, weight: Tensor, bias: Tensor, rows: int) -> None:
-        self._weight, self._bias = weight, bias
+        self._bias = bias
         self._packed_for = rows, torch.get_num_threads()
         groups, _, channels = weight.shape
         if runs_on_onednn(weight):
             self._weight = torch.ops.mkldnn._reorder_convolution_weight(
                 weight.reshape(-1, channels, 1, 1), groups=groups, input_size=[1, groups * channels, 1, rows]
             )
+        else:
+            self._weight = weight.mT.contiguous()
 
     def is_packed_for(self, rows: int) -> bool:
         """Return whether calls with this many rows are fast in the calling thread."""
@@ -62,7 +64,7 @@ class GroupedLinear:
     def __call__(self, values: Tensor) -> Tensor:
         rows, groups, _ = values.shape
         if not self._weight.is_mkldnn:
-            return torch.baddbmm(self._bias[:, None], values.transpose(0, 1), self._weight.mT).transpose(0, 1)
+            return torch.baddbmm(self._bias[:, None], values.transpose(0, 1), self._weight).transpose(0, 1)
         inputs = values.view(1, 1, rows, -1).permute(0, 3, 1, 2)
         result: Tensor = torch.ops.mkldnn._convolution_pointwise(
             inputs, self._weight, self._bias.flatten(), [0, 0], [1, 1], [1, 1], groups, "none", [], ""
