@@ -75,7 +75,7 @@ class LatentVideoModel(PipelineSettings, ABC):
 
     def convert_checkpoint(self, checkpoint: str, write: Callable[[Path, Path], None], *other_parts: str) -> Path:
         """Return the folder with `unet/` and `other_parts`. If `weights` is the file `checkpoint`, run `write`."""
-        from generators.weights.conversion import find_or_convert
+        from generators.weights.checkpoint_conversion import find_or_convert
 
         return find_or_convert(
             resolve_weights(self.weights, self.weights_dir), "unet", (checkpoint,), write, self.weights_dir, other_parts

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar
 if TYPE_CHECKING:
     from fractions import Fraction
 
-    from bench.analysis.regression.gate import VersionComparison
     from bench.analysis.scores import Scores
     from bench.execution.phases import Progress
-    from bench.execution.summary import RunSummary
+    from bench.execution.run_outcome import RunSummary
+    from bench.gate.gate import VersionComparison
     from bench.planning.prepare import PreparedWork
     from bench.store.records import Record
     from bench.store.store import Store
@@ -120,8 +120,8 @@ def run(
     """
     from bench.errors import require_supported_platform
     from bench.execution.run import execute
-    from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
+    from bench.planning.run_options import RunOptions
     from bench.reporting.planned_warnings import log_planned_warnings
 
     require_supported_platform()
@@ -227,9 +227,9 @@ def score(
     from bench.errors import ConfigError
     from bench.execution.phases import Progress
     from bench.inputs.prompt_schedules import parse_frame_rate, parse_resolution
-    from bench.planning.options import ScoreOptions
+    from bench.planning.run_options import ScoreOptions
     from bench.planning.scoring_settings import scoring_folder
-    from bench.scoring import score_videos
+    from bench.score_steps import score_videos
 
     if frames is not None and frames < 2:
         raise ConfigError(f"frames={frames}: a score needs 2 frames or more")
@@ -370,7 +370,7 @@ def report(
     Raises:
         BenchError: A run cannot be read, a model is unknown, videos have changed, or the report cannot be written.
     """
-    from bench.analysis.leaderboard.options import ReportOptions, list_lengths
+    from bench.report_content.sections.report_options import ReportOptions, list_lengths
     from bench.reporting import write_report
     from bench.store.bundles import open_runs
 
@@ -398,7 +398,7 @@ def report(
         plugins=_to_strings(plugins),
     ).with_lengths(list_lengths(frames, int), list_lengths(seconds, float))
     if profile or names:
-        from bench.reporting.result_files import write_result_file_report
+        from bench.reporting.result_file_report import write_result_file_report
 
         return write_result_file_report(str(profile), _to_strings(runs), out, options, names)
     with open_runs(_to_strings(runs), None if out is None else str(out)) as stores:
@@ -445,10 +445,10 @@ def compare(
     Raises:
         BenchError: A run cannot be read, a model or metric is unknown, or the versions have no videos in common.
     """
-    from bench.analysis.regression.frame_diff import compare_videos
-    from bench.analysis.regression.gate import CompareOptions, compare_versions, parse_margins
-    from bench.analysis.regression.runs import open_versions
-    from bench.reporting.terminal.comparison import PrintableComparison
+    from bench.gate.frame_diff import compare_videos
+    from bench.gate.gate import CompareOptions, compare_versions, parse_margins
+    from bench.gate.output.printout import PrintableComparison
+    from bench.gate.runs import open_versions
 
     margin_text = margin if isinstance(margin, str) else ",".join(f"{name}={size}" for name, size in margin.items())
     options = CompareOptions(

@@ -259,7 +259,7 @@ def shared_image_features() -> Generator[None, None, None]:
 @pytest.fixture
 def no_retry_delays(monkeypatch: pytest.MonkeyPatch) -> None:
     """Retry failed storage operations without waiting."""
-    monkeypatch.setattr("bench.store.retries.RETRY_DELAYS", (0.0, 0.0, 0.0))
+    monkeypatch.setattr("bench.store.storage_retries.RETRY_DELAYS", (0.0, 0.0, 0.0))
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ import torch
 from diffusers import MotionAdapter, UNet2DConditionModel, UNetMotionModel
 from torch import Tensor, nn
 
-from generators.mini.denoising import WEIGHTS_DIR, Batch, DenoisingTask
+from generators.mini.denoiser_training import WEIGHTS_DIR, Batch, DenoisingTask
 
 CONFIG = {
     "block_out_channels": (32, 64),

@@ -98,7 +98,7 @@ class DynamiCrafterXl(VideoCrafterModel, ChunkModel):
 
         from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
         from baselines.dynamicrafter_xl.resampler import Resampler
-        from baselines.networks.checkpoints import write_dynamicrafter
+        from baselines.networks.official_checkpoints import write_dynamicrafter
 
         folder = self.convert_checkpoint("model.ckpt", write_dynamicrafter, "image_projection", "vae")
         towers = resolve_weights(self.image_tower or self.encoders, self.weights_dir)

@@ -16,7 +16,7 @@ from transformers import CLIPVisionModel
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet, ImageCrossAttention
 from baselines.dynamicrafter_xl.resampler import Resampler, encode_image
 from baselines.freenoise.training import CONFIG, TRAINING_FPS, init_video_unet, trailing_alphas
-from generators.mini.denoising import WEIGHTS_DIR, Batch, DenoisingTask, sample_clips_with_embeddings
+from generators.mini.denoiser_training import WEIGHTS_DIR, Batch, DenoisingTask, sample_clips_with_embeddings
 from generators.mini.latent_dataset import frozen_settings, load_shared_codec
 from generators.mini.tokenizer import PROMPT_LENGTH as TEXT_TOKENS
 from generators.pipelines import load_network

@@ -70,7 +70,7 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         with timed_imports():
-            from baselines.freenoise.windows import extend_noise
+            from baselines.freenoise.noise_and_windows import extend_noise
 
         height, width = self.height or request.height, self.width or request.width
         generator = cpu_generator(chunk_seed(request.seed, request.prompt, 1))
@@ -103,7 +103,7 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
         """Return the unit-variance noise [1, 4, context_length, h, w] of the first window."""
         import torch
 
-        from baselines.freenoise.windows import encode_first_chunk
+        from baselines.freenoise.noise_and_windows import encode_first_chunk
 
         pipeline = self._pipeline
         factor = pipeline.vae_scale_factor

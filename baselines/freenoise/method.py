@@ -140,7 +140,7 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         with timed_imports():
             from baselines.freenoise.continuation import sample_continuation
-            from baselines.freenoise.windows import encode_first_chunk, extend_noise
+            from baselines.freenoise.noise_and_windows import encode_first_chunk, extend_noise
             from baselines.networks.ddim import ddim_sample
 
         height, width = self.height or request.height, self.width or request.width
@@ -168,7 +168,7 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
         """Return the noise [1, 4, context_length, h, w] of the first window."""
         import torch
 
-        from baselines.freenoise.windows import encode_first_chunk
+        from baselines.freenoise.noise_and_windows import encode_first_chunk
 
         vae = self.parts.vae
         factor = self.codec.factor
@@ -208,8 +208,8 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
         return trailing_schedule(max(self.num_inference_steps, min_steps), self.terminal_scale), "v_prediction"
 
     def load(self) -> dict[str, Any]:
-        from baselines.freenoise.windows import enable_windowed_attention
-        from baselines.networks.checkpoints import write_videocrafter
+        from baselines.freenoise.noise_and_windows import enable_windowed_attention
+        from baselines.networks.official_checkpoints import write_videocrafter
         from baselines.networks.videocrafter import VideoCrafterUNet
 
         folder = self.convert_checkpoint("model.ckpt", write_videocrafter, "vae")

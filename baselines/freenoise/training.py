@@ -12,7 +12,7 @@ from torch import Tensor, nn
 
 from baselines.networks.ddim import TRAIN_STEPS, trailing_schedule
 from baselines.networks.videocrafter import VideoCrafterUNet
-from generators.mini.denoising import Batch, DenoisingTask, init_from_image_model
+from generators.mini.denoiser_training import Batch, DenoisingTask, init_from_image_model
 from generators.mini.tasks.text_to_video import zero_temporal_layers
 
 CONFIG = {

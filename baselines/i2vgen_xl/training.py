@@ -16,7 +16,7 @@ from diffusers import DDIMScheduler, I2VGenXLUNet
 from torch import Tensor, nn
 
 from baselines.i2vgen_xl.network import double_image_latents
-from generators.mini.denoising import (
+from generators.mini.denoiser_training import (
     NOISE_SCHEDULE,
     Batch,
     DenoisingTask,

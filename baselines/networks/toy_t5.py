@@ -15,7 +15,7 @@ from torch import Tensor, nn
 from transformers import T5Config, T5EncoderModel, T5Tokenizer
 
 from baselines.networks.checkpoint_files import write_checkpoint
-from generators.mini.denoising import IndexArray
+from generators.mini.denoiser_training import IndexArray
 from generators.mini.grammar import PHRASES
 from generators.training import StepRandom, TrainingTask, save_half_precision
 

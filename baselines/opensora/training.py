@@ -28,7 +28,7 @@ from baselines.opensora.vae import (
     TemporalVAEConfig,
     sample_posterior,
 )
-from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR, sample_clips
+from generators.mini.denoiser_training import CACHE_DIR, WEIGHTS_DIR, sample_clips
 from generators.mini.latent_dataset import SHARED_VAE, load_latent_dataset
 from generators.mini.renderer import FPS, SIZE
 from generators.training import Recipe, StepRandom, TrainingTask

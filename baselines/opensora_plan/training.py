@@ -32,7 +32,7 @@ from baselines.opensora_plan.transformer import (
 )
 from baselines.opensora_plan.vae import CausalConv3d, CausalVAE, CausalVAEConfig
 from generators.frames import to_tensor
-from generators.mini.denoising import (
+from generators.mini.denoiser_training import (
     CACHE_DIR,
     WEIGHTS_DIR,
     IndexArray,

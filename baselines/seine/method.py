@@ -113,7 +113,7 @@ class Seine(LatentVideoModel, ChunkModel):
     def load(self) -> dict[str, Any]:
         from diffusers import AutoencoderKL
 
-        from baselines.networks.checkpoints import write_seine
+        from baselines.networks.official_checkpoints import write_seine
         from baselines.seine.network import SeineUNet
 
         return {

@@ -10,7 +10,7 @@ from torch import Tensor, nn
 
 from baselines.networks.ddim import linear_betas
 from baselines.seine.network import SeineUNet
-from generators.mini.denoising import (
+from generators.mini.denoiser_training import (
     WEIGHTS_DIR,
     Batch,
     DenoisingTask,

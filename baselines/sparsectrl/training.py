@@ -13,7 +13,7 @@ from diffusers import MotionAdapter, SparseControlNetModel
 from torch import Tensor, nn
 
 from baselines.animatediff.training import build_motion_unet
-from generators.mini.denoising import (
+from generators.mini.denoiser_training import (
     WEIGHTS_DIR,
     Batch,
     DenoisingTask,

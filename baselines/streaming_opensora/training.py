@@ -26,7 +26,7 @@ from baselines.opensora.vae import SEGMENT_FRAMES, OpenSoraVAE
 from baselines.streaming_opensora.network import MemoryConfig, StreamingSTDiT3, Text, VideoFormat, known_frames
 from generators.api import Frames
 from generators.frames import to_tensor
-from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR
+from generators.mini.denoiser_training import CACHE_DIR, WEIGHTS_DIR
 from generators.mini.latent_dataset import SHARED_VAE, frozen_settings, load_latent_dataset, load_or_compute
 from generators.mini.rendered_dataset import dataset_clip, parallel_map_ranges
 from generators.mini.renderer import FPS, SIZE

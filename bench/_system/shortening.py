@@ -15,7 +15,7 @@ from itertools import takewhile
 from rich.cells import cell_len
 
 from bench._system.console import escape_text
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 
 ELLIPSIS = "…"
 

@@ -1,1 +1,1 @@
-"""Analyze stored results. `docs/architecture.md` gives the order in which the subpackages build on each other."""
+"""Compute means, tests and rankings from stored records. `docs/architecture.md` gives the order of the subpackages."""

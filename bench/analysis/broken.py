@@ -23,11 +23,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from bench._system.console import count_noun, join_words, pluralize, to_one_line
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.analysis.exclusions import Exclusion, Level, find_excluded, find_outsiders
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import GUARD_METRICS
-from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
+from bench.analysis.temporal.survival_times import StabilityStatistics, read_model_stability
 from bench.analysis.temporal.windows import VIDEO, column_name
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS

@@ -1,4 +1,4 @@
-"""The decision that some models are not compared, not ranked, or cannot win. `ranking.rules` makes these decisions.
+"""The decision that some models are not compared, not ranked, or cannot win. `exclusion_rules` makes it.
 
 Example:
     >>> other_size = Exclusion(Cause.OTHER_SIZE, Level.NOT_COMPARED, frozenset({"ours"}), "", frozenset({"mawe"}))

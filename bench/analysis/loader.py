@@ -19,10 +19,10 @@ from typing import Any
 
 from bench.analysis.exclusions import Exclusion
 from bench.analysis.records.common_duration import CommonDuration, keep_common_duration, keep_pair_durations
+from bench.analysis.records.failure_column import add_time_to_failure
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
 from bench.analysis.records.plugins import load_report_catalog
 from bench.analysis.records.sources import Sources, gather
-from bench.analysis.records.time_to_failure import add_time_to_failure
 from bench.analysis.results import Results
 from bench.config.catalog import Catalog
 from bench.store.records import Record

@@ -13,16 +13,16 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.analysis.broken import fail_if_broken, flag_truncated
-from bench.analysis.dataframes.breaks import build_breaks_table
-from bench.analysis.dataframes.scores import build_scores_table
+from bench.analysis.dataframes.break_rows import build_breaks_table
+from bench.analysis.dataframes.score_rows import build_scores_table
 from bench.analysis.dataframes.summary import build_summary_table
 from bench.analysis.dataframes.videos import build_videos_table
+from bench.analysis.exclusion_rules.contest import Contest
+from bench.analysis.exclusion_rules.rules import find_exclusions
 from bench.analysis.exclusions import Exclusion, Output
-from bench.analysis.ranking.contest import Contest
-from bench.analysis.ranking.rules import find_exclusions
-from bench.analysis.records.seeds import use_name_as_prompt, with_paired_seeds
+from bench.analysis.records.seed_pairing import use_name_as_prompt, with_paired_seeds
 from bench.analysis.records.sources import Sources
 from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.switch_scores import RESPONSE
@@ -46,7 +46,7 @@ class Results:
         uncut: The records before the cut to their common duration, by key. Failures are found in these.
 
     Attributes:
-        records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seeds`), and with
+        records: The records, with seeds renumbered for pairing (see `bench.analysis.records.seed_pairing`), and with
             broken videos failed at 0 s (see `bench.analysis.broken`). The `videos` DataFrame has the stored seeds.
             Scores of prompts that their metric cannot read are undefined.
     """

@@ -16,7 +16,7 @@ from bench._system.garbage_collection import collect_less_often, keep_freed_memo
 from bench._system.portability import configure_output_streams, expand_arguments, join_arguments, path_encoding_errors
 from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, report, run, score, validate, verify
 from bench.cli import list as list_
-from bench.cli.advice import LateInterrupt
+from bench.cli.command_advice import LateInterrupt
 from bench.cli.help import CommandGroup
 from bench.cli.options import COMMAND_LINE
 from bench.config.environment import (

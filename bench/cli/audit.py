@@ -33,7 +33,7 @@ def audit(table: str, profile: str, column_names: tuple[str, ...]) -> None:
     from bench.analysis.protocols.printed_tables import read_cells
     from bench.config.profile import load_profile
     from bench.config.protocol import get_protocol, packaged_protocols
-    from bench.reporting.renderers.text import format_plain_rows
+    from bench.reporting.renderers.plain_text import format_plain_rows
     from bench.reporting.terminal.screen import detect_screen
 
     protocol = get_protocol(load_profile(profile))

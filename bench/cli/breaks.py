@@ -34,12 +34,12 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     """
     _require_single_video(video, click.get_current_context().args)
 
-    from bench.analysis.sentences.outcomes import describe_video
     from bench.analysis.temporal.onset_breaks import describe_detector_notes
     from bench.analysis.temporal.single_video import has_cut_network, score_and_find_breaks
-    from bench.analysis.temporal.stability import read_file_stability
+    from bench.analysis.temporal.survival_times import read_file_stability
     from bench.planning.scoring_settings import parse_seams
-    from bench.reporting.tables.breaks import (
+    from bench.report_content.sentences.outcomes import describe_video
+    from bench.reporting.tables.break_descriptions import (
         describe_clip_score,
         describe_file_cuts,
         describe_seam_faults,

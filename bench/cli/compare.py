@@ -97,15 +97,15 @@ def compare(
     Without NEW, estimate how many prompts are needed to detect the loss given in --margin.
     """
     from bench._system.console import log_message, print_output
-    from bench.analysis.regression.frame_diff import compare_videos
-    from bench.analysis.regression.gate import CompareOptions, compare_versions, parse_margins
-    from bench.analysis.regression.power import analyze_power
-    from bench.analysis.regression.runs import open_versions
-    from bench.reporting.renderers.text import to_text
-    from bench.reporting.tables import comparison as comparison_tables
-    from bench.reporting.terminal.comparison import format_comparison_text
+    from bench.gate.frame_diff import compare_videos
+    from bench.gate.gate import CompareOptions, compare_versions, parse_margins
+    from bench.gate.output import full_table
+    from bench.gate.output.printout import format_comparison_text
+    from bench.gate.power import analyze_power
+    from bench.gate.runs import open_versions
+    from bench.reporting.renderers.plain_text import to_text
     from bench.reporting.terminal.screen import detect_screen
-    from bench.store.files import write_text
+    from bench.store.file_operations import write_text
     from bench.store.output_files import COMPARISON_JSON, COMPARISON_JUNIT, COMPARISON_MARKDOWN, check_output
 
     screen = detect_screen(details=details)
@@ -123,13 +123,13 @@ def compare(
         version = open_versions(old, all_runs=all_runs)
         for note in version.hidden_notes:
             log_message(f"note: {note}")
-        print_output(to_text([comparison_tables.build_power_table(old, analyze_power(version, options))], screen))
+        print_output(to_text([full_table.build_power_table(old, analyze_power(version, options))], screen))
         return
     is_gate = fail_if_worse or reference or bool(margins)
     files = (
-        (COMPARISON_JSON, json_path, comparison_tables.format_comparison_json),
-        (COMPARISON_JUNIT, junit, comparison_tables.format_comparison_junit),
-        (COMPARISON_MARKDOWN, markdown, partial(comparison_tables.format_comparison_markdown, gate=is_gate)),
+        (COMPARISON_JSON, json_path, full_table.format_comparison_json),
+        (COMPARISON_JUNIT, junit, full_table.format_comparison_junit),
+        (COMPARISON_MARKDOWN, markdown, partial(full_table.format_comparison_markdown, gate=is_gate)),
     )
     for kind, name, _ in files:
         if name is not None and name != STANDARD_OUTPUT:

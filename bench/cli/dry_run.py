@@ -7,7 +7,7 @@ from statistics import fmean
 
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench.cli.pretrained_plan import PretrainedPlan, needs_pretrained_plan
-from bench.cli.progress import format_duration
+from bench.cli.run_progress import format_duration
 from bench.config.catalog import FIRST_CHUNK
 from bench.errors import StoreError
 from bench.execution.executors.budget import estimate_worker_bytes
@@ -15,7 +15,7 @@ from bench.execution.executors.gpus import ASSUMED_GPU_BYTES
 from bench.execution.executors.local_workers import describe_workers, note_idle_gpus
 from bench.execution.executors.scaling import WorkPlan, plan_work
 from bench.execution.redo import resume_redo
-from bench.planning.devices import SCORE_ON_CPU, describe_unusable_device, list_needed_devices
+from bench.planning.device_checks import SCORE_ON_CPU, describe_unusable_device, list_needed_devices
 from bench.planning.estimates.comparable_videos import find_comparable_videos
 from bench.planning.estimates.time_estimate import TimeEstimate
 from bench.planning.grid import Grid
@@ -27,7 +27,7 @@ from bench.planning.task import PendingWork, find_pending_work
 from bench.planning.unusable_metrics import find_unusable_metrics
 from bench.reporting.terminal.plan_table import format_path
 from bench.reporting.terminal.screen import detect_screen
-from bench.store.findings.mixed_videos import describe_repair
+from bench.store.inspection.mixed_videos import describe_repair
 from bench.store.store import Store
 
 MAX_LISTED_VIDEOS = 5

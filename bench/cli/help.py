@@ -11,7 +11,7 @@ import click
 from bench._system.portability import requote_example
 from bench._system.urls import check_local_arguments
 from bench._system.wrapping import wrap_for
-from bench.cli.advice import format_remedies
+from bench.cli.command_advice import format_remedies
 from bench.cli.repeated_options import refuse_repeated_options
 from bench.errors import ConfigError, ConflictError
 

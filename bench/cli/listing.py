@@ -14,8 +14,8 @@ from bench.config.catalog import Catalog
 from bench.config.plugin import Plugin, find_section, strip_description
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Profile, RunSettings, load_profile, packaged_profiles
+from bench.config.profile_sections import Settings
 from bench.config.protocol import VideoRequirements, get_protocol
-from bench.config.sections import Settings
 from bench.config.settings import resolve_settings, shared_settings
 from bench.config.typed_names import find_metric_names
 from bench.config.typed_values import get_defaults

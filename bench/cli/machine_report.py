@@ -16,6 +16,7 @@ from bench.config.subclass_review import describe_ignored_code, review_subclass
 from bench.errors import BenchError
 from bench.execution.executors.budget import estimate_worker_bytes
 from bench.execution.executors.local_workers import describe_worker_ram
+from bench.planning.detector_choice import select_variant, with_dinov2_metrics
 from bench.planning.downloads import find_downloads
 from bench.planning.grid import Grid, plan
 from bench.planning.hardware import (
@@ -34,7 +35,6 @@ from bench.planning.programs import describe_interpreter, list_program_problems
 from bench.planning.readiness import list_obstacles, methods_without_torch
 from bench.planning.scoring_settings import has_default_metrics
 from bench.planning.unusable_metrics import find_unusable_metrics, lacks_network
-from bench.planning.variants import select_variant, with_dinov2_metrics
 from bench.reporting.terminal.scores_table import suggest_substitutes
 from bench.reporting.terminal.screen import detect_screen
 from generators.weights import Weights, fetch_command, find_weights, weights_table

@@ -6,9 +6,9 @@ from copy import copy
 import click
 
 from bench._system.console import escape_text, split_commas
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import chain_commands
-from bench.cli.advice import format_command
+from bench.cli.command_advice import format_command
 from bench.errors import ConfigError
 
 KEYED_OPTIONS = ("--set", "--column")

@@ -197,10 +197,10 @@ def report(
     RUNS are results folders, s3:// addresses or bundles. Several RUNS are combined in one table. The default is the
     latest folder under results/ that has a finished video. A single folder gets its report in the subdirectory report/.
     """
-    from bench.analysis.leaderboard.options import ReportOptions
+    from bench.report_content.sections.report_options import ReportOptions
     from bench.reporting import write_report
     from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
-    from bench.reporting.terminal.paths import format_paths
+    from bench.reporting.terminal.file_locations import format_paths
     from bench.reporting.terminal.progress import TerminalProgress
     from bench.reporting.terminal.screen import detect_screen
     from bench.store.bundles import open_runs
@@ -210,7 +210,7 @@ def report(
     options = ReportOptions(**report_options).with_lengths(frames, seconds)
     screen = detect_screen(details=details)
     if profile or names:
-        from bench.reporting.result_files import write_result_file_report
+        from bench.reporting.result_file_report import write_result_file_report
 
         with closing(TerminalProgress(screen, quiet=quiet)) as progress:
             page = write_result_file_report(profile, runs, out, options, names, progress)

@@ -12,7 +12,7 @@ import click
 
 from bench._system.console import log_message, print_output, split_commas
 from bench._system.portability import quote_argument
-from bench.cli.advice import after_redo, format_command, format_retry_command
+from bench.cli.command_advice import after_redo, format_command, format_retry_command
 from bench.cli.help import Command
 from bench.cli.options import (
     COMMAND_LINE,
@@ -27,11 +27,11 @@ from bench.cli.options import (
 )
 
 if TYPE_CHECKING:
-    from bench.cli.progress import ProgressDisplay
-    from bench.execution.summary import RunSummary
+    from bench.cli.run_progress import ProgressDisplay
+    from bench.execution.run_outcome import RunSummary
     from bench.planning.prepare import PreparedWork
+    from bench.reporting.terminal.report_summary import InterimSummary
     from bench.reporting.terminal.screen import Screen
-    from bench.reporting.terminal.summary import InterimSummary
     from bench.store.records import Record
 
 
@@ -83,11 +83,11 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
     Run the same command again to resume. The default profile, mini, uses toy models that run on a CPU.
     """
     from bench.cli.dry_run import describe_dry_run
-    from bench.cli.progress import format_last_line
+    from bench.cli.run_progress import format_last_line
     from bench.config.protocol import check_protocol
     from bench.execution.run import execute
-    from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
+    from bench.planning.run_options import RunOptions
     from bench.reporting.planned_warnings import log_planned_warnings
     from bench.reporting.terminal.screen import detect_screen
 
@@ -123,18 +123,18 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, details: bool, **o
 
 def _create_display(work: PreparedWork, screen: Screen, requested: Collection[str], *, quiet: bool) -> ProgressDisplay:
     """Return the display of the progress. Its tables import pandas only when they are due."""
-    from bench.cli.progress import ProgressDisplay
+    from bench.cli.run_progress import ProgressDisplay
     from bench.config.catalog import PAPER_MODELS
     from bench.reporting.terminal.screen import detect_screen
 
     @cache
     def create_interim_summary() -> InterimSummary:
-        from bench.reporting.terminal.summary import InterimSummary
+        from bench.reporting.terminal.report_summary import InterimSummary
 
         return InterimSummary(work.store, screen, requested)
 
     def format_first_table() -> str:
-        from bench.reporting.terminal.summary import format_partial_table_1
+        from bench.reporting.terminal.report_summary import format_partial_table_1
 
         return format_partial_table_1(work.store, PAPER_MODELS, screen)
 
@@ -155,7 +155,7 @@ def _create_display(work: PreparedWork, screen: Screen, requested: Collection[st
 
 
 def _format_table(work: PreparedWork, screen: Screen, requested: Collection[str]) -> str:
-    from bench.reporting.terminal.summary import format_run_summary  # The run need not wait for pandas.
+    from bench.reporting.terminal.report_summary import format_run_summary  # The run need not wait for pandas.
 
     return format_run_summary(work.store, screen, requested, work.table_advice)
 

@@ -13,7 +13,7 @@ import click
 
 from bench._system.console import log_message, print_output, split_commas
 from bench._system.garbage_collection import creating_long_lived_objects, skip_final_collection
-from bench.cli.advice import after_redo, format_command, format_retry_command
+from bench.cli.command_advice import after_redo, format_command, format_retry_command
 from bench.cli.help import Command
 from bench.cli.options import (
     COMMAND_LINE,
@@ -32,7 +32,7 @@ from bench.cli.options import (
 from bench.config.environment import import_single_threaded_numpy
 
 if TYPE_CHECKING:
-    from bench.execution.summary import RunSummary
+    from bench.execution.run_outcome import RunSummary
     from bench.planning.grid import Grid
     from bench.planning.prepare import PreparedWork
     from bench.reporting.terminal.screen import Screen
@@ -215,13 +215,13 @@ def score(
     """
     with creating_long_lived_objects():
         import_single_threaded_numpy()
-        from bench.cli.progress import ProgressDisplay
+        from bench.cli.run_progress import ProgressDisplay
         from bench.inputs.prompt_schedules import parse_frame_rate, parse_resolution
-        from bench.planning.options import ScoreOptions
+        from bench.planning.run_options import ScoreOptions
         from bench.planning.scoring_settings import parse_seams, scoring_folder
         from bench.reporting.terminal.plan_table import format_pairs
         from bench.reporting.terminal.screen import detect_screen
-        from bench.scoring import score_videos
+        from bench.score_steps import score_videos
         from bench.store.output_files import SCORES_JSON, check_output
 
     width, height = parse_resolution(size, "--size")
@@ -291,7 +291,7 @@ def _finish(
     """Print the scores, write them as JSON if requested, and exit. `requested` has the metrics that the user named."""
     with nullcontext() if has_plugins else creating_long_lived_objects():
         from bench.analysis.loader import Selection, load_results
-        from bench.cli.progress import format_last_line
+        from bench.cli.run_progress import format_last_line
         from bench.reporting.terminal import scores_table
         from bench.reporting.terminal.score_summary import print_score_summary
         from bench.store.records import with_unsaved_failures

@@ -18,8 +18,8 @@ def verify(run: str | None) -> None:
     RUN defaults to the latest folder under results/. Exits with 4 if a file is corrupt or cannot be read, or if a
     video did not continue the stored first chunk.
     """
-    from bench.store.findings.mixed_videos import format_repair_command, name_mixed_videos
-    from bench.store.findings.verify import verify as verify_store
+    from bench.store.inspection.mixed_videos import format_repair_command, name_mixed_videos
+    from bench.store.inspection.verify import verify as verify_store
     from bench.store.run_to_report import find_latest_run
     from bench.store.store import open_store
 

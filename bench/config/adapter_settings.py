@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 
 from baselines.adapters.program.command import KEY_VALUES
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from generators.supervision.redaction import ENVIRONMENT
 
 INCIDENTAL_SETTINGS = re.compile(

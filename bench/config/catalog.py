@@ -24,17 +24,17 @@ from pathlib import Path
 from typing import Any
 
 from bench._system.console import split_commas, to_one_line
-from bench._system.processes import announce_crash
+from bench._system.process_signals import announce_crash
 from bench.config.discovery import UserModule, list_user_modules
 from bench.config.environment import PACKAGE_ROOT
-from bench.config.importing.loading import import_entry_point, import_plugin_file, import_user_module
+from bench.config.importing.plugin_import import import_entry_point, import_plugin_file, import_user_module
 from bench.config.importing.scopes import forget_outdated_modules
 from bench.config.inheritance import BUILT_IN_PREFIXES
 from bench.config.plugin import DESCRIPTION_KEYS, Info, Plugin, apply_start_setting, validate_info
 from bench.config.plugin_trust import trust_plugin
 from bench.config.presets import MODERN_PROFILE, load_presets
 from bench.config.profile import convert_setting
-from bench.config.sections import CLASS_KEY, Settings, as_section, inherit_section
+from bench.config.profile_sections import CLASS_KEY, Settings, as_section, inherit_section
 from bench.config.typed_values import read_section, read_text
 from bench.errors import ConfigError, PluginError
 from generators.api import MethodInfo

@@ -10,7 +10,7 @@ from pathlib import Path, PurePosixPath
 
 from bench._system.console import count_noun, escape_text
 from bench.config.adapter_settings import is_pipeline
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import list_weight_locations
 from generators.weights import (
     MissingWeightsError,

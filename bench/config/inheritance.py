@@ -15,7 +15,7 @@ import dataclasses
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from bench.config.sections import Settings, as_section, inherit_section, merge_tables
+from bench.config.profile_sections import Settings, as_section, inherit_section, merge_tables
 from bench.config.typed_values import get_defaults
 from generators.api import list_parent_methods
 from metrics.registry import find_entry_points

@@ -13,7 +13,7 @@ import baselines
 from baselines.adapters.program.command import Command
 from bench.config.discovery import UserModule
 from bench.config.environment import PACKAGE_ROOT
-from bench.config.importing.loading import import_entry_point, import_plugin_file, import_user_module
+from bench.config.importing.plugin_import import import_entry_point, import_plugin_file, import_user_module
 from bench.config.importing.scopes import get_scope
 from bench.config.inheritance import find_base_class
 from bench.config.plugin import Plugin

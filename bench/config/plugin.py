@@ -10,7 +10,7 @@ from typing import Any, Generic, TypeVar
 
 from bench.config.inheritance import BUILT_IN_PREFIXES, inherit_from_base
 from bench.config.profile import Profile, convert_setting
-from bench.config.sections import CLASS_KEY, Settings, as_section, inherit_section
+from bench.config.profile_sections import CLASS_KEY, Settings, as_section, inherit_section
 from bench.errors import ConfigError, PluginError
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from bench._system.portability import quote_argument
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.errors import ConfigError
 from generators.weights import (
     MissingWeightsError,

@@ -27,8 +27,8 @@ from msgspec import Meta, Struct
 from bench._system.urls import require_local_input
 from bench.config.override_text import Override, parse_text, to_plain_value
 from bench.config.presets import MODERN_PROFILE, PRETRAINED_PROFILE, defines_method, select_presets
+from bench.config.profile_sections import CLASS_KEY, Section, Settings, find_table, merge_tables
 from bench.config.provenance import current_release
-from bench.config.sections import CLASS_KEY, Section, Settings, find_table, merge_tables
 from bench.config.typed_values import SPELLINGS, advise_spelling, read_override
 from bench.errors import ConfigError
 

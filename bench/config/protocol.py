@@ -19,12 +19,12 @@ from msgspec import Meta, Struct
 
 from bench._system.console import join_words, log_message
 from bench.config.profile import Profile, convert_setting, load_profile, packaged_profiles
+from bench.config.profile_sections import Settings
 from bench.config.prompt import prompts_fingerprint
-from bench.config.sections import Settings
 from bench.errors import ConfigError
 from metrics.aggregation.helios import THRESHOLDS
 from metrics.aggregation.totals import Formula
-from metrics.vbench.totals import DIMENSIONS, LONG, QUALITY, SEMANTIC, build_total_formula
+from metrics.vbench.dimensions import DIMENSIONS, LONG, QUALITY, SEMANTIC, build_total_formula
 
 VBENCH_TOTALS = {"quality": QUALITY, "semantic": SEMANTIC, "long": LONG}
 """The dimensions in each VBench total, by the value of a total's `vbench` key. That key may also list dimensions."""

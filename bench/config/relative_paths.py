@@ -22,7 +22,7 @@ from bench.config.importing.file_log import CHECKPOINT_EXTENSIONS
 from bench.config.importing.local_imports import find_local_imports, list_imports
 from bench.config.importing.modules import RESERVED_PACKAGES, get_file
 from bench.config.importing.scopes import ImportScope, get_scope
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 
 CHANGE_DIRECTORY = frozenset({"os.chdir", "contextlib.chdir"})
 

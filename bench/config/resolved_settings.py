@@ -6,7 +6,7 @@ from bench._system.time_limits import TimeLimitExceeded, format_longer_limit, ti
 from bench.config.catalog import Catalog
 from bench.config.plugin import find_section, strip_description
 from bench.config.profile import Profile, RunSettings
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import (
     construct,
     resolve_settings,

@@ -34,9 +34,9 @@ from bench.config.importing.scopes import use_modules_of
 from bench.config.plugin import DESCRIPTION_KEYS, Plugin, strip_description
 from bench.config.pretrained_weights import find_weight_files, resolve_weights_path
 from bench.config.profile import RunSettings, convert_setting
+from bench.config.profile_sections import Settings
 from bench.config.provenance import installed_version
 from bench.config.relative_paths import describe_relative_paths, with_absolute_paths
-from bench.config.sections import Settings
 from bench.config.typed_values import format_paths, get_defaults, read_section, restore_paths
 from bench.config.value_types import read_annotation
 from bench.errors import ConfigError, PluginError, wrap_errors

@@ -22,7 +22,7 @@ from bench.config.inheritance import (
 )
 from bench.config.plugin import Plugin, find_section
 from bench.config.profile import Profile
-from bench.config.sections import Settings, as_section, inherit_section
+from bench.config.profile_sections import Settings, as_section, inherit_section
 from bench.config.settings import construct, shared_settings
 from bench.config.typed_values import get_defaults, read_section
 from bench.errors import ConfigError, ConflictError

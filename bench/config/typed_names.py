@@ -16,7 +16,7 @@ from bench._system.console import to_one_line
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.presets import PRETRAINED_PROFILE
 from bench.config.profile import MergedOverrides, Overrides, Profile, load_profile, merge_overrides
-from bench.config.sections import CLASS_KEY
+from bench.config.profile_sections import CLASS_KEY
 from bench.config.typed_values import read_text
 from bench.errors import ConfigError
 from generators.weights import required_weights

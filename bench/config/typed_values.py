@@ -34,7 +34,7 @@ from typing import Any
 
 from bench._system.portability import quote_argument
 from bench.config.override_text import Override, parse_text, parse_toml
-from bench.config.sections import Section, Settings, as_section
+from bench.config.profile_sections import Section, Settings, as_section
 from bench.config.value_types import KEYWORDS, UNKNOWN, ValueType, find_declared_type, infer_type, read_annotation
 
 WORDS: Mapping[str, object] = {

@@ -6,7 +6,7 @@ A video counts if it is broken from its start, or from the end of the shared fir
 from collections.abc import Iterator, Sequence
 
 from bench._system.console import abbreviate, count_noun, escape_text
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.errors import CorruptFileError
 from bench.planning.grid import Grid
 from bench.planning.task import Task

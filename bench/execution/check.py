@@ -19,7 +19,7 @@ from bench.config.method_source import locate_method
 from bench.config.plugin import Plugin, apply_start_setting, find_section, strip_description
 from bench.config.presets import list_defined_methods
 from bench.config.profile import Profile, VideoSettings, is_profile_file
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import construct, resolve_settings, shared_settings, with_local_weights
 from bench.config.subclass_review import refuse_ignored_code, review_subclass
 from bench.config.typed_values import read_section
@@ -38,7 +38,7 @@ from bench.execution.method_process import MethodProcess, Setup
 from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMethod, MethodRunner
 from bench.execution.retries import RetryingMethod
 from bench.identity.comparison import PLACEHOLDERS, is_checkpoint, strip_location
-from bench.identity.plugin import Identity
+from bench.identity.plugin_files import Identity
 from bench.store.score_validation import NO_REASON, validate_score
 from generators.api import Frames, InitialChunk, MethodInfo, Request
 from generators.frames import fit

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from bench._system.console import escape_text
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.errors import MethodFailure, TransientStorageError, format_traceback, raise_if_transient, wrap_errors
 from bench.execution.scorer import Scorer
 from bench.failures.causes import find_cause
@@ -25,7 +25,7 @@ from bench.store.external_videos import (
     stated_rate,
     truncation_flag,
 )
-from bench.store.findings.interim_saves import MOTION_SERIES, with_motion
+from bench.store.inspection.interim_saves import MOTION_SERIES, with_motion
 from bench.store.records import Failure, Record, StoredScore
 from bench.store.store import Store
 from metrics.api import Frames
@@ -33,7 +33,7 @@ from metrics.content import ContentCheck, ContentFindings
 from metrics.decoding import ColorConversion, VideoReader
 from metrics.decoding.rates import same_rate
 from metrics.decoding.revisions import READER_REVISION
-from metrics.decoding.sources import stored_file
+from metrics.decoding.source_checks import stored_file
 from metrics.errors import VideoError
 from metrics.features.cache import CachedFeatures, FeatureCache
 from metrics.features.frame_statistics import FrameStatisticsPass

@@ -25,10 +25,10 @@ from pathlib import Path
 from types import FrameType
 
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
-from bench._system.processes import SHUTDOWN_SECONDS, TERMINATION_SECONDS
+from bench._system.process_signals import SHUTDOWN_SECONDS, TERMINATION_SECONDS
 from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders
 from bench.config.method_source import MethodSource
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.errors import InterruptHandler, PluginError, TransientStorageError, format_traceback, storage_errors
 from bench.execution.child_output import ChildOutput
 from bench.execution.cost import MemoryBaseline

@@ -17,17 +17,17 @@ from baselines.adapters.diffusers_pipeline.modular import list_supported_offload
 from baselines.adapters.independent_calls import makes_independent_calls
 from baselines.adapters.program.command import Command
 from bench._system.global_settings import plugin_step
-from bench._system.processes import describe_exit
+from bench._system.process_signals import describe_exit
 from bench.config.catalog import FIRST_CHUNK
 from bench.config.importing.scopes import get_scope
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import OFFLOAD, construct
 from bench.errors import BenchError, ConfigError, MethodFailure, format_traceback, wrap_errors
 from bench.execution.contracts import generate_checked_chunks, validate_frames
 from bench.execution.cost import CostMeter
 from bench.execution.isolation import seeded_generators
 from bench.failures.causes import describe_first_error, find_cause, find_killing_signal, has_broken_gpu_context
-from bench.identity.plugin import Identity
+from bench.identity.plugin_files import Identity
 from bench.planning.readiness import explain_skipped_method
 from bench.store.ffv1 import frames_digest
 from bench.store.records import ChunkTime, Failure, Stage

@@ -24,7 +24,7 @@ from bench.store.store import Store
 class Progress:
     """A progress listener that displays nothing.
 
-    The command line uses the listener in `bench.cli.progress`.
+    The command line uses the listener in `bench.cli.run_progress`.
     """
 
     def phase(self, name: str, tasks: Sequence[Task], workers: int) -> AbstractContextManager[None]:

@@ -25,7 +25,7 @@ from __future__ import annotations
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.importing.scopes import get_scope, list_plugin_folders
 from bench.identity.lost_values import Plugins, warn_about_lost_values
-from bench.identity.plugin import Identity
+from bench.identity.plugin_files import Identity
 from bench.planning.grid import Grid, Placement
 
 

@@ -6,8 +6,8 @@ import os
 from collections.abc import Sequence
 
 from bench._system.console import abbreviate
-from bench._system.containers import group_by
 from bench._system.devices import VISIBLE_DEVICES_VARIABLE
+from bench._system.grouping import group_by
 from bench.config.catalog import FIRST_CHUNK
 from bench.execution.executors.ray import choose_address
 from bench.planning.grid import Grid

@@ -20,7 +20,7 @@ from bench.execution.executors import open_pool
 from bench.execution.reference_scoring import PairScorer, save_scores
 from bench.inputs.reference_comparison import NO_PARTNER, reference_identity
 from bench.planning.grid import Grid
-from bench.planning.references import ReferencePairs, needs_reference
+from bench.planning.reference_pairs import ReferencePairs, needs_reference
 from bench.planning.task import Task, TaskPlanner, store_failure
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore

@@ -1,7 +1,7 @@
 """Score a video against its reference video, to measure how far a modified model deviates from the original.
 
 Both videos are read from the store. Each score records which reference video it was computed against, so that it is
-computed again when that video changes. `bench.inputs.references` decides which videos are pairs.
+computed again when that video changes. `bench.inputs.reference_matching` decides which videos are pairs.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from bench.config.settings import construct, require_secrets, score_settings, wi
 from bench.errors import BenchError, MetricFailure, TransientStorageError, format_traceback, wrap_errors
 from bench.execution.scorer import MISSING_WEIGHTS_ERRORS
 from bench.failures.causes import find_cause
-from bench.identity.plugin import Identity
+from bench.identity.plugin_files import Identity
 from bench.inputs.reference_comparison import DecodedVideo, compare, read_aligned, reference_identity
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task

@@ -14,7 +14,7 @@ from typing import Literal, TypeVar
 
 from bench._system.devices import describe_device_problem, get_device_index
 from bench.config.profile import VideoSettings
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import OFFLOAD
 from bench.errors import ConfigError
 from bench.execution.methods import AttemptFailed, MethodRunner, next_offload

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.catalog import FIRST_CHUNK, Catalog
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.execution.method_process import MethodProcess, Setup
 from bench.execution.methods import AttemptFailed, LoadedMethod, MethodRunner, release_free_memory
 from bench.execution.retries import RetryingMethod

@@ -17,13 +17,13 @@ from dataclasses import replace
 
 from bench._system.global_settings import plugin_step
 from bench.config.catalog import Catalog
+from bench.config.profile_sections import Settings
 from bench.config.prompt import serialize_prompt, serialize_switches
-from bench.config.sections import Settings
 from bench.config.settings import construct, reads_frame_rate, require_secrets, score_settings, with_local_weights
 from bench.errors import MetricFailure, format_traceback, wrap_errors
 from bench.failures.causes import find_cause
 from bench.identity.keys import content_key
-from bench.identity.plugin import Identity
+from bench.identity.plugin_files import Identity
 from bench.store.records import StoredScore
 from bench.store.score_validation import validate_score
 from generators.weights import MissingWeightsError

@@ -34,7 +34,7 @@ from bench.planning.grid import Grid, empty_record, failed_record
 from bench.planning.task import Outcome, Task, TaskPlanner
 from bench.store.cell import Cell
 from bench.store.ffv1 import VideoWriter, read_verified_video
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.records import Failure, Record
 from bench.store.store import Store, name_log
 from generators.api import InitialChunk, Request

@@ -23,7 +23,7 @@ import traceback
 from collections.abc import Iterable
 from dataclasses import replace
 
-from bench._system.processes import describe_exit
+from bench._system.process_signals import describe_exit
 from bench.errors import TRANSIENT_ERRNOS, describe_exception, sanitize, walk_chain
 from bench.store.records import Cause, Failure
 from generators.supervision.exit_codes import name_signal

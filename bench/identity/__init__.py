@@ -3,8 +3,8 @@
 The identity has two parts:
 
 - The settings and the hash of the plugin's own source enter the cache key. See `bench.config.settings`.
-- All other files get a fingerprint, which is stored with each video and score. See `plugin`. Fingerprints enter no key,
-  so a changed file never discards a finished video. `current_files` and `comparison` find the differences.
+- All other files get a fingerprint, which is stored with each video and score. See `plugin_files`. Fingerprints enter
+  no key, so a changed file never discards a finished video. `current_files` and `comparison` find the differences.
 
 `bench.config.importing` imports each plugin with its own modules, and records the files as the plugin loads them.
 

@@ -12,7 +12,7 @@ from bench.config.importing.file_log import normalize_path
 from bench.config.importing.file_versions import UNKNOWN, has_same_content
 from bench.config.importing.hub_cache import BRANCH_NAME, BranchFile, get_default_cache
 from bench.config.importing.local_imports import is_local
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.identity.comparison import (
     IGNORED,
     LOCATION_SEPARATOR,
@@ -27,7 +27,7 @@ from bench.identity.keys import content_key
 from bench.identity.named_files import (
     CONFIGURATION_EXTENSIONS,
 )
-from bench.identity.plugin import IN_HUB_CACHE, IN_WEIGHTS_DIR, WEIGHTS_DIR, Identity, read_versions
+from bench.identity.plugin_files import IN_HUB_CACHE, IN_WEIGHTS_DIR, WEIGHTS_DIR, Identity, read_versions
 from bench.identity.updated_files import is_updated
 from generators.paths import exists, is_dir
 

@@ -3,7 +3,7 @@
 import hashlib
 import json
 
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 
 
 def content_key(parts: Settings) -> str:

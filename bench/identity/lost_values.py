@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 
 from bench._system.console import escape_text, join_words, log_message, pluralize
-from bench.identity.plugin import Identity
+from bench.identity.plugin_files import Identity
 from bench.identity.program_libraries import list_libraries_at_risk, select_program_libraries
 from bench.identity.shared_variables import find_shared_variables
 

@@ -16,7 +16,7 @@ from os.path import dirname, expanduser, getsize, isabs, isdir, isfile, normpath
 from pathlib import Path
 
 from baselines.adapters.program.installation import parse_requirements, select_requirements
-from bench._system.containers import list_strings
+from bench._system.grouping import list_strings
 from bench._system.portability import make_relative
 from bench.config.damaged_weights import list_local_weights
 from bench.config.importing.file_log import CHECKPOINT_EXTENSIONS, LOG_EXTENSIONS, OUTPUT_EXTENSIONS
@@ -24,10 +24,10 @@ from bench.config.importing.hub_cache import HUB_PREFIX
 from bench.config.importing.local_imports import find_script_imports
 from bench.config.importing.local_imports import list_strings as list_literals
 from bench.config.pretrained_weights import list_named_weights
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.identity.command_lines import list_path_words
 from bench.identity.comparison import is_checkpoint
-from bench.store.files import is_visible
+from bench.store.file_operations import is_visible
 from generators.supervision.redaction import ENVIRONMENT
 from generators.weights import find_entry, find_weights
 

@@ -1,1 +1,1 @@
-"""Find and read user input: external videos, manifests and prompt lists."""
+"""Find and read user input: external videos, manifests, prompt lists and the result files of other benchmarks."""

@@ -18,7 +18,7 @@ from bench.inputs.unknown_columns import find_differing_columns
 from bench.store.cell import Positional
 from bench.store.run_info import RunInfo
 from generators.seeds import LARGEST_SEED, parse_seed
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 
 
 @dataclass(frozen=True)

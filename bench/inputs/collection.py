@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, log_message, muted_messages
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import get_stem
 from bench.config.protocol import VideoRequirements
 from bench.errors import ConfigError
@@ -61,7 +61,7 @@ from bench.inputs.unknown_columns import check_model_columns, describe_split_mod
 from bench.inputs.unread_fields import format_warning
 from generators.paths import is_dir
 from metrics.decoding.headers import read_header
-from metrics.decoding.sources import absolute_path, stored_file
+from metrics.decoding.source_checks import absolute_path, stored_file
 from metrics.errors import VideoError
 
 

@@ -18,7 +18,7 @@ from bench.inputs.pairing.by_pattern import read_fields
 from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
 from generators.paths import is_dir
 from generators.seeds import parse_seed
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 
 BY_METADATA = "the prompts stored in the files"
 

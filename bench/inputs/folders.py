@@ -23,12 +23,12 @@ from bench.errors import ConfigError
 from bench.inputs.file_names import select_prompt_folders
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.inputs.thumbnails import drop_thumbnails
-from bench.store.files import is_visible, read_error
+from bench.store.file_operations import is_visible, read_error
 from generators.paths import exists, is_dir, is_file, is_symlink
-from metrics.decoding.arrays import array_videos
 from metrics.decoding.images import IMAGE_EXTENSIONS, pillow_errors
 from metrics.decoding.natural_order import natural_order
-from metrics.decoding.sources import ARRAY_EXTENSIONS, absolute_path, stored_file
+from metrics.decoding.numpy_files import array_videos
+from metrics.decoding.source_checks import ARRAY_EXTENSIONS, absolute_path, stored_file
 from metrics.errors import VideoError
 
 VIDEO_EXTENSIONS = frozenset(

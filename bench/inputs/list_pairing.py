@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from bench._system.console import count_noun, escape_text, join_words, log_message, muted_messages
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import get_stem
 from bench.config.protocol import VideoRequirements
 from bench.errors import ConfigError

@@ -35,7 +35,7 @@ from bench.inputs.tables.file_formats import PADDING_CHARS, refuse_nul
 from bench.inputs.tables.reader import Row, Table, UnknownColumnsError, read_table
 from bench.inputs.tables.text_prompts import is_file_name
 from bench.inputs.unread_fields import read_video_rows
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 
 CORE_COLUMNS = ("path", "prompt", "method", "seed")
 """The columns that every release reads by these names. All other columns are copied to `VideoEntry.extra`."""

@@ -23,7 +23,7 @@ from bench.inputs.file_names import find_prompts_in_names, is_prompt_name, selec
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.pairing import VideoNames
 from generators.paths import is_dir
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 
 MAX_NAME_LENGTH = 64
 """Maximum length of a method name, which is also the name of a folder."""

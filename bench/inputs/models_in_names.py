@@ -7,7 +7,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 from bench._system.console import abbreviate, escape_text, muted_messages
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import quote_argument
 from bench.errors import ConfigError
 from bench.inputs.embedded import get_relative_name

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import get_stem
 from bench._system.urls import require_local_input
 from bench.config.prompt import DIMENSION_PREFIX, Prompt, PromptSet, normalize_prompt
@@ -50,7 +50,7 @@ from bench.inputs.prompt_schedules import (
 )
 from bench.inputs.schedule_checks import check_schedules, check_score_prompt, split_at_bars
 from bench.inputs.schedule_rows import assemble_schedules
-from bench.inputs.tables.captions import Caption, parse_caption
+from bench.inputs.tables.caption_files import Caption, parse_caption
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.comments import starts_with_hash
 from bench.inputs.tables.file_formats import decode_text, read_file_bytes, refuse_nul
@@ -64,7 +64,7 @@ from bench.inputs.tables.reader import (
 )
 from bench.inputs.times import find_time_labels
 from bench.inputs.unread_fields import check_unread_fields, format_warning, read_video_rows
-from bench.store.files import is_visible
+from bench.store.file_operations import is_visible
 from generators.paths import is_file
 from metrics.decoding.natural_order import natural_order
 

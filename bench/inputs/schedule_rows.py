@@ -18,7 +18,7 @@ from itertools import accumulate, pairwise
 from typing import Any, NamedTuple
 
 from bench._system.console import join_words, log_message
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.config.prompt import normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import normalize_integer, parse_list_cell

@@ -15,7 +15,7 @@ from bench._system.console import abbreviate, count_noun, escape_text
 from bench._system.portability import join_arguments
 from bench.errors import ConfigError
 from bench.inputs.folders import VIDEO_EXTENSIONS, DiscoveredVideos
-from bench.store.files import is_visible
+from bench.store.file_operations import is_visible
 from metrics.decoding.images import IMAGE_EXTENSIONS
 
 CommandFormatter = Callable[[Mapping[str, Sequence[str]]], str]

@@ -13,7 +13,7 @@ import re
 from collections.abc import Sequence, Set
 from pathlib import Path
 
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 
 
 def drop_thumbnails(images: Sequence[Path], videos: Sequence[Path]) -> list[Path]:

@@ -17,7 +17,7 @@ from itertools import product
 from pathlib import Path, PurePath
 
 from bench._system.console import abbreviate, escape_text, log_message, to_one_line
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import get_stem
 from bench.errors import ConfigError
 from bench.inputs.prompt_schedules import normalize_integer
@@ -26,7 +26,7 @@ from bench.inputs.tables.file_formats import PADDING_CHARS
 from bench.inputs.tables.reader import Row, read_table
 from bench.store.cell import Cell
 from bench.store.records import MAX_STORED_INT, ChunkTime
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 
 TIMING_SCHEMA = TableSchema("list of chunk times", ("path", "seconds", "frames", "hardware"), ("path",))
 

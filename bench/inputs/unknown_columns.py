@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from bench._system.console import abbreviate, escape_text, join_words
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.config.prompt import normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.file_names import extract_alphanumerics, tokenize_name

@@ -37,7 +37,7 @@ sys.path.insert(0, root)
 import bench, {", ".join(OUR_PACKAGES)}
 del sys.path[0]
 sys.path += [folder for folder in training_path if folder not in sys.path]
-from bench.monitoring.scoring import serve
+from bench.monitoring.scoring_process import serve
 serve(reply)
 """
 """The startup code of the child process.

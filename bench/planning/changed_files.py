@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from bench._system.console import abbreviate, count_noun, escape_text, join_words
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import join_arguments
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.plugin import is_from_plugin_file, strip_file_hash
@@ -17,13 +17,13 @@ from bench.config.settings import matches_settings, score_settings
 from bench.errors import Remedies
 from bench.identity.comparison import WRITTEN, Fingerprints, ignore_written
 from bench.identity.current_files import CurrentIdentity
-from bench.identity.plugin import WEIGHTS_DIR
+from bench.identity.plugin_files import WEIGHTS_DIR
 from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.reuse.finished_table import conflict, count_videos, list_kept_records, select_samples
 from bench.planning.reuse.moved_project import relocate_fingerprints
 from bench.planning.reuse.unkeyed_settings import describe_other_environment
 from bench.planning.task import find_pending_work, is_regenerated_as_broken
-from bench.store.findings.hidden_videos import list_shown_records
+from bench.store.inspection.hidden_videos import list_shown_records
 from bench.store.records import OUTDATED_DEFAULTS, Record
 from bench.store.store import Store
 

@@ -9,7 +9,7 @@
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.planning.grid import external_key
 from bench.store.cell import Cell
 from bench.store.cell_names import format_cell_name, get_method

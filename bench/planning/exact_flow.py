@@ -10,9 +10,9 @@ from pathlib import Path
 from bench._system.console import join_words
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import Profile, is_set_by_user
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.errors import ConfigError
-from bench.planning.options import ScoreOptions
+from bench.planning.run_options import ScoreOptions
 from bench.store.run_info import generated_methods
 from bench.store.store import Store
 from generators.weights import fetch_command, find_weights, required_weights

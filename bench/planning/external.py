@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from bench._system.console import WARNING_PREFIX, abbreviate, count_noun, escape_text, log_message
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import make_relative
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
@@ -22,9 +22,9 @@ from bench.planning.copied_videos import find_originals, find_unfinished_models
 from bench.planning.exact_flow import without_unrequested_flow
 from bench.planning.grid import Grid, external_key
 from bench.planning.model_names import ModelNames, find_moved_models, name_models
-from bench.planning.options import ScoreOptions
 from bench.planning.reuse.earlier_options import EarlierVideos, keep_stated_rates
 from bench.planning.reuse.rescoring import Rescoring
+from bench.planning.run_options import ScoreOptions
 from bench.planning.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.external_videos import HashedFiles, describe_inaccessible
@@ -33,7 +33,7 @@ from bench.store.run_info import OWN_PROMPTS, generated_methods
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, read_frames
 from metrics.decoding.headers import read_header, starts_transparent
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 from metrics.errors import VideoError
 
 SAMPLED_HEADERS = 8

@@ -24,10 +24,10 @@ from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.method_source import MethodSource, locate_class, locate_method
 from bench.config.plugin import Plugin, find_section
 from bench.config.profile import Overrides, Profile
+from bench.config.profile_sections import CLASS_KEY, Settings, as_section
 from bench.config.prompt import Prompt, PromptSet
 from bench.config.provenance import collect_provenance, current_release
 from bench.config.resolved_settings import metric_settings, resolve_and_validate
-from bench.config.sections import CLASS_KEY, Settings, as_section
 from bench.config.settings import (
     cache_key_settings,
     construct,

@@ -14,7 +14,7 @@ from bench._system.devices import describe_driver_problem, describe_unsupported_
 from bench.config.adapter_settings import is_pipeline
 from bench.config.catalog import FIRST_CHUNK
 from bench.config.profile import VideoSettings
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import OFFLOAD, list_weight_locations
 from bench.planning.estimates.pipeline_memory import (
     SMALLEST_VIDEO,

@@ -8,7 +8,7 @@ from bench._system.portability import quote_argument
 from bench.config.profile import merge_overrides, refuse_conflict
 from bench.errors import ConfigError
 from bench.planning.grid import Grid
-from bench.planning.options import RunOptions, ScoreOptions
+from bench.planning.run_options import RunOptions, ScoreOptions
 
 GENERATION_SETTINGS = {
     "video.num_frames": "Replace it with --frames {}",

@@ -6,7 +6,7 @@ from bench._system.console import count_noun, join_words
 from bench._system.portability import chain_commands
 from bench.config.plugin import Plugin
 from bench.config.pretrained_weights import DREAMSIM
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import construct, with_local_weights
 from bench.planning.readiness import (
     NO_TORCH,

@@ -11,7 +11,7 @@ from itertools import chain
 from pathlib import Path
 
 from bench._system.console import escape_text, to_one_line
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.method_names import (
@@ -21,7 +21,7 @@ from bench.inputs.method_names import (
     list_model_folders,
     make_method_name,
 )
-from bench.planning.options import ScoreOptions
+from bench.planning.run_options import ScoreOptions
 from bench.store.cell import Cell
 from bench.store.external_videos import size_on_disk, video_state
 from bench.store.records import Record
@@ -29,7 +29,7 @@ from bench.store.renaming import Rename, count_videos, rename_in_run_info
 from bench.store.run_info import RunInfo
 from bench.store.store import Store
 from generators.paths import is_dir, is_file
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 from metrics.names import list_matching_names
 
 

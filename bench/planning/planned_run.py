@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import drop_added_defaults
 from bench.planning.grid import Grid, first_chunk_class, run_name
 from bench.planning.reuse.earlier_keys.own_first_frames import revert_shared_start

@@ -21,8 +21,8 @@ from bench._system.portability import quote_argument
 from bench.config.catalog import ABLATED_MODEL, ABLATIONS_GROUP, FIRST_CHUNK, Catalog, find_plugins
 from bench.config.plugin import Plugin, find_section
 from bench.config.profile import Overrides, Profile, is_set_by_user, load_profile, merge_overrides
+from bench.config.profile_sections import Settings
 from bench.config.resolved_settings import metric_settings
-from bench.config.sections import Settings
 from bench.config.settings import review_settings
 from bench.config.subclass_review import refuse_ignored_code, review_subclass
 from bench.config.typed_names import find_metric_names, resolve_overrides
@@ -31,7 +31,8 @@ from bench.inputs.manifest import VideoEntry
 from bench.inputs.prompt_languages import describe_unreadable_prompts
 from bench.inputs.reference_paths import select_reference_videos
 from bench.planning.changed_files import refuse_changed_files
-from bench.planning.devices import (
+from bench.planning.detector_choice import select_variant, with_dinov2_metrics, with_usable_detector_device
+from bench.planning.device_checks import (
     SCORE_ON_CPU,
     apply_worker_options,
     check_device_names,
@@ -44,16 +45,15 @@ from bench.planning.external import plan_external
 from bench.planning.grid import Grid, first_chunk_class, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.ignored_settings import refuse_ignored_run_settings
 from bench.planning.joining.inputs import choose_profile, take_table_options
+from bench.planning.joining.joined_table import Table, find_table_to_join
 from bench.planning.joining.metrics import check_table_metrics
 from bench.planning.joining.models import check_results_folder, leave_out_table_models
-from bench.planning.joining.table import Table, find_table_to_join
 from bench.planning.native_formats import describe_cropped_files, with_native_formats
-from bench.planning.options import DEFAULT_RUN_PROFILE, RunOptions, ScoreOptions
 from bench.planning.planned_run import PlannedRun, default_folder
 from bench.planning.programs import describe_incomplete_programs
 from bench.planning.prompt_selection import note_default_prompts
 from bench.planning.readiness import describe_load_problems, refuse_unusable_loras
-from bench.planning.references import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
+from bench.planning.reference_pairs import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
 from bench.planning.reuse.accepted_edits import has_acceptable_edit, keep_accepted_videos
 from bench.planning.reuse.earlier_keys.presets import (
@@ -68,6 +68,7 @@ from bench.planning.reuse.repair import Repair
 from bench.planning.reuse.stored_grid import open_stored_videos, plan_stored, refuse_report_files
 from bench.planning.reuse.stored_videos import adopt_stored_videos, find_stored_folder
 from bench.planning.reuse.unkeyed_settings import note_changed_settings, select_unkeyed_settings
+from bench.planning.run_options import DEFAULT_RUN_PROFILE, RunOptions, ScoreOptions
 from bench.planning.scoring_settings import (
     has_default_metrics,
     keep_color_conversion,
@@ -77,7 +78,6 @@ from bench.planning.scoring_settings import (
     with_folder_metrics,
     without_absent_metrics,
 )
-from bench.planning.variants import select_variant, with_dinov2_metrics, with_usable_detector_device
 from bench.store.records import Record
 from bench.store.renaming import rename_in_run_info
 from bench.store.run_info import RunInfo, list_aliases
@@ -275,8 +275,9 @@ def _plan_run(options: RunOptions, catalog: Catalog, inherited_presets: Collecti
 def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_fetched: bool = False) -> PreparedWork:
     """Return the grid of the given external videos or, without any, of the videos in the results folder.
 
-    `use_fetched` lets `fetch degradation` change the default variant (see `bench.planning.variants`), and the folder
-    add to the default metrics. A `Monitor` sets it to False, so that other commands cannot slow down the training.
+    `use_fetched` lets `fetch degradation` change the default variant (see `bench.planning.detector_choice`), and the
+    folder add to the default metrics. A `Monitor` sets it to False, so that other commands cannot slow down the
+    training.
     """
     files = _absolute_paths(options.plugins)
     shard = parse_shard(options.shard)

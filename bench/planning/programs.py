@@ -11,7 +11,7 @@ from bench.config.catalog import Catalog
 from bench.config.profile import merge_overrides
 from bench.config.settings import construct
 from bench.planning.grid import Grid
-from bench.planning.options import RunOptions
+from bench.planning.run_options import RunOptions
 
 
 def list_program_problems(name: str, grid: Grid, catalog: Catalog) -> list[Problem]:

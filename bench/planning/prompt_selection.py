@@ -12,7 +12,7 @@ from bench.config.prompt import PromptSet
 from bench.config.protocol import get_requirements
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts, replace_score_prompts
-from bench.planning.options import RunOptions
+from bench.planning.run_options import RunOptions
 from bench.store.store import open_store
 
 

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any
 
 from baselines.adapters.diffusers_pipeline.load_problems import check_local_loras, list_load_problems
-from baselines.adapters.diffusers_pipeline.lora.settings import ExpertError
+from baselines.adapters.diffusers_pipeline.lora.lora_specs import ExpertError
 from bench._system.console import escape_text, join_words
 from bench._system.portability import quote_argument
 from bench.config.adapter_settings import is_pipeline
@@ -23,8 +23,8 @@ from bench.config.damaged_weights import (
 )
 from bench.config.environment import OUR_PACKAGES
 from bench.config.pretrained_weights import list_hub_models, list_named_weights, resolve_weights_path
+from bench.config.profile_sections import Settings
 from bench.config.provenance import installed_version
-from bench.config.sections import Settings
 from bench.config.settings import list_weight_locations
 from bench.errors import ConfigError, ConflictError
 from bench.planning.estimates.pipeline_memory import name_section
@@ -39,7 +39,7 @@ from generators.weights import (
     find_weights,
     resolve_weights,
 )
-from generators.weights.table import READER_VERSIONS
+from generators.weights.entries import READER_VERSIONS
 from metrics.registry import BUILT_IN, metric_entry_points
 from metrics.runtime.availability import OptionalPart, is_torch_installed
 from metrics.stability.variants import DINOV2

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 from baselines.adapters.program.command import Command
 from bench._system.console import count_noun, join_words
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.config.catalog import Catalog
 from bench.config.environment import OUR_PACKAGES
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import construct, list_weight_locations
 from bench.inputs.toy_vocabulary import find_unknown_words
 from bench.planning.grid import Grid

@@ -27,13 +27,13 @@ from bench.config.profile import (
     packaged_profiles,
     restore_profile,
 )
+from bench.config.profile_sections import Settings, as_section
 from bench.config.protocol import VideoRequirements, get_requirements
 from bench.config.resolved_settings import metric_settings
-from bench.config.sections import Settings, as_section
 from bench.config.settings import COLOR_CONVERSION, construct, with_local_weights
 from bench.errors import BenchError, ConfigError
-from bench.planning.options import ScoreOptions
-from bench.planning.variants import select_variant
+from bench.planning.detector_choice import select_variant
+from bench.planning.run_options import ScoreOptions
 from bench.store.run_info import RunInfo, UnusedSection, external_methods, generated_methods, get_run_color_conversion
 from bench.store.store import open_store
 from generators.weights import MissingWeightsError

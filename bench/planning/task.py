@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any, Literal
 
 from bench._system.console import abbreviate, count_noun, escape_text
-from bench._system.containers import group_by
 from bench._system.garbage_collection import gc_disabled
+from bench._system.grouping import group_by
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.plugin import strip_file_hash
 from bench.config.prompt import serialize_prompt, serialize_switches

@@ -15,8 +15,8 @@ from bench.config.importing.scopes import use_modules_of
 from bench.config.plugin import Plugin
 from bench.config.pretrained_weights import list_named_weights
 from bench.config.profile import DEFAULT_PROFILE, load_profile
+from bench.config.profile_sections import Settings
 from bench.config.provenance import installed_version
-from bench.config.sections import Settings
 from bench.config.settings import construct, list_weight_locations, resolve_settings, with_local_weights
 from bench.errors import MetricFailure, wrap_errors
 from bench.planning.readiness import find_optional_part, list_torch_networks, missing_weights

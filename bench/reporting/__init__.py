@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bench.errors import ConfigError, StoreError
-from bench.reporting.progress import SILENT, ReportProgress
+from bench.reporting.progress_events import SILENT, ReportProgress
 
 if TYPE_CHECKING:
-    from bench.analysis.leaderboard.options import ReportOptions
     from bench.analysis.loader import LoadedResults
+    from bench.report_content.sections.report_options import ReportOptions
     from bench.store.store import Store
 
 
@@ -44,10 +44,10 @@ def write_report(
             videos have changed since they were scored.
         StoreError: A results folder cannot be read, or the report cannot be written.
     """
-    from bench.analysis.leaderboard.options import ReportOptions
-    from bench.analysis.leaderboard.prompt_selection import select_prompts
     from bench.analysis.loader import load_results
     from bench.analysis.records.outdated_videos import refuse_changed_videos
+    from bench.report_content.sections.prompt_filter import select_prompts
+    from bench.report_content.sections.report_options import ReportOptions
     from bench.reporting.export.workbook import require_openpyxl
     from bench.reporting.write import write_report_files
     from bench.store.output_files import BUNDLE, check_output

@@ -7,15 +7,15 @@ from typing import NamedTuple
 from PIL import Image
 
 from bench._system.console import escape_text, log_message
-from bench.analysis.protocols.table_1 import find_published_row
-from bench.config.sections import Settings
+from bench.analysis.protocols.published_table_1 import find_published_row
+from bench.config.profile_sections import Settings
 from bench.config.settings import OFFLOAD
 from bench.planning.grid import Grid
 from bench.planning.hardware import estimate_ram_gb, networks_gb, simulated_gpu_memory
 from bench.reporting.figures.contact_sheets import compose_sheet
 from bench.reporting.figures.style import can_draw, report_style
 from bench.reporting.html.previews import STRIP_HEIGHT, choose_strip_frames, join_thumbnails, make_thumbnail
-from bench.reporting.renderers.text import format_plain_rows
+from bench.reporting.renderers.plain_text import format_plain_rows
 from bench.reporting.terminal.screen import Screen
 from bench.store.records import Record, describe_status
 from bench.store.store import Store

@@ -16,7 +16,7 @@ from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
 from bench.store.bundles import read_bundled_digests
 from bench.store.file_locks import hold_lock
-from bench.store.files import TEMPORARY_PATTERN, encode_text, file_digest, make_writer_tag, remove_leftovers
+from bench.store.file_operations import TEMPORARY_PATTERN, encode_text, file_digest, make_writer_tag, remove_leftovers
 from bench.store.json_files import encode_json, write_json
 from bench.store.mounts import atomic_seekable_write
 from bench.store.own_files import TEXT_EXTENSIONS, hash_text, is_taken, set_aside, warn_of_renames

@@ -4,9 +4,9 @@ from collections.abc import Collection
 
 import pandas as pd
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.protocols.table_1 import TABLE_1
-from bench.reporting.figures.curves import group_curves, list_means
+from bench.analysis.protocols.published_table_1 import TABLE_1
+from bench.report_content.sections.report import Report
+from bench.reporting.figures.model_curves import group_curves, list_means
 
 TABLE_1_FILE, PROTOCOL_FILE = "table1.tex", "protocol.tex"
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import combinations
 
 from bench._system.console import count_noun, escape_text, log_message
-from bench.analysis.protocols.table_1 import TABLE_1, is_table_1
+from bench.analysis.protocols.published_table_1 import TABLE_1, is_table_1
 from bench.analysis.stats.significance import MIN_MEAN_RANK_PROMPTS, fewest_prompts
 from bench.config.catalog import REFERENCE_GROUPS
 from bench.config.protocol import get_protocol
@@ -41,7 +41,7 @@ def log_too_few_prompts(work: PreparedWork) -> None:
 
 
 def _expects_table_1(grid: Grid, records: Sequence[Record]) -> bool:
-    """Predict the result of `bench.analysis.leaderboard.main_columns.find_table_1_columns`, which needs scores."""
+    """Predict the result of `bench.report_content.sections.main_columns.find_table_1_columns`, which needs scores."""
     if grid.reference or not grid.metrics.keys() >= set(TABLE_1):
         return False
     protocol = get_protocol(grid.profile)

@@ -7,22 +7,22 @@ from dataclasses import replace
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo, count_pipeline_frames
 from baselines.adapters.independent_calls import makes_independent_calls
 from baselines.adapters.program.command import Command, count_program_frames
+from bench.analysis.exclusion_rules.flags import FlagKind
 from bench.analysis.protocols.deviations import predict_deviations
-from bench.analysis.ranking.flags import FlagKind
 from bench.analysis.ranking.rows import table_rows
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
-from bench.analysis.sentences.caveats import warn_about_scores
-from bench.analysis.sentences.footnotes import explain_flags
-from bench.analysis.sentences.joined_clips import describe_clip_counts
-from bench.analysis.sentences.scope import describe_toys
 from bench.config.catalog import Catalog
 from bench.config.protocol import Protocol
 from bench.config.settings import construct, resolve_key_settings
 from bench.planning.grid import Grid, empty_record, run_info
 from bench.planning.prepare import PreparedWork
 from bench.planning.reuse.finished_table import list_kept_records
-from bench.store.findings.hidden_videos import find_foreign_records
+from bench.report_content.sentences.caveats import warn_about_scores
+from bench.report_content.sentences.footnotes import explain_flags
+from bench.report_content.sentences.joined_clips import describe_clip_counts
+from bench.report_content.sentences.scope import describe_toys
+from bench.store.inspection.hidden_videos import find_foreign_records
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo, merge_run_info
 

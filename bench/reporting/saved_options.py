@@ -11,7 +11,7 @@ import msgspec
 import numpy as np
 
 from bench._system.console import log_message
-from bench.analysis.leaderboard.options import SHARED_PROMPTS, ReportOptions
+from bench.report_content.sections.report_options import SHARED_PROMPTS, ReportOptions
 from bench.store.report_list import FILE_LIST, read_file_list
 
 FILE_OPTIONS = ("bundle", "columns", "compact", "imports", "plugins")

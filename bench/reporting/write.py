@@ -11,31 +11,31 @@ import pandas as pd
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message, muted_messages
 from bench._system.portability import make_relative
-from bench.analysis.leaderboard.ablation import build_ablation
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.fidelity import fidelity_table
-from bench.analysis.leaderboard.lengths import add_shorter_lengths
-from bench.analysis.leaderboard.missing_table_1 import explain_missing_table_1
-from bench.analysis.leaderboard.options import ReportOptions, select_frames
-from bench.analysis.leaderboard.preview_selection import limit_previews, sample_videos
-from bench.analysis.leaderboard.prompt_selection import advise_on_shared_prompts
-from bench.analysis.leaderboard.protocol.clip_curves import build_clip_curves
-from bench.analysis.leaderboard.report import build_full_report
-from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.selection import find_shown_model
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.training_runs import MAX_NAMED_RUNS
 from bench.analysis.scores import build_tidy_scores
-from bench.analysis.sentences.unfinished import advise_on_finishing
 from bench.errors import ConfigError
+from bench.report_content.sections.ablation import build_ablation
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.fidelity_summary import fidelity_table
+from bench.report_content.sections.lengths import add_shorter_lengths
+from bench.report_content.sections.missing_table_1 import explain_missing_table_1
+from bench.report_content.sections.preview_selection import limit_previews, sample_videos
+from bench.report_content.sections.prompt_filter import advise_on_shared_prompts
+from bench.report_content.sections.protocol_results.clip_curves import build_clip_curves
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.report_options import ReportOptions, select_frames
+from bench.report_content.sections.timelines import summarize_time_windows
+from bench.report_content.sentences.unfinished import advise_on_finishing
 from bench.reporting.export import bundle, data_files, parquet, vbench_files, workbook
 from bench.reporting.export.blind_archives import write_blind_archives
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
 from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
-from bench.reporting.figures.over_time import VideoCurves, select_video_curves
+from bench.reporting.figures.frames_over_time import VideoCurves, select_video_curves
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import explain_missing_glyphs
@@ -50,36 +50,36 @@ from bench.reporting.figures.table_1_curves import (
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
 from bench.reporting.figures.time_curves import draw_time_curves
 from bench.reporting.folder import ReportFolder, lock_report_folder
+from bench.reporting.html.blind_studies import ReviewSample, choose_review_sample, list_review_keys
 from bench.reporting.html.evidence import write_evidence
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews, write_previews
-from bench.reporting.html.review import ReviewSample, choose_review_sample, list_review_keys
 from bench.reporting.paper_files import PROTOCOL_FILE, TABLE_1_FILE, list_empty_curves, list_paper_files
-from bench.reporting.progress import ReportProgress
+from bench.reporting.progress_events import ReportProgress
 from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.renderers.tex_characters import find_rejected_characters
 from bench.reporting.saved_options import encode_options
-from bench.reporting.tables.ablation import build_ablation_table
-from bench.reporting.tables.costs import build_cost_tables
+from bench.reporting.tables.ablation_table import build_ablation_table
+from bench.reporting.tables.cost_tables import build_cost_tables
 from bench.reporting.tables.display import (
     arrange_for_display,
     arrange_for_figures,
     label_toy_models,
     select_scored_columns,
 )
+from bench.reporting.tables.mean_scores import build_appendix_table, select_stability_columns
 from bench.reporting.tables.over_time import build_first_seconds_tables, format_drift_markdown
-from bench.reporting.tables.own_columns import add_own_fields, load_own_columns
+from bench.reporting.tables.own_column_cells import add_own_fields, load_own_columns
 from bench.reporting.tables.paper_table import build_paper_table
-from bench.reporting.tables.protocol import build_paper_protocol_table, tabulate_protocol
-from bench.reporting.tables.review import build_review_tables
-from bench.reporting.tables.scores import build_appendix_table, select_stability_columns
+from bench.reporting.tables.protocol_table import build_paper_protocol_table, tabulate_protocol
+from bench.reporting.tables.review_table import build_review_tables
 from bench.reporting.tables.table import Table
 from bench.reporting.tables.table_1 import build_paper_table_1
-from bench.reporting.terminal.summary import format_summary
+from bench.reporting.terminal.report_summary import format_summary
 from bench.store.external_videos import describe_inaccessible
-from bench.store.files import path_exists
-from bench.store.findings.hidden_videos import describe_hidden_videos
+from bench.store.file_operations import path_exists
+from bench.store.inspection.hidden_videos import describe_hidden_videos
 from bench.store.records import Record
 
 

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from bench._system.console import escape_text, log_message
-from bench.store.files import file_digest, make_folders, read_bytes, write_bytes
+from bench.store.file_operations import file_digest, make_folders, read_bytes, write_bytes
 from bench.store.own_files import find_digest, is_taken
 
 REPLACED_FOLDER = "replaced"

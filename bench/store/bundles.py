@@ -13,8 +13,8 @@ from tempfile import TemporaryDirectory
 
 from bench._system.urls import require_local_input, require_local_output
 from bench.errors import ConfigError, StoreError
-from bench.store.files import file_digest, is_visible
-from bench.store.folder import create_local_folder
+from bench.store.backends import create_local_folder
+from bench.store.file_operations import file_digest, is_visible
 from bench.store.json_files import check_format, read_json
 from bench.store.run_to_report import find_run_to_report
 from bench.store.store import Store, open_store

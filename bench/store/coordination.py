@@ -27,10 +27,10 @@ from typing import Annotated
 from msgspec import Meta
 
 from bench.errors import CorruptFileError, StoreError
+from bench.store.backends import Folder
 from bench.store.cell import Cell
 from bench.store.file_locks import hold_lock
-from bench.store.files import encode_text, path_exists, read_bytes, remove_leftovers, write_bytes
-from bench.store.folder import Folder
+from bench.store.file_operations import encode_text, path_exists, read_bytes, remove_leftovers, write_bytes
 from bench.store.json_files import parse_as, read_json, write_json
 from bench.store.mounts import describe_limited_mount
 

@@ -14,14 +14,14 @@ from bench._system.file_state import FileState, is_settled
 from bench._system.portability import describe_unencodable_path
 from bench.errors import CorruptFileError, StoreError, raise_if_transient
 from bench.store.cell import ExternalVideo
-from bench.store.files import file_digest, find_file
+from bench.store.file_operations import file_digest, find_file
 from bench.store.records import Record
-from bench.store.retries import retry_transient
+from bench.store.storage_retries import retry_transient
 from generators.paths import exists, is_dir, is_file
 from metrics.decoding import DEFAULT_FPS, frame_files
 from metrics.decoding.rates import DELAY_STEPS, with_rounding
 from metrics.decoding.revisions import READER_REVISION, change_since_first_revision
-from metrics.decoding.sources import stored_file
+from metrics.decoding.source_checks import stored_file
 from metrics.errors import VideoError
 from metrics.features.cache import content_hash, content_name, file_hashes
 

@@ -25,7 +25,7 @@ from typing import Any, Self
 import numpy as np
 
 from bench.errors import CorruptFileError, TransientStorageError
-from bench.store.files import read_bytes, read_error
+from bench.store.file_operations import read_bytes, read_error
 from bench.store.mounts import atomic_seekable_write
 from generators.api import Frames
 

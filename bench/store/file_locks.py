@@ -11,7 +11,7 @@ from filelock import BaseFileLock, Timeout
 
 from bench._system.portability import delete_locked_file, describe_write_error
 from bench.errors import TRANSIENT_ERRNOS
-from bench.store.retries import retry_transient, storage_error
+from bench.store.storage_retries import retry_transient, storage_error
 from generators.file_systems import STORAGE_FAULTS, acquire_lock, make_lock
 
 PATH_ERRNOS = frozenset({errno.EACCES, errno.EROFS, errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.ENAMETOOLONG})

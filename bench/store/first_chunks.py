@@ -22,9 +22,9 @@ import msgspec
 
 from bench.config.provenance import current_release
 from bench.errors import CorruptFileError
+from bench.store.backends import Folder
 from bench.store.ffv1 import encode_video, frames_digest, read_whole_video
-from bench.store.files import list_visible, make_folders, read_bytes, write_bytes
-from bench.store.folder import Folder
+from bench.store.file_operations import list_visible, make_folders, read_bytes, write_bytes
 from bench.store.json_files import check_format, encode_json, read_json
 from generators.api import Frames, InitialChunk
 

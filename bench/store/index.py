@@ -18,16 +18,16 @@ from bench._system.file_state import is_settled
 from bench._system.garbage_collection import gc_disabled
 from bench.config.provenance import current_release
 from bench.errors import StoreError, raise_if_transient
+from bench.store.backends import FileStamp, Folder
 from bench.store.external_videos import HashedFiles, has_stored_size, hash_video, size_on_disk, stat_fingerprint
-from bench.store.files import atomic_write, find_file, read_bytes
-from bench.store.folder import FileStamp, Folder
+from bench.store.file_operations import atomic_write, find_file, read_bytes
 from bench.store.migrations.upgrade import read_upgraded_record
 from bench.store.own_files import is_taken, set_aside, warn_of_renames
 from bench.store.records import Record
-from bench.store.retries import retry_transient
+from bench.store.storage_retries import retry_transient
 from generators.paths import is_file
 from metrics.decoding import READER_VERSION
-from metrics.decoding.sources import stored_file
+from metrics.decoding.source_checks import stored_file
 from metrics.errors import VideoError
 
 INDEX_FILE = ".index"

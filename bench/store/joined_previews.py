@@ -6,8 +6,8 @@ They are stored outside `report/`, because that folder is safe to delete.
 from collections.abc import Collection
 from pathlib import Path
 
-from bench.store.files import make_folders, read_bytes, write_bytes
-from bench.store.folder import Folder
+from bench.store.backends import Folder
+from bench.store.file_operations import make_folders, read_bytes, write_bytes
 from generators.paths import is_file, is_symlink
 
 JOINED_FOLDER = "joined"

@@ -21,7 +21,7 @@ import msgspec
 
 from bench.config.provenance import current_release
 from bench.errors import CorruptFileError, StoreError
-from bench.store.files import encode_text, read_bytes, write_bytes
+from bench.store.file_operations import encode_text, read_bytes, write_bytes
 
 T = TypeVar("T")
 

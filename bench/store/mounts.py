@@ -13,8 +13,8 @@ from pathlib import Path
 
 from bench._system.portability import retry_while_open
 from bench.errors import TRANSIENT_ERRNOS, StoreError
-from bench.store.files import MOUNT_HINT, atomic_write, temporary_file
-from bench.store.folder import create_local_folder
+from bench.store.backends import create_local_folder
+from bench.store.file_operations import MOUNT_HINT, atomic_write, temporary_file
 from generators.file_systems import STORAGE_FAULTS
 
 

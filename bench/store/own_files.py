@@ -19,8 +19,8 @@ import msgspec
 from bench._system.console import escape_text, log_message
 from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
-from bench.store.files import file_digest, read_bytes, write_bytes
-from bench.store.folder import Folder
+from bench.store.backends import Folder
+from bench.store.file_operations import file_digest, read_bytes, write_bytes
 from bench.store.json_files import write_json
 from generators.paths import exists, is_file, is_symlink
 

@@ -29,7 +29,7 @@ from bench._system.portability import localize_stored_path
 from bench.config.prompt import Prompt
 from bench.store.cell import Positional, make_prompt_key
 from bench.store.cell_names import format_cell_name
-from bench.store.files import read_bytes, write_text
+from bench.store.file_operations import read_bytes, write_text
 from bench.store.json_files import check_format, nan_to_none, parse_as, parse_json, schema_error
 from bench.store.method_files import EditedFile
 from bench.store.migrations.releases import infer_release

@@ -6,8 +6,8 @@ import re
 
 from bench._system.console import log_message
 from bench.errors import StoreError
-from bench.store.files import path_exists, read_bytes, write_bytes
-from bench.store.folder import Folder
+from bench.store.backends import Folder
+from bench.store.file_operations import path_exists, read_bytes, write_bytes
 from bench.store.json_files import read_json, write_json
 from bench.store.own_files import SAVED_NAME
 from bench.store.report_list import (

@@ -15,7 +15,7 @@ from pathlib import Path, PurePath
 import msgspec
 
 from bench.errors import StoreError
-from bench.store.files import encode_text, read_bytes
+from bench.store.file_operations import encode_text, read_bytes
 from bench.store.json_files import read_json
 from bench.store.own_files import find_digest, find_digests
 from generators.paths import is_symlink, list_folder

@@ -24,7 +24,7 @@ from bench._system.console import escape_text, to_one_line
 from bench.errors import ConfigError, StoreError
 from bench.store.answer_backups import back_up_before_removal
 from bench.store.file_locks import hold_lock
-from bench.store.files import list_visible, make_folders, path_exists, read_bytes, write_text
+from bench.store.file_operations import list_visible, make_folders, path_exists, read_bytes, write_text
 from bench.store.json_files import check_format
 from bench.store.records import Count, Record
 from metrics.failures.rules import FAILURE_KINDS

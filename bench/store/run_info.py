@@ -14,8 +14,8 @@ from msgspec import Meta
 from baselines.adapters.program.command import KEY_VALUES, Command
 from bench._system.portability import localize_stored_path
 from bench.config.adapter_settings import is_program
+from bench.config.profile_sections import Settings
 from bench.config.prompt import Prompt
-from bench.config.sections import Settings
 from bench.config.settings import AFFECTS_FRAMES_KEY
 from bench.errors import ConfigError
 from bench.store.cell_names import format_cell_name, get_key, get_method
@@ -144,7 +144,7 @@ class RunInfo:
         merged_runs: The names of the runs that a report or bundle combines. Their settings and provenance are nested
             under these names. It is empty for a single run.
         history: The generated videos of all commands, those of the latest one last.
-            See `bench.store.findings.hidden_videos`.
+            See `bench.store.inspection.hidden_videos`.
         earlier_metrics: The names of the metrics that only earlier `run` commands scored.
         has_all_runs: Whether this describes a report or bundle that includes the videos of earlier commands.
         stated_rates: The SHA-256 and the frame rate of each external video whose rate the user has stated, by path.

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, log_message, pluralize
 from bench.errors import CorruptFileError, StoreError
-from bench.store.files import (
+from bench.store.file_operations import (
     CREATE_RUN_HINT,
     list_visible,
 )

@@ -4,7 +4,7 @@ import os
 from collections.abc import Iterable
 from pathlib import Path
 
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.store.records import Record
 from bench.store.relocation import Relocation
 

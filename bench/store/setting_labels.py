@@ -14,7 +14,7 @@ from pathlib import PureWindowsPath
 from typing import Any
 
 from bench._system.console import to_one_line
-from bench._system.containers import list_strings
+from bench._system.grouping import list_strings
 from bench._system.shortening import ELLIPSIS, count_shared_items, shorten_titles
 from generators.supervision.redaction import restore_hidden
 

@@ -20,6 +20,7 @@ from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import parse_stored_path
 from bench._system.urls import find_url
 from bench.errors import CorruptFileError, StoreError
+from bench.store.backends import Folder, ObjectStorage
 from bench.store.cell import Cell
 from bench.store.cell_names import format_cell_name
 from bench.store.coordination import Coordination
@@ -31,7 +32,7 @@ from bench.store.external_videos import (
     video_state,
 )
 from bench.store.ffv1 import read_verified_video
-from bench.store.files import (
+from bench.store.file_operations import (
     file_digest,
     find_file,
     list_visible,
@@ -40,7 +41,6 @@ from bench.store.files import (
     remove_leftovers,
 )
 from bench.store.first_chunks import FirstChunks
-from bench.store.folder import Folder, ObjectStorage
 from bench.store.index import INDEX_FILE, Index
 from bench.store.joined_previews import JoinedPreviews
 from bench.store.migrations.score_folders import EarlierScores, holds_earlier_scores
@@ -59,7 +59,7 @@ from generators.api import Frames
 from generators.paths import exists, is_dir, is_file
 from generators.supervision.redaction import find_secrets
 from metrics.decoding import ColorConversion, read_frames
-from metrics.decoding.sources import absolute_path, find_existing_spelling
+from metrics.decoding.source_checks import absolute_path, find_existing_spelling
 from metrics.errors import VideoError
 
 

@@ -17,7 +17,7 @@ import pandas as pd
 
 from bench.analysis.stats.intervals import summarize
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, paired_tests
-from bench.validation.markdown import markdown_table
+from bench.validation.templating import markdown_table
 
 PLACE = ["method", "prompt_id", "seed"]
 """The index levels of the input DataFrame."""

@@ -28,7 +28,7 @@ import pandas as pd
 from bench import load
 from bench._system.console import log_message
 from bench.analysis.scores import Scores
-from bench.cli.advice import list_replaced_settings
+from bench.cli.command_advice import list_replaced_settings
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
@@ -38,7 +38,7 @@ from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.anchor import FIRST_CHUNK_FRAMES, count_successes
 from bench.studies.attribute_accuracy import check_attributes
 from bench.studies.mini_figures import draw_contact_sheet, draw_frames_and_slices
-from bench.validation.markdown import markdown_table
+from bench.validation.templating import markdown_table
 from generators.api import Frames
 from generators.mini.grammar import caption, parse
 from generators.streaming_t2v.method import StreamingT2V, StreamingT2VNoApm

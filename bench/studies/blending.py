@@ -25,7 +25,7 @@ from bench.config.prompt import Prompt
 from bench.config.settings import cache_key_settings
 from bench.inputs.prompt_lists import load_prompts
 from bench.planning.scoring_settings import build_profile_metrics
-from bench.store.files import atomic_write
+from bench.store.file_operations import atomic_write
 from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.mini_figures import draw_contact_sheet, save_figure
 from bench.studies.refiner import load_toy_refiner, refine, render_input, upscale_bilinear

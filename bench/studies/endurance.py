@@ -16,7 +16,7 @@ import pandas as pd
 from bench import run
 from bench.errors import BenchError
 from bench.studies.refiner import psnr
-from bench.validation.markdown import markdown_table
+from bench.validation.templating import markdown_table
 from generators.api import Frames
 from metrics import read_frames
 

@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 from torch import nn
 from torch.utils.flop_counter import FlopCounterMode
 
-from bench.validation.markdown import markdown_table
+from bench.validation.templating import markdown_table
 from generators.streaming_t2v.checkpoint import refiner_module, released_modules
 from generators.streaming_t2v.network import StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling

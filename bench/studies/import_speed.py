@@ -13,7 +13,7 @@ from pathlib import Path
 import numpy as np
 
 from bench.studies.report_speed import SOURCE_TREE, measure_command
-from metrics.vbench.totals import QUALITY
+from metrics.vbench.dimensions import QUALITY
 
 NUM_CLIPS = 30
 """The clips in a video of 60 s."""

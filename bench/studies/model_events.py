@@ -21,10 +21,10 @@ from numpy.typing import NDArray
 
 from bench._system.console import print_output
 from bench.analysis.loader import load_results
+from bench.analysis.model_events.model_videos import Video, collect_videos
 from bench.analysis.model_events.pooling import group_videos, pool_events
-from bench.analysis.model_events.videos import Video, collect_videos
 from bench.analysis.results import Results
-from bench.analysis.sentences.model_events import name_event
+from bench.report_content.sentences.event_descriptions import name_event
 from bench.store.bundles import open_records
 from bench.studies.repeats.encodings import ORIGINAL, Encoding, write_encoding
 from metrics.files import score_file

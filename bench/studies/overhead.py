@@ -17,7 +17,7 @@ import pandas as pd
 
 from bench import run
 from bench.errors import BenchError
-from bench.validation.markdown import markdown_table
+from bench.validation.templating import markdown_table
 
 
 def time_run(executor: str, workers: int, methods: str, *, prompts: int, seeds: int, frames: int) -> dict[str, float]:

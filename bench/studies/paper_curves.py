@@ -17,9 +17,9 @@ import pandas as pd
 from matplotlib.figure import Figure
 
 from bench._system.console import log_message
-from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.loader import load_results
 from bench.errors import BenchError, ConfigError
+from bench.report_content.sections.build import build_run_report
 from bench.reporting.export.data_files import tabulate_summaries
 from bench.reporting.figures.style import report_style
 from bench.reporting.renderers.tex_source import escape_latex

@@ -33,17 +33,17 @@ from PIL import Image, ImageDraw
 from rich.console import Console
 from rich.text import Text
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.loader import Selection, load_results
-from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.protocols.published_table_1 import find_published_row
 from bench.errors import ConfigError
+from bench.report_content.sections.build import build_run_report
+from bench.report_content.sections.report import Report
 from bench.reporting.figures.table_1_curves import WINDOWS_FIGURE, draw_table_1_curves
 from bench.reporting.folder import ReportFolder
 from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.tables.display import arrange_for_figures, label_toy_models
-from bench.reporting.tables.scorecard import build_scorecard_table
-from bench.reporting.tables.scores import tabulate_means
+from bench.reporting.tables.mean_scores import tabulate_means
+from bench.reporting.tables.scorecard_table import build_scorecard_table
 from bench.reporting.tables.table import MODEL_COLUMN, Cell, Column, Table
 from bench.store.bundles import open_records, open_runs
 from bench.store.store import Store

@@ -26,7 +26,7 @@ from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.mini_figures import draw_contact_sheet
 from generators.api import Frames
 from generators.frames import to_frames, to_tensor
-from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.denoiser_training import WEIGHTS_DIR
 from generators.mini.latent_dataset import load_shared_codec
 from generators.mini.refiner_pairs import REFINED_SIZE, degrade_frames
 from generators.mini.renderer import FPS, Clip, random_clip

@@ -37,10 +37,6 @@ from bench.analysis.dataframes.comparisons import pair_values
 from bench.analysis.loader import load_results
 from bench.analysis.records.comparison_scores import add_derived_metrics
 from bench.analysis.records.sources import Sources
-from bench.analysis.regression.gate import CompareOptions, VersionComparison, compare_versions
-from bench.analysis.regression.new_failures import COUNTED_KINDS, has_failure
-from bench.analysis.regression.runs import SIDES
-from bench.analysis.regression.verdicts import compare_scores, is_collapse
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.derived_scores import BREAKS
@@ -49,14 +45,18 @@ from bench.analysis.temporal.windows import VIDEO
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.errors import BenchError, ConfigError
+from bench.gate.gate import CompareOptions, VersionComparison, compare_versions
+from bench.gate.new_failures import COUNTED_KINDS, has_failure
+from bench.gate.runs import SIDES
+from bench.gate.verdicts import compare_scores, is_collapse
 from bench.planning.scoring_settings import build_profile_metrics
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.studies.stability.labels import read_labels
-from bench.validation.markdown import markdown_table
 from bench.validation.measuring import run_in_parallel
 from bench.validation.severity_sweep import STRENGTHS
+from bench.validation.templating import markdown_table
 from generators.mini.faults import STRENGTH_UNITS, Fault, FaultyClip, add_noise
 from generators.mini.grammar import caption, random_scene
 from generators.mini.renderer import FPS

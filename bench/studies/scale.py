@@ -27,31 +27,31 @@ from pathlib import Path
 
 import pandas as pd
 
-from bench._system.containers import group_by
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
-from bench.analysis.leaderboard.timelines import summarize_time_windows
+from bench._system.grouping import group_by
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import Sources
 from bench.config.prompt import Prompt, serialize_prompt
 from bench.inputs.collection import collect
 from bench.planning.grid import run_info
-from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
+from bench.planning.run_options import ScoreOptions
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.report_options import ReportOptions
+from bench.report_content.sections.timelines import summarize_time_windows
 from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
 from bench.reporting.folder import ReportFolder
 from bench.reporting.write import draw_plots
 from bench.store.bundles import open_records
 from bench.store.external_videos import video_digest
-from bench.store.files import make_folders
+from bench.store.file_operations import make_folders
 from bench.store.json_files import nan_to_none
 from bench.store.records import ChunkTime, Record, append_checksum, serialize_record, write_record
 from bench.store.store import Store
 from bench.studies.report_speed import SOURCE_TREE, Usage, measure_command, measure_megabytes
 from bench.studies.speed import moving_texture
 from bench.validation.invariances import write_h264
-from bench.validation.markdown import markdown_table
+from bench.validation.templating import markdown_table
 
 FIVE_MODELS = SOURCE_TREE / "results" / "published" / "five-models.zip"
 TOY_MODELS = FIVE_MODELS.with_name("mini-50.zip")

@@ -44,7 +44,7 @@ from torchvision.models.optical_flow import RAFT, raft_large
 
 from bench.api import load
 from bench.validation.invariances import write_h264
-from bench.validation.markdown import markdown_table
+from bench.validation.templating import markdown_table
 from metrics import Frames, read_frames
 from metrics.features.clip import ClipSettings
 from metrics.features.hub_models import find_model_folder

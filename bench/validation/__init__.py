@@ -18,7 +18,7 @@ import pandas as pd
 from bench._system.urls import require_local_output
 from bench.config.provenance import installed_version
 from bench.errors import StoreError
-from bench.store.folder import Folder
+from bench.store.backends import Folder
 from bench.store.own_files import write_outputs
 from bench.validation.cuts import summarize_cuts
 from bench.validation.figures import save_severity_figures
@@ -26,9 +26,9 @@ from bench.validation.flow_error import summarize_flow_errors
 from bench.validation.invariances import summarize_invariance
 from bench.validation.measuring import Rows, collect_rows
 from bench.validation.pages import RECORDED_PACKAGES, Tables, write_pages
-from bench.validation.results import FULL, QUICK, Counts, ValidationResults, summary
+from bench.validation.severity_responses import classify_responses
 from bench.validation.tasks import list_corruption_tasks, list_cut_tasks, list_flow_tasks, list_invariance_tasks
-from bench.validation.verdicts import classify_responses
+from bench.validation.validation_results import FULL, QUICK, Counts, ValidationResults, summary
 
 __all__ = ["FULL", "QUICK", "Counts", "ValidationResults", "run_validation", "summary"]
 

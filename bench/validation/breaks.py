@@ -14,18 +14,18 @@ from pathlib import Path
 import pandas as pd
 
 from bench.analysis.temporal import subject_change
-from bench.analysis.temporal.breaks import Break, find_breaks
+from bench.analysis.temporal.break_detection import Break, find_breaks
 from bench.analysis.temporal.single_video import WEIGHT_FREE_METRICS, score_and_find_breaks
-from bench.validation.markdown import render_page
 from bench.validation.measuring import Rows, collect_rows
 from bench.validation.metrics_under_test import create_metrics
 from bench.validation.real_clips import JUMPS, is_labelled_break
 from bench.validation.severity_sweep import SEAMS, STRENGTHS, SWEEP_FRAMES, create_fault, sample_scene
+from bench.validation.templating import render_page
 from generators.api import Frames
 from generators.mini.faults import STRENGTH_UNITS, FaultyClip
 from generators.mini.renderer import FPS, Clip
 from metrics.api import Metric
-from metrics.failures.findings import Kind
+from metrics.failures.break_types import Kind
 from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
 

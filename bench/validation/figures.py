@@ -10,7 +10,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from bench.reporting.figures.curves import LOG_SCALE_RATIO
+from bench.reporting.figures.model_curves import LOG_SCALE_RATIO
 from bench.reporting.figures.style import COLORS, MARKERS, create_figure, report_style
 from bench.validation.metrics_under_test import MEASUREMENTS, MEASUREMENTS_BY_NAME
 from bench.validation.severity_sweep import STRENGTHS

@@ -12,14 +12,14 @@ from typing import Any, NamedTuple
 import pandas as pd
 
 from bench.config.provenance import installed_version
-from bench.validation import verdicts
+from bench.validation import severity_responses
 from bench.validation.cuts import CUT_FRAMES, MAX_CUTS, VIDEO_KINDS
 from bench.validation.figures import select_plotted_measurements
 from bench.validation.flow_error import PAIRS_PER_CLIP, WARP_COLUMNS
-from bench.validation.markdown import render_page
 from bench.validation.metrics_under_test import FLOW_SIZE, MEASUREMENTS_BY_NAME, find_metric_versions
-from bench.validation.results import FULL
 from bench.validation.severity_sweep import STRENGTHS, SWEEP_FRAMES
+from bench.validation.templating import render_page
+from bench.validation.validation_results import FULL
 from generators.mini.faults import STRENGTH_UNITS
 from metrics.aggregation.drift import DRIFTS
 from metrics.cards import load_cards
@@ -168,7 +168,7 @@ def _render_responses_page(
         symbols=pd.DataFrame(symbols, index=[*STRENGTHS]).T,
         strengths=STRENGTHS,
         units=STRENGTH_UNITS,
-        rule=verdicts,
+        rule=severity_responses,
         measurements=MEASUREMENTS_BY_NAME.values(),
         cuts=_render_cuts_section(cuts),
         changes=changes,

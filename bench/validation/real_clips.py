@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
-from metrics.failures.findings import Kind
+from metrics.failures.break_types import Kind
 
 JUMPS: Mapping[str, tuple[int, ...]] = MappingProxyType(
     {

@@ -15,9 +15,9 @@ from bench.validation.invariances import summarize_invariance
 from bench.validation.measuring import collect_rows
 from bench.validation.metrics_under_test import create_metrics, find_metric_versions
 from bench.validation.pages import read_numbers, to_records, write_numbers
-from bench.validation.results import FULL, Counts
+from bench.validation.severity_responses import classify_responses
 from bench.validation.tasks import list_corruption_tasks, list_cut_tasks, list_invariance_tasks
-from bench.validation.verdicts import classify_responses
+from bench.validation.validation_results import FULL, Counts
 
 
 def remeasure_metrics(folder: Path, names: Collection[str], counts: Counts = FULL, workers: int = 0) -> None:

@@ -11,8 +11,8 @@ from bench.validation.flow_error import measure_flow_error
 from bench.validation.invariances import measure_invariance
 from bench.validation.measuring import Rows
 from bench.validation.metrics_under_test import create_metrics, find_flow_estimators
-from bench.validation.results import Counts
 from bench.validation.severity_sweep import sweep_severities
+from bench.validation.validation_results import Counts
 
 Tasks = list[Callable[[], Rows]]
 

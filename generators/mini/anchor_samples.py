@@ -6,7 +6,7 @@ the object. Other samples contradict a complete caption with their anchor or the
 network that the caption takes precedence, so that a change of the prompt still changes the video.
 
 Hidden objects also teach CAM to distrust its frames, which causes cuts. They therefore come only with short captions.
-For complete captions, training preserves the first stage's predictions (`denoising.Rehearsal`).
+For complete captions, training preserves the first stage's predictions (`denoiser_training.Rehearsal`).
 
 The second stage starts with APM's warm-up (`apm_warm_up`), and APM then learns 500 times as fast as the other layers.
 It takes 15 minutes on one core. The ablations add `--short-term` or `--no-long-term` to the first stage.
@@ -32,7 +32,7 @@ from torch import Tensor
 
 from generators.components.loading import load_image_encoder
 from generators.frames import to_tensor
-from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR, FrozenTextEncoder
+from generators.mini.denoiser_training import CACHE_DIR, WEIGHTS_DIR, FrozenTextEncoder
 from generators.mini.grammar import Scene, caption, random_scene, recolor
 from generators.mini.latent_dataset import SHARED_VAE, frozen_settings, load_or_compute, load_shared_codec
 from generators.mini.rendered_dataset import MAX_START_TIME

@@ -23,7 +23,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from generators.mini.anchor_samples import AnchorSampler, Past, build_sampler
-from generators.mini.denoising import CACHE_DIR
+from generators.mini.denoiser_training import CACHE_DIR
 from generators.streaming_t2v.network import NetworkConfig
 
 NUM_WINDOWS: dict[Past, int] = {"same": 2400, "hidden": 280, "recolored": 360}

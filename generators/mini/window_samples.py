@@ -21,7 +21,7 @@ from torch import Tensor
 from generators.api import Frames
 from generators.components.loading import load_image_encoder
 from generators.frames import to_tensor
-from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR, FrozenTextEncoder
+from generators.mini.denoiser_training import CACHE_DIR, WEIGHTS_DIR, FrozenTextEncoder
 from generators.mini.latent_dataset import (
     SHARED_VAE,
     LatentDataset,

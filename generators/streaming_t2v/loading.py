@@ -2,7 +2,7 @@
 
 A weights folder has one subfolder per model (`network`, `vae`, `text_encoder`, `image_encoder`, …). Components that the
 method's folder lacks are loaded from the base model's folder, which has the same frozen models. A folder with an
-official checkpoint is converted first (see `generators.weights.conversion`).
+official checkpoint is converted first (see `generators.weights.checkpoint_conversion`).
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
 from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.weights import resolve_weights
-from generators.weights.conversion import find_or_convert
+from generators.weights.checkpoint_conversion import find_or_convert
 
 LEGACY_UNET_SETTINGS = {
     "transformer_in_heads": 8,

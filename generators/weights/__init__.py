@@ -15,6 +15,7 @@ Example:
     ['stabilityai/stable-video-diffusion-img2vid-xt']
 """
 
+from generators.weights.entries import Weights, weights_table
 from generators.weights.locations import (
     MissingWeightsError,
     companion_weights,
@@ -27,7 +28,6 @@ from generators.weights.locations import (
     required_weights,
     resolve_weights,
 )
-from generators.weights.table import Weights, weights_table
 
 __all__ = [
     "MissingWeightsError",

@@ -12,8 +12,8 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 from generators.paths import is_file
+from generators.weights.entries import Weights
 from generators.weights.integrity import list_shards, read_index
-from generators.weights.table import Weights
 
 _WITHOUT_WEIGHTS = re.compile(r"(text_)?tokenizer(_\d)?|(\w+_)?(scheduler|processor)|feature_extractor|guider")
 """The names of the components that are not networks. Cosmos 3's `sound_tokenizer` is a network."""

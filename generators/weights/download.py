@@ -30,6 +30,7 @@ from msgspec.structs import replace
 from generators.paths import exists, is_file, is_symlink
 from generators.weights.archives import ArchiveError, download_archive, unpack_members
 from generators.weights.completeness import list_missing_files
+from generators.weights.entries import Weights
 from generators.weights.large_files import count_downloaded_bytes, download_in_ranges
 from generators.weights.local_copies import (
     is_damaged,
@@ -55,7 +56,6 @@ from generators.weights.locations import (
     verify_checksums,
 )
 from generators.weights.proxies import advise_on_connection, use_hub_proxy
-from generators.weights.table import Weights
 
 if TYPE_CHECKING:
     from huggingface_hub.hf_api import ModelInfo

@@ -15,8 +15,8 @@ from fnmatch import fnmatch
 from pathlib import Path, PurePosixPath
 
 from generators.weights.completeness import list_missing_files
+from generators.weights.entries import Weights, weights_table
 from generators.weights.integrity import WEIGHT_EXTENSIONS, find_damaged_files
-from generators.weights.table import Weights, weights_table
 
 
 class MissingWeightsError(Exception):

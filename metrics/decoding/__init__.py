@@ -40,7 +40,7 @@ Color and orientation:
 from metrics.conversion import ChunkConverter, FramesError
 from metrics.decoding.images import frame_files
 from metrics.decoding.reader import READER_VERSION, FrameFormat, Probe, VideoReader, probe, read_frames
-from metrics.decoding.sources import (
+from metrics.decoding.source_checks import (
     DEFAULT_FPS,
     END_UNKNOWN,
     PLAUSIBLE_FPS,

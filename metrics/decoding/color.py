@@ -18,7 +18,7 @@ import numpy as np
 from av.filter import Graph
 from av.video.reformatter import VideoReformatter
 
-from metrics.decoding.sources import ColorConversion, RgbFrame
+from metrics.decoding.source_checks import ColorConversion, RgbFrame
 from metrics.runtime.opencv import cv2
 
 EXACT_SCALE_FLAGS = "bicubic+accurate_rnd+full_chroma_int+bitexact"

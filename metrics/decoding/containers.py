@@ -15,7 +15,7 @@ from av.stream import Disposition
 
 from metrics.decoding.color import RgbConverter
 from metrics.decoding.orientation import make_upright
-from metrics.decoding.sources import (
+from metrics.decoding.source_checks import (
     DEFAULT_FPS,
     EVEN_FPS_TOLERANCE,
     OPAQUE_ALPHA,

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from metrics.api import AssumedFps
-from metrics.decoding.arrays import find_array
 from metrics.decoding.delays import read_timeline
 from metrics.decoding.images import frame_files, has_transparent_first_image
+from metrics.decoding.numpy_files import find_array
 from metrics.decoding.reader import probe
-from metrics.decoding.sources import DEFAULT_FPS, absolute_path, source_kind
+from metrics.decoding.source_checks import DEFAULT_FPS, absolute_path, source_kind
 
 
 @dataclass(frozen=True)

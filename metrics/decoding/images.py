@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from metrics.decoding.natural_order import natural_order
-from metrics.decoding.sources import OPAQUE_ALPHA, Condition, RgbFrame, check_frame_size
+from metrics.decoding.source_checks import OPAQUE_ALPHA, Condition, RgbFrame, check_frame_size
 from metrics.errors import VideoError
 
 if TYPE_CHECKING:

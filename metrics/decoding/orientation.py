@@ -10,7 +10,7 @@ import numpy as np
 from av.filter import Graph
 from av.sidedata.sidedata import SideDataContainer, Type
 
-from metrics.decoding.sources import RgbFrame
+from metrics.decoding.source_checks import RgbFrame
 from metrics.errors import VideoError
 
 ROTATION_TOLERANCE = 2.0

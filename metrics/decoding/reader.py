@@ -13,11 +13,11 @@ from typing import get_args
 import numpy as np
 
 from metrics.api import AssumedFps, Frames
-from metrics.decoding.arrays import read_array_frames
 from metrics.decoding.delays import Timeline, read_timeline
 from metrics.decoding.images import read_animation_frames, read_folder_frames, verify_gif_frames
+from metrics.decoding.numpy_files import read_array_frames
 from metrics.decoding.rates import FrameSelector, frame_stride, same_rate
-from metrics.decoding.sources import (
+from metrics.decoding.source_checks import (
     DEFAULT_FPS,
     EVEN_FPS_TOLERANCE,
     ColorConversion,

@@ -15,7 +15,7 @@ from metrics.decoding.delays import read_timeline
 from metrics.decoding.headers import read_frame_times
 from metrics.decoding.rates import TIME_TOLERANCE, FrameSelector
 from metrics.decoding.reader import FrameFormat
-from metrics.decoding.sources import source_kind
+from metrics.decoding.source_checks import source_kind
 
 READER_REVISION = 1
 """Revision 1 expands held frames, and resamples to the nearest frame instead of the next one."""

@@ -16,8 +16,8 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.failures.findings import Array
-from metrics.failures.windows import average_around, stack_windows
+from metrics.failures.break_types import Array
+from metrics.failures.sliding_windows import average_around, stack_windows
 from metrics.packed_series import SeriesLike, has_values, to_array
 
 SAME_LAYOUT_CORRELATION = 0.98

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from metrics.continuity.replays import has_replay_series
-from metrics.failures.findings import ASSUMED_FPS, LOOP, RESET, Finding, Kind, SeriesByMetric
+from metrics.failures.break_types import ASSUMED_FPS, LOOP, RESET, Finding, Kind, SeriesByMetric
 from metrics.failures.freezes import find_freezes
 from metrics.failures.jumps import find_jumps
 from metrics.failures.motion import find_moving_stills, find_repeats

@@ -20,7 +20,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from metrics.failures.findings import NEIGHBORHOOD, Array, Finding, SeriesByMetric, read_series
+from metrics.failures.break_types import NEIGHBORHOOD, Array, Finding, SeriesByMetric, read_series
 from metrics.motion.local_change import LOCAL_CHANGE, count_lag_frames
 
 MIN_EVENT_SECONDS = 0.4

@@ -17,10 +17,10 @@ import numpy as np
 
 from metrics.api import Series
 from metrics.continuity.seams import NOISE_FLOORS
+from metrics.failures.break_types import Array, Finding, Kind, SeriesByMetric, read_series
 from metrics.failures.encoding import mark_possible_keyframes, mark_repeated_frames
-from metrics.failures.findings import Array, Finding, Kind, SeriesByMetric, read_series
+from metrics.failures.sliding_windows import compute_row_medians, gather_neighbors
 from metrics.failures.steps import MIN_JUMP_RATIO, Steps, is_beside_repeat, list_frames_near, measure_steps
-from metrics.failures.windows import compute_row_medians, gather_neighbors
 from metrics.features.base import to_json_list
 
 CUT_DETECTORS = ("scuts", "tcuts")

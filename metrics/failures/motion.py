@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from metrics.continuity.replays import find_replays, has_replay_series
-from metrics.failures.findings import LOOP, Finding, SeriesByMetric
+from metrics.failures.break_types import LOOP, Finding, SeriesByMetric
 from metrics.motion.moving_stills import find_still_spans
 from metrics.motion.stillness import MIN_LOOP_FRACTION
 from metrics.stability.variants import ScoreLike

@@ -24,11 +24,11 @@ from typing import NamedTuple
 import numpy as np
 
 from metrics.continuity.replays import TRAVEL_SPEED
+from metrics.failures.break_types import RESET, Array, Finding, SeriesByMetric, read_series
 from metrics.failures.encoding import mark_repeated_frames
-from metrics.failures.findings import RESET, Array, Finding, SeriesByMetric, read_series
 from metrics.failures.jumps import read_differences
+from metrics.failures.sliding_windows import stack_windows
 from metrics.failures.steps import ISOLATED_JUMP_RATIO, NOISE_FLOOR
-from metrics.failures.windows import stack_windows
 from metrics.packed_series import has_values
 
 

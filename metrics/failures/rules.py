@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 from types import MappingProxyType
 
+from metrics.failures.break_types import LOOP, RESET, Finding, Kind, SeriesByMetric
 from metrics.failures.events import find_events, list_checkable_events
-from metrics.failures.findings import LOOP, RESET, Finding, Kind, SeriesByMetric
 from metrics.failures.freezes import find_lasting_freeze
 from metrics.failures.jumps import CUT_DETECTORS
 from metrics.failures.motion import find_flagged_loop

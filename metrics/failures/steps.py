@@ -26,9 +26,9 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
+from metrics.failures.break_types import Array, SeriesByMetric, read_series
 from metrics.failures.encoding import mark_possible_keyframes, mark_repeated_frames
-from metrics.failures.findings import Array, SeriesByMetric, read_series
-from metrics.failures.windows import OWN_COLUMN, compute_row_medians, gather_neighbors
+from metrics.failures.sliding_windows import OWN_COLUMN, compute_row_medians, gather_neighbors
 
 Flags = NDArray[np.bool_]
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from itertools import pairwise, product
 from typing import Protocol
 
-from metrics.failures.findings import ASSUMED_FPS
+from metrics.failures.break_types import ASSUMED_FPS
 
 CUT_TOLERANCE_SECONDS = 1.5
 """The largest distance between a requested cut and the cut in the video.

@@ -26,8 +26,8 @@ from pathlib import Path
 import numpy as np
 
 from metrics.decoding import DEFAULT_FPS, READER_VERSION, frame_files, source_kind
-from metrics.decoding.arrays import hash_array
-from metrics.decoding.sources import stored_file
+from metrics.decoding.numpy_files import hash_array
+from metrics.decoding.source_checks import stored_file
 from metrics.errors import VideoError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoInputs
 

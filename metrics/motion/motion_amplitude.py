@@ -19,7 +19,7 @@ from metrics.api import Frames, Score, metric
 from metrics.features.base import Arrays, Feature, FeatureReader, Loaded, VideoFacts
 from metrics.per_frame import SeriesMean
 from metrics.runtime.opencv import cv2
-from metrics.vbench.resizing import resized_height
+from metrics.vbench.fixed_width import resized_height
 
 WIDTH = 640
 """The width to which HeliosBench resizes frames. The aspect ratio is kept."""

@@ -61,7 +61,7 @@ class Assessment:
         variant: A key of `metrics.stability.variants.LABELS`.
         series: See `metrics.stability.severity.build_series`.
         kinds: The strongest kinds of change while the video is degraded, comma-separated.
-        notes: The identifiers of the notes that apply, comma-separated; see `metrics.stability.notes`.
+        notes: The identifiers of the notes that apply, comma-separated; see `metrics.stability.remarks`.
     """
 
     variant: str

@@ -7,11 +7,11 @@ docs/metric-cards/degradation.md, has the full definition.
 
 Other modules of this package keep ordinary changes from counting as degradation:
 
-- `opening` skips a fade-in or a garbled first second, and takes later frames as the reference.
+- `reference_samples` skips a fade-in or a garbled first second, and takes later frames as the reference.
 - `features.picture` crops black bars, and a still image beside the video.
 - `camera` discounts the changes that come from a pan, tilt or zoom to other content.
 - `scene_changes` subtracts the sudden change at a cut to a new scene.
-- `switches` subtracts the changes that a new prompt may have requested, such as nightfall.
+- `requested_changes` subtracts the changes that a new prompt may have requested, such as nightfall.
 
 Example: a video that is black for its last three seconds.
     >>> import numpy as np
@@ -124,7 +124,7 @@ class Degradation(SeverityReader):
     - `onset_frame`: None if the score is below 1.5.
     - `onset_seconds`: None if there is no onset, or if the frame rate is unknown.
     - `kinds`: The kinds of degradation, such as blur. Empty if there is no onset. See `metrics.stability.kinds`.
-    - `notes`: Remarks on the video, such as cropped bars. See `metrics.stability.notes`.
+    - `notes`: Remarks on the video, such as cropped bars. See `metrics.stability.remarks`.
 
     Series, two samples per second: `frame` (the frame index of each sample), `severity`, and `degraded` (1 from an
     onset until the video recovers). `fps` and `version` have a single value.

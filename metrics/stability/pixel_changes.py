@@ -24,9 +24,9 @@ from metrics.stability.camera import measure_new_view
 from metrics.stability.features.image_statistics import STATISTICS
 from metrics.stability.features.sampling import Curve, running_median
 from metrics.stability.layout import layout_vectors
-from metrics.stability.opening import find_reference
+from metrics.stability.reference_samples import find_reference
+from metrics.stability.requested_changes import discount_requested_change, mark_transitions
 from metrics.stability.scene_changes import find_scene_changes, remove_scene_changes
-from metrics.stability.switches import discount_requested_change, mark_transitions
 
 MOTION_DISCOUNT = 0.7
 """Step 5 divides the changes by `1 + MOTION_DISCOUNT * layout_change`, where `layout_change` is between 0 and 1."""

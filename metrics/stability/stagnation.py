@@ -82,7 +82,7 @@ class Stagnation(FeatureReader):
 
     `parts` contains `onset_frame` and `onset_seconds`. Both are None unless the stagnation lasts until the end, and
     covers at least a third of the video. `notes` says if a part of the frame was left out; see
-    `metrics.stability.notes`.
+    `metrics.stability.remarks`.
 
     Series, two samples per second: `frame` (the frame index of each sample) and `stagnant` (0 to 1).
     """

@@ -12,7 +12,7 @@ from metrics.api import PromptSchedule
 from metrics.features.base import Arrays, VideoFacts
 from metrics.stability.features.embeddings import hold_values, locate_embeddings
 from metrics.stability.features.sampling import SAMPLES_PER_SECOND, Curve
-from metrics.stability.opening import find_reference
+from metrics.stability.reference_samples import find_reference
 
 SETTLING_SAMPLES = 5 * SAMPLES_PER_SECOND
 """The number of samples after a prompt switch that become references. A model needs time to show a new subject."""

@@ -26,7 +26,7 @@ from metrics.features.networks import MusiqScores
 from metrics.runtime.availability import find_torch_checkpoints
 from metrics.runtime.weights import read_tensors
 from metrics.vbench.clip_average import ClipwiseMean
-from metrics.vbench.resizing import ResizingReader
+from metrics.vbench.fixed_width import ResizingReader
 
 AESTHETIC_HEAD_FILE = "sa_0_4_vit_l_14_linear.pth"
 

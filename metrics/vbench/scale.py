@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 
 from metrics.registry import GROUPS
-from metrics.vbench.totals import DIMENSIONS
+from metrics.vbench.dimensions import DIMENSIONS
 
 RANGES: Mapping[str, tuple[float, float]] = MappingProxyType(
     {

@@ -18,7 +18,7 @@ from metrics.api import Score, Series, metric
 from metrics.features.base import Arrays, Feature, VideoFacts
 from metrics.features.networks import InterpolationErrors
 from metrics.vbench.clip_average import ClipwiseMean
-from metrics.vbench.resizing import ResizingReader
+from metrics.vbench.fixed_width import ResizingReader
 
 
 @metric(

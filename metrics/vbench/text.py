@@ -18,7 +18,7 @@ from metrics.features.base import Arrays, Feature, VideoFacts, VideoInputs, to_j
 from metrics.features.clip import ClipSettings
 from metrics.features.networks import ViClipFeatures
 from metrics.vbench.clip_average import CLIP_SCORE, ClipwiseMean, mean_over_clips
-from metrics.vbench.resizing import ResizingReader
+from metrics.vbench.fixed_width import ResizingReader
 
 
 @metric(

@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions
 from bench.config.prompt import Prompt
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.store.ffv1 import VideoWriter
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store

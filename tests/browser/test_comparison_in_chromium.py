@@ -9,8 +9,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from bench.analysis.human_eval.judgements import load_saved_judgements, save_exports
 from bench.analysis.records.sources import gather
+from bench.human_eval.judgements import load_saved_judgements, save_exports
 from bench.reporting import write_report
 from bench.store.store import Store
 from tests.browser.conftest import open_page, open_study

@@ -37,7 +37,7 @@ def index(tmp_path_factory):
     for record in records:
         store.save(write_video(store, replace(record, prompt=prompts[record.prompt.id])))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("bench.analysis.leaderboard.failed_videos.EVIDENCE_PIXELS", 0)
+        patch.setattr("bench.report_content.sections.failed_videos.EVIDENCE_PIXELS", 0)
         return write_report(store)
 
 

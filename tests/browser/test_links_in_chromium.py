@@ -15,7 +15,7 @@ import pytest
 
 from bench.reporting import write_report
 from bench.reporting.html.transcode import encode_preview, wrap_rgb_frames
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.store import Store
 from tests.browser.conftest import open_page, serve
 from tests.support.browser import (
@@ -73,7 +73,7 @@ def external(tmp_path_factory):
         encode_preview(wrap_rgb_frames([np.full((LENGTH, 16, 16, 3), 20 * number, np.uint8)]), path, (16, 16), FPS)
         store.save(replace(record, source=str(path), video_sha256=file_digest(path), video_bytes=path.stat().st_size))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("bench.analysis.leaderboard.preview_selection.PREVIEW_PIXELS", 2 * LENGTH * 16 * 16)
+        patch.setattr("bench.report_content.sections.preview_selection.PREVIEW_PIXELS", 2 * LENGTH * 16 * 16)
         return write_report(store)
 
 

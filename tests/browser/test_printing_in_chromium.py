@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.store.store import Store
 from tests.browser.conftest import AXE, METHODS, PROMPTS, open_page, skip_or_fail

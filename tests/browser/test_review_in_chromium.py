@@ -7,8 +7,8 @@ import shutil
 
 import pytest
 
-from bench.analysis.human_eval.review_import import import_review
 from bench.analysis.records.sources import gather
+from bench.human_eval.review_import import import_review
 from bench.reporting import write_report
 from bench.store.reviews import read_review, restore_answers
 from bench.store.store import Store

@@ -9,7 +9,7 @@ import pytest
 
 from bench import compare
 from bench.reporting import write_report
-from bench.reporting.terminal.summary import format_run_summary
+from bench.reporting.terminal.report_summary import format_run_summary
 from bench.store.store import Store
 from tests.browser.conftest import FPS, FRAMES, open_page, write_video
 from tests.support.browser import click, find, texts, wait_for_script

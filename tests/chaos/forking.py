@@ -37,7 +37,7 @@ PRELOADED = (
         "numpy.ma",
         "numpy.fft",
         "bench.execution.run",
-        "bench.cli.progress",
+        "bench.cli.run_progress",
         "bench.api",
         "bench.reporting.terminal.score_summary",
     ),
@@ -47,7 +47,7 @@ PRELOADED = (
 
 CACHED = (
     "bench.config.discovery.list_user_modules",
-    *("bench.identity.plugin.list_strings", "bench.identity.plugin.list_imports"),
+    *("bench.identity.plugin_files.list_strings", "bench.identity.plugin_files.list_imports"),
 )
 """Functions that read the installation or the plugins' source, which no schedule changes."""
 

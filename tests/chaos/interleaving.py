@@ -23,9 +23,9 @@ from pathlib import Path
 import fsspec
 import numpy as np
 
-import bench.store.files
+import bench.store.file_operations
 from baselines.still import Still
-from bench.store.findings.verify import verify
+from bench.store.inspection.verify import verify
 from bench.store.store import open_store
 from generators.api import InitialChunk
 from generators.first_chunk import FirstChunk
@@ -203,7 +203,7 @@ def main(storage):
     )
     Path("p.txt").write_text(PROMPTS)
     FirstChunk.draw, Still.generate = draw, generate
-    bench.store.files.sync_to_disk = lambda path: None
+    bench.store.file_operations.sync_to_disk = lambda path: None
     fsspec.register_implementation("s3", Bucket, clobber=True)
     out = "s3://shared-run" if storage == "bucket" else "shared-run"
     check(out)  # This also imports everything once.

@@ -25,7 +25,7 @@ from pathlib import Path
 
 import psutil
 
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.store import Store
 from tests.chaos.forking import fork_command, warm_up
 from tests.chaos.random_faults import (

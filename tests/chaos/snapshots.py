@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 
 
 def snapshot_results(folder: Path) -> dict[str, Any]:

@@ -154,7 +154,8 @@ def write_record(path, record):
         try:
             strike(record.method, record.prompt.text, "saving")
         except OSError as cause:
-            raise bench.store.retries.storage_error(f"{path}: cannot be written ({cause.strerror})", cause) from cause
+            message = f"{path}: cannot be written ({cause.strerror})"
+            raise bench.store.storage_retries.storage_error(message, cause) from cause
     bench.store.records.write_record(path, record)
     score = record.latest_scores.get("level")
     is_scored = score is not None and score.status == "ok" and score.value % 8 == read_version()

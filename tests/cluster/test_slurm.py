@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.store.findings.verify import verify
+from bench.store.inspection.verify import verify
 from bench.store.store import Store
 from tests.cluster.programs import require_programs
 from tests.conftest import REPOSITORY

@@ -525,7 +525,7 @@ def test_freenoise_generates_any_length_as_one_chunk(videocrafter: Path, animate
 def test_freenoise_noise_comes_from_one_window() -> None:
     import torch
 
-    from baselines.freenoise.windows import extend_noise
+    from baselines.freenoise.noise_and_windows import extend_noise
 
     first = torch.randn(1, 4, 8, 2, 2)
     noise = extend_noise(first, 14, 2, torch.Generator().manual_seed(0))

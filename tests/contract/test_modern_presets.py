@@ -20,7 +20,7 @@ from baselines.adapters.program.placeholders import fill_placeholders
 from bench.config.catalog import find_plugins
 from bench.config.plugin import strip_description
 from bench.config.profile import VideoSettings
-from bench.config.sections import CLASS_KEY
+from bench.config.profile_sections import CLASS_KEY
 from bench.config.settings import construct, list_weight_locations, resolve_settings
 from bench.execution.check import sample_first_chunk
 from generators.api import Request

@@ -13,7 +13,7 @@ from baselines.adapters.diffusers_pipeline.checks import check_frame_count
 from baselines.adapters.program import command as program_adapter
 from baselines.adapters.program.served import ProgramTiming
 from bench.config.plugin import strip_description
-from bench.config.sections import CLASS_KEY
+from bench.config.profile_sections import CLASS_KEY
 from bench.config.settings import construct, resolve_settings
 from generators.api import InitialChunk, Request, UnsupportedRequestError
 from tests.support.models.tiny_presets import SECTIONS

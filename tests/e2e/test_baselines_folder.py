@@ -16,8 +16,8 @@ from bench.config.catalog import find_plugins
 from bench.config.discovery import list_user_modules
 from bench.errors import PluginError, StoreError
 from bench.execution.worker import Worker
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
 from bench.planning.task import Task
 from bench.store.store import Store
 from bench.studies.speed import moving_texture

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.protocols.published_table_1 import find_published_row
 from bench.cli import machine_report, main
 from bench.config.catalog import PAPER_MODELS, find_plugins
 from bench.config.plugin import find_section, strip_description

@@ -5,16 +5,16 @@ import zipfile
 import pytest
 
 from bench.analysis.dataframes.comparisons import significant_pairs
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import gather
 from bench.config.catalog import find_plugins
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting.tables.display import arrange_for_display
-from bench.reporting.terminal.summary import format_summary
+from bench.reporting.terminal.report_summary import format_summary
 from bench.store.bundles import unpack
 from bench.studies.five_models.__main__ import COMMIT, METRICS, TITLES, main
-from bench.studies.five_models.variants import compare_variants
+from bench.studies.five_models.detector_rankings import compare_variants
 from bench.studies.readme import VALIDATION_PAGE, format_readme_scorecard
 from metrics.cards import load_cards
 from tests.conftest import REPOSITORY

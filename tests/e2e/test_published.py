@@ -6,14 +6,14 @@ import pytest
 from PIL import Image
 
 from bench.analysis.dataframes.comparisons import paired_values, significant_pairs
-from bench.analysis.leaderboard.main_columns import find_variants
-from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.analysis.records.sources import gather
 from bench.analysis.stats.intervals import summarize_rows
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
 from bench.planning.task import TaskPlanner
+from bench.report_content.sections.main_columns import find_variants
 from bench.reporting.html.filmstrips import build_filmstrips
 from bench.reporting.html.previews import Previews
 from bench.store.bundles import unpack

@@ -24,10 +24,10 @@ from bench.config.profile import load_profile
 from bench.errors import BenchError, ConfigError
 from bench.execution.executors.ray import connect, count_workers_on_node
 from bench.execution.run import execute
-from bench.execution.summary import RunSummary
+from bench.execution.run_outcome import RunSummary
 from bench.planning.grid import Grid, plan
 from bench.planning.prepare import PreparedWork
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.store import Store
 from generators.api import InitialChunk
 from tests.chaos.grid import run_schedules

@@ -16,8 +16,8 @@ from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.planning.grid import plan
 from bench.store.ffv1 import VideoWriter
-from bench.store.files import file_digest
-from bench.store.findings.verify import verify
+from bench.store.file_operations import file_digest
+from bench.store.inspection.verify import verify
 from bench.store.store import Store, open_store
 from generators.api import InitialChunk
 from tests.support import stores

@@ -99,8 +99,8 @@ def test_updates_between_a_read_and_its_write_are_kept(server):
 
 
 def test_records_may_change_or_vanish_after_the_listing(server, monkeypatch):
-    monkeypatch.setattr("bench.store.retries.RETRY_DELAYS", ())
-    monkeypatch.setattr("bench.store.folder.DOWNLOAD_THREADS", 1)
+    monkeypatch.setattr("bench.store.storage_retries.RETRY_DELAYS", ())
+    monkeypatch.setattr("bench.store.backends.DOWNLOAD_THREADS", 1)
     writer = open_store(server.url)
     deleted, *others = save_records(writer)
 

@@ -19,9 +19,9 @@ import pytest
 
 from bench.config.profile import load_profile, restore_profile
 from bench.errors import ConfigError, StoreError
+from bench.store.backends import ObjectStorage
 from bench.store.bundles import unpack
 from bench.store.ffv1 import VideoWriter
-from bench.store.folder import ObjectStorage
 from tests.support.commands import read_counts
 from tests.support.releases import SAMPLES_FOLDER
 from tests.support.tiny_grid import environment

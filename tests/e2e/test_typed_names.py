@@ -12,8 +12,8 @@ import metrics
 from bench.config.catalog import find_plugins
 from bench.config.typed_names import resolve_fetch_arguments, resolve_overrides
 from bench.errors import ConfigError
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from tests.support.tiny_grid import BRIGHTNESS, WALK

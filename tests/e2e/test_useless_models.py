@@ -9,17 +9,17 @@ from functools import cache
 
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
-from bench.analysis.regression.gate import CompareOptions, compare_versions
-from bench.analysis.regression.runs import combine_versions
-from bench.analysis.temporal.breaks import drop_newer_series
+from bench.analysis.temporal.break_detection import drop_newer_series
 from bench.config.prompt import Prompt
+from bench.gate.gate import CompareOptions, compare_versions
+from bench.gate.output.wording import list_comparison_notes, summarize_comparison
+from bench.gate.runs import combine_versions
 from bench.planning.scoring_settings import build_profile_metrics
-from bench.reporting.tables.comparison_text import list_comparison_notes, summarize_comparison
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
+from bench.reporting.terminal.report_summary import format_summary
 from bench.reporting.terminal.screen import Screen
-from bench.reporting.terminal.summary import format_summary
 from bench.store.records import StoredScore
 from metrics.scoring import VideoScorer
 from tests.conftest import SHARED_DATA

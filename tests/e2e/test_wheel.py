@@ -20,7 +20,7 @@ import json
 from importlib.resources import files
 from pathlib import Path
 import bench
-from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.protocols.published_table_1 import find_published_row
 from bench.config.profile import load_profile
 from bench.inputs.prompt_lists import load_prompts
 from generators.weights import resolve_weights

@@ -416,10 +416,10 @@ def patch_toy_sizes(patch: pytest.MonkeyPatch) -> None:
         stored = read_config(TOY_WEIGHTS / folder)
         return partial(model_class, **{name: value for name, value in stored.items() if not name.startswith("_")})
 
-    patch.setattr("baselines.networks.checkpoints.SeineUNet", sized(SeineUNet, "seine/unet"))
-    patch.setattr("baselines.networks.checkpoints.VideoCrafterUNet", sized(VideoCrafterUNet, "freenoise/unet"))
-    patch.setattr("baselines.networks.checkpoints.AUTOENCODER_CONFIG", read_config(BASE / "vae"))
-    module = "baselines.networks.checkpoints"
+    patch.setattr("baselines.networks.official_checkpoints.SeineUNet", sized(SeineUNet, "seine/unet"))
+    patch.setattr("baselines.networks.official_checkpoints.VideoCrafterUNet", sized(VideoCrafterUNet, "freenoise/unet"))
+    patch.setattr("baselines.networks.official_checkpoints.AUTOENCODER_CONFIG", read_config(BASE / "vae"))
+    module = "baselines.networks.official_checkpoints"
     patch.setattr(f"{module}.DynamiCrafterUNet", sized(DynamiCrafterUNet, "dynamicrafter_xl/unet"))
     patch.setattr(f"{module}.Resampler", sized(Resampler, "dynamicrafter_xl/image_projection"))
     streaming = "generators.streaming_t2v.checkpoint"

@@ -72,7 +72,7 @@ def test_files_errors_and_programs_of_a_mac_fail_no_test(rerun):
         "tests/unit/baselines/adapters/program/test_supervision.py",
         "tests/unit/bench/failures/test_causes.py::test_the_cause_of_an_exception",
         "tests/unit/bench/inputs/test_method_names.py",
-        "tests/unit/bench/store/test_files.py",
+        "tests/unit/bench/store/test_file_operations.py",
     )
     assert outcomes["passed"] > outcomes["skipped"]
 

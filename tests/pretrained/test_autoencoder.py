@@ -23,7 +23,7 @@ from huggingface_hub import hf_hub_download
 from safetensors.torch import load_file
 from torch.linalg import vector_norm
 
-from baselines.networks import checkpoints as lvdm_checkpoints
+from baselines.networks import official_checkpoints
 from baselines.networks.ddim import latent_scales
 from baselines.opensora.continuation import load_opensora_vae
 from generators.api import InitialChunk
@@ -106,10 +106,10 @@ def insert_autoencoder(name, content, autoencoder):
 @pytest.fixture
 def build(autoencoder, tmp_path, monkeypatch):
     """Return a function that writes some repositories, and builds a method of the `paper` profile on them."""
-    autoencoder_config = lvdm_checkpoints.AUTOENCODER_CONFIG
+    autoencoder_config = official_checkpoints.AUTOENCODER_CONFIG
     released_modules = streaming_checkpoint.released_modules
     table1.patch_toy_sizes(monkeypatch)
-    monkeypatch.setattr(lvdm_checkpoints, "AUTOENCODER_CONFIG", autoencoder_config)
+    monkeypatch.setattr(official_checkpoints, "AUTOENCODER_CONFIG", autoencoder_config)
     monkeypatch.setattr(
         streaming_checkpoint, "released_modules", lambda: table1.streaming_parts() | {"vae": released_modules()["vae"]}
     )

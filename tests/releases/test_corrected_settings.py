@@ -16,7 +16,7 @@ from bench.planning.reuse.earlier_keys.corrected_settings import (
     SAME_FRAMES,
     revert_corrections,
 )
-from bench.planning.reuse.earlier_keys.videos import earlier_cell, find_earlier_folder
+from bench.planning.reuse.earlier_keys.earlier_videos import earlier_cell, find_earlier_folder
 from bench.planning.reuse.stored_videos import adopt_stored_videos
 from bench.store.store import Store
 from tests.support.releases import write_run

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 import bench
-from bench.analysis.ranking.mismatches import find_other_settings
+from bench.analysis.records.mismatches import find_other_settings
 from bench.analysis.records.sources import gather
-from bench.analysis.regression.runs import open_versions
+from bench.gate.runs import open_versions
 from bench.store.records import write_record
 from bench.store.store import Store
 from tests.support.commands import call

@@ -14,9 +14,9 @@ from bench.config.resolved_settings import metric_settings
 from bench.errors import PluginError
 from bench.planning import prepare
 from bench.planning.grid import plan
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from bench.planning.programs import program_skip_reasons
+from bench.planning.run_options import RunOptions
 from tests.support.repositories import define_method, define_metric, write
 
 pytestmark = pytest.mark.usefixtures("workdir")

@@ -8,8 +8,8 @@ import pytest
 
 from bench.analysis.records.results_folder import read_results_folder
 from bench.planning.grid import run_info
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
 from bench.store.records import write_record
 from bench.store.run_info import merge_run_info, write_info
 from bench.store.store import Store

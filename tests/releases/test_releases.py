@@ -18,7 +18,7 @@ from bench import load
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
-from bench.planning.reuse.earlier_keys.videos import earlier_cell
+from bench.planning.reuse.earlier_keys.earlier_videos import earlier_cell
 from bench.store.store import open_store
 from tests.conftest import shared_data
 from tests.releases.sample import COMMANDS, PLUGINS, tables_of

@@ -10,8 +10,8 @@ import pytest
 
 from bench.errors import ConflictError
 from bench.identity.mixtures import describe_mixed_videos
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
 from bench.store.records import write_record
 from bench.store.store import Store
 from bench.studies import ablations, paper_curves

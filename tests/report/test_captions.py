@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.config.profile import load_profile
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting.figures.table_1_curves import select_table_1_curves, write_curves_caption
 from bench.reporting.tables.display import arrange_for_figures
 from bench.reporting.write import build_text_files

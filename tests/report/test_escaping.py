@@ -14,9 +14,9 @@ import pandas as pd
 import pytest
 
 from bench import load
-from bench.analysis.leaderboard.options import ReportOptions
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.export.csv_text import format_csv, strip_control_characters
 from bench.reporting.renderers.markdown import escape_markdown

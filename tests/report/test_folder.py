@@ -16,11 +16,11 @@ from queue import Queue
 
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions
 from bench.errors import StoreError
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.folder import ReportFolder, lock_report_folder
-from bench.reporting.result_files import write_result_file_report
+from bench.reporting.result_file_report import write_result_file_report
 from bench.store.report_list import FILE_LIST, list_report_files
 from bench.store.store import Store
 from tests.support.protocol_runs import NAMES, write_long_files

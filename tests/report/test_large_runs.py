@@ -12,12 +12,12 @@ from click.testing import CliRunner
 
 import bench.store.records
 from bench import load
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.preview_selection import MAX_PREVIEWS, pick_best_middle_worst
 from bench.cli import cli
 from bench.config.prompt import Prompt
+from bench.report_content.sections.preview_selection import MAX_PREVIEWS, pick_best_middle_worst
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.store import Store
 from tests.support.stores import info, run, write_flat_video
 

@@ -10,11 +10,11 @@ import pytest
 from PIL import Image
 
 import bench
-from bench.analysis.leaderboard.options import ReportOptions, select_frames
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults, load_results
 from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions, select_frames
 from bench.reporting.tables.display import arrange_for_display
 from bench.store.store import Store
 from metrics import Onset, SettingError, metric

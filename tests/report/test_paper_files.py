@@ -6,11 +6,11 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
-from bench.analysis.leaderboard.timelines import summarize_time_windows
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.first_frames import keep_first_frames
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
+from bench.report_content.sections.timelines import summarize_time_windows
 from bench.reporting.figures.curves_caption import write_windows_caption
 from bench.reporting.figures.table_1_curves import select_table_1_curves, write_curves_caption
 from bench.reporting.paper_files import list_empty_curves

@@ -16,21 +16,21 @@ import pyarrow.parquet as pq
 import pytest
 
 from bench import load
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.protocol.table import ProtocolRow, ProtocolTable
-from bench.analysis.ranking.flags import Flag
+from bench.analysis.exclusion_rules.flags import Flag
 from bench.analysis.ranking.marks import Ranking
-from bench.analysis.sentences.footnotes import explain_flags
-from bench.analysis.sentences.notes import make_remarks
 from bench.analysis.stats.intervals import Summary
 from bench.config.protocol import packaged_protocols
+from bench.report_content.sections.protocol_results.build import ProtocolRow, ProtocolTable
+from bench.report_content.sections.report import Report
+from bench.report_content.sentences.footnotes import explain_flags
+from bench.report_content.sentences.notes import make_remarks
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.data_files import tabulate_video_scores
 from bench.reporting.renderers.html import format_inline_code
 from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.tex_layout import TexTable
 from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
-from bench.reporting.tables.costs import build_cost_tables
+from bench.reporting.tables.cost_tables import build_cost_tables
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from tests.support.reports import make_report

@@ -72,7 +72,7 @@ class CommandRunner:
 
 
 def read_closing_line(output):
-    """Parse the last closing line of the output. Only tests/unit/bench/execution/test_summary.py pins its wording."""
+    """Parse the last closing line of the output. Only test_run_outcome.py pins its wording."""
     matches = list(CLOSING_LINE.finditer(output))
     assert matches, f"the output has no closing line:\n{output}"
     line = matches[-1]

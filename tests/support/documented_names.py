@@ -14,7 +14,7 @@ from bench.config.catalog import find_plugins
 from bench.config.plugin import DESCRIPTION_KEYS
 from bench.config.presets import load_presets
 from bench.config.profile import RunSettings, VideoSettings, _resolve_aliases
-from bench.config.sections import CLASS_KEY
+from bench.config.profile_sections import CLASS_KEY
 from generators.first_chunk import FirstChunk
 from tests.conftest import REPOSITORY
 from tests.support.command_lines import unknown_words

@@ -3,7 +3,7 @@
 import io
 from collections.abc import Sequence
 
-from bench.monitoring import client, scoring
+from bench.monitoring import client, scoring_process
 from bench.monitoring.request import Request
 
 
@@ -13,4 +13,4 @@ def score_in_process(request: Request, videos: Sequence[client.ConvertedVideo]) 
     client._send(stream, request, videos)
     stream.seek(0)
     stream.readline()  # The request.
-    return scoring._log(request, stream)
+    return scoring_process._log(request, stream)

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import numpy as np
 
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import gather
-from bench.analysis.result_files.saved_imports import save_results
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
+from bench.inputs.result_files.saved_imports import save_results
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from bench.analysis.exclusions import Cause, Exclusion, Level
-from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.rows import TableRow
+from bench.report_content.sections.report import Report
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo
 from tests.support.reports import make_report, report_from_scores

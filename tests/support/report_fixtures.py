@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.leaderboard.content import Report
 from bench.config.catalog import find_plugins
+from bench.report_content.sections.report import Report
 from bench.reporting import write_report
 from bench.store.records import StoredScore
 from bench.store.store import Store

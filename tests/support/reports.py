@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from bench.analysis.human_eval.judgements import save_exports
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.report import build_short_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.config.prompt import Prompt
+from bench.human_eval.judgements import save_exports
+from bench.report_content.sections.build import build_short_report
+from bench.report_content.sections.report import Report
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import numpy as np
 
-from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.rows import TableRow
 from bench.config.prompt import Prompt
+from bench.report_content.sections.report import Report
 from bench.store.ffv1 import VideoWriter
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store

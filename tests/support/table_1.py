@@ -10,8 +10,8 @@ from bench.config.prompt import Prompt
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.terminal.report_summary import format_summary
 from bench.reporting.terminal.screen import Screen
-from bench.reporting.terminal.summary import format_summary
 from bench.reporting.write import build_text_files
 from bench.store.records import StoredScore
 from bench.store.store import Store

@@ -1,14 +1,14 @@
 """Read the marks, the notes and the rendered tables of a report."""
 
-from bench.analysis.leaderboard.notes import list_notes
-from bench.analysis.sentences.notes import order_notes
+from bench.report_content.sections.column_notes import list_notes
+from bench.report_content.sentences.notes import order_notes
 from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
+from bench.reporting.tables.mean_scores import build_appendix_table
 from bench.reporting.tables.paper_table import build_paper_table
-from bench.reporting.tables.protocol import build_paper_protocol_table
-from bench.reporting.tables.scorecard import build_scorecard_table
-from bench.reporting.tables.scores import build_appendix_table
+from bench.reporting.tables.protocol_table import build_paper_protocol_table
+from bench.reporting.tables.scorecard_table import build_scorecard_table
 
 
 def read_marks(report, method):

@@ -11,7 +11,7 @@ import numpy as np
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.store import Store
 from generators.api import InitialChunk
 from tests.conftest import REPOSITORY

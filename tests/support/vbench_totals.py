@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from metrics.aggregation.totals import Formula, Total, totals
-from metrics.vbench.totals import QUALITY, SEMANTIC, build_total_formula
+from metrics.vbench.dimensions import QUALITY, SEMANTIC, build_total_formula
 
 
 def compute_vbench_totals(scores: Mapping[str, float | None], full: float = 1.0) -> dict[str, Total]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 
-from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
+from baselines.adapters.diffusers_pipeline.lora.lora_specs import parse_loras
 from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
 from baselines.adapters.diffusers_pipeline.modular import is_modular
 from baselines.adapters.diffusers_pipeline.signature import find_pipeline_class

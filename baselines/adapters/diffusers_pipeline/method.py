@@ -36,8 +36,8 @@ from baselines.adapters.diffusers_pipeline.checks import (
 )
 from baselines.adapters.diffusers_pipeline.context import conditioning_arguments, select_context
 from baselines.adapters.diffusers_pipeline.lora.file import has_nonzero_differences, try_read_lora_files
+from baselines.adapters.diffusers_pipeline.lora.lora_specs import parse_loras
 from baselines.adapters.diffusers_pipeline.lora.scales import read_config_scales
-from baselines.adapters.diffusers_pipeline.lora.settings import parse_loras
 from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
 from baselines.adapters.diffusers_pipeline.modular import (
     is_modular,

@@ -8,7 +8,7 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.dataframes.latency import prompt_latency, simulate_playback
-from bench.analysis.hardware import UNKNOWN_HARDWARE, hardware_name
+from bench.analysis.timing_conditions import UNKNOWN_HARDWARE, hardware_name
 from bench.store.records import OUTDATED_PEAKS, Record
 
 GENERATION_COSTS = {

@@ -18,11 +18,11 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from bench.analysis.broken import fail_if_broken, flag_truncated, read_table_stability
-from bench.analysis.dataframes.scores import build_scores_table
+from bench.analysis.dataframes.score_rows import build_scores_table
 from bench.analysis.exclusions import Exclusion
 from bench.analysis.metric_names import is_survival_time
 from bench.analysis.stats.intervals import DECIBELS, Array, Summary, summarize_decibels, summarize_rows
-from bench.analysis.temporal.stability import StabilityStatistics, read_model_stability
+from bench.analysis.temporal.survival_times import StabilityStatistics, read_model_stability
 from bench.analysis.temporal.windows import DIFFERENCES, READINGS, VIDEO, column_name
 from bench.store.records import Record
 from metrics.api import MetricInfo

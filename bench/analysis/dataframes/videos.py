@@ -22,8 +22,8 @@ import pandas as pd
 
 from bench._system.console import escape_surrogates, escape_text
 from bench.analysis.dataframes.costs import COSTS, video_costs
-from bench.analysis.hardware import hardware_name, includes_loading
 from bench.analysis.records.sources import Sources
+from bench.analysis.timing_conditions import hardware_name, includes_loading
 from bench.store.records import MAX_STORED_INT, Record
 from bench.store.run_info import column_order
 from bench.store.store import Store

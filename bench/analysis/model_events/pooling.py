@@ -14,10 +14,10 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from bench.analysis.model_events.coincidence import NO_FRAME, Coincidence, Positions, measure_coincidence, read_sizes
-from bench.analysis.model_events.faults import BREAKS, FAULTS, Fault
+from bench.analysis.model_events.fault_kinds import BREAKS, FAULTS, Fault
+from bench.analysis.model_events.model_videos import Video, VideoStack
 from bench.analysis.model_events.periods import Period, find_period
 from bench.analysis.model_events.signals import Matrix
-from bench.analysis.model_events.videos import Video, VideoStack
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 
 MIN_PROMPTS = 3

@@ -11,8 +11,8 @@ from numpy.typing import NDArray
 
 from bench.analysis.metric_names import EXPOSURE, STILLNESS
 from metrics.api import Series
+from metrics.failures.break_types import Array, SeriesByMetric
 from metrics.failures.encoding import mark_possible_keyframes, mark_repeated_frames
-from metrics.failures.findings import Array, SeriesByMetric
 from metrics.packed_series import has_values, to_array
 
 Matrix = NDArray[np.float32]

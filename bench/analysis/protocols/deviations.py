@@ -12,26 +12,26 @@ from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from typing import Any
 
 from bench._system.console import count_noun, join_words, pluralize
-from bench.analysis.hardware import hardware_name, includes_loading
 from bench.analysis.protocols.local_weights import identify_local_weights
-from bench.analysis.result_files.imports import is_imported, is_measured
-from bench.analysis.result_files.suites import OTHER_SUITES, get_suite
 from bench.analysis.temporal.derived_scores import source_metric
+from bench.analysis.timing_conditions import hardware_name, includes_loading
 from bench.config.catalog import find_plugins
 from bench.config.pretrained_weights import DREAMSIM
 from bench.config.profile import load_profile, packaged_profiles
+from bench.config.profile_sections import Settings
 from bench.config.prompt import DIMENSION_PREFIX, Prompt
 from bench.config.protocol import Column, Protocol, VideoRequirements
 from bench.config.resolved_settings import metric_settings
-from bench.config.sections import Settings
 from bench.config.settings import CLIP_ENCODING, get_added_defaults, get_color_conversion, resolve_key_settings
 from bench.inputs.known_lists import fingerprint_prompt_list
+from bench.inputs.result_files.imports import is_imported, is_measured
+from bench.inputs.result_files.suites import OTHER_SUITES, get_suite
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from metrics.aggregation.helios import THRESHOLDS
 from metrics.flow.raft import HASH_PREFIX
-from metrics.vbench.totals import DIMENSIONS
+from metrics.vbench.dimensions import DIMENSIONS
 
 DURATION_RTOL = 0.02
 """Relative tolerance of a video's duration. Papers call 957 frames at 16 fps one minute."""

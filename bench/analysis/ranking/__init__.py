@@ -1,1 +1,1 @@
-"""The rows and columns of the results table, their flags, and the order of the models."""
+"""The rows and columns of the results table and the order of the models."""

@@ -10,11 +10,11 @@ from typing import Literal
 import pandas as pd
 
 from bench.analysis.dataframes.comparisons import count_fewest_prompts, significant_pairs
+from bench.analysis.exclusion_rules.rules import get_rule
 from bench.analysis.exclusions import Exclusion, Level, find_obstacle
 from bench.analysis.metric_names import is_survival_time
-from bench.analysis.ranking.precision import is_same_mean, round_value, widen_decimals
+from bench.analysis.ranking.digits import is_same_mean, round_value, widen_decimals
 from bench.analysis.ranking.rows import BLOCKS, TableRow
-from bench.analysis.ranking.rules import get_rule
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from metrics.api import MetricInfo
 

@@ -6,18 +6,18 @@ from statistics import median_high
 from typing import Literal
 
 from bench._system.console import count_noun
-from bench.analysis.dataframes.breaks import are_most_cuts_from_encoding
+from bench.analysis.dataframes.break_rows import are_most_cuts_from_encoding
 from bench.analysis.dataframes.costs import summarize_costs
 from bench.analysis.dataframes.summary import index_summaries, is_lower_bound
-from bench.analysis.exclusions import Cause, Exclusion, Level, select_exclusions
-from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_mawe
-from bench.analysis.protocols.table_1 import find_published_row
-from bench.analysis.ranking.flags import (
+from bench.analysis.exclusion_rules.flags import (
     Flag,
     FlagKind,
     collect_flags,
 )
-from bench.analysis.ranking.precision import choose_decimals, get_usual_decimals
+from bench.analysis.exclusions import Cause, Exclusion, Level, select_exclusions
+from bench.analysis.metric_names import MAWE, MAWE_SCRIPT, is_mawe
+from bench.analysis.protocols.published_table_1 import find_published_row
+from bench.analysis.ranking.digits import choose_decimals, get_usual_decimals
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary, has_heavy_tail
 from bench.analysis.temporal.windows import VIDEO, column_reading
@@ -50,7 +50,7 @@ class TableRow:
         block: The section of the table.
         own_start: True if the model generates its own first frames while others continue the shared first chunk.
         scores: The summary of each column.
-        exclusions: The exclusions of the model. See `bench.analysis.ranking.rules`.
+        exclusions: The exclusions of the model. See `bench.analysis.exclusion_rules.rules`.
         cost: Costs by key of `COSTS`. None if not measured.
         planned: Number of videos in the grid.
         ok: Number of finished videos.
@@ -66,7 +66,7 @@ class TableRow:
         lower_bounds: Columns whose mean is only a lower bound, because some videos end before they fail.
         usual_count: The median number of finished videos among the models that have any.
         largest_count: The largest number of finished videos of any model.
-        decimals: The fewest decimals to print, by column and by metric. See `bench.analysis.ranking.precision`.
+        decimals: The fewest decimals to print, by column and by metric. See `bench.analysis.ranking.digits`.
         is_variant_below_rule: True for a variant that Table 1 shows below its horizontal rule. It does not compete.
         has_encoding_cuts: True if most of the cuts that SCuts counts are keyframes or repeated frames.
         has_heavy_tailed_mawe: True if its MAWE varies so much between prompts that its interval is too narrow.

@@ -11,15 +11,15 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from bench._system.console import join_words, log_message, pluralize
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.analysis.broken import ENDS_EARLY, MIN_DURATION_RATIO, flag_truncated, name_video
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.ranking.mismatches import find_isolated_models, find_mismatched_models
+from bench.analysis.records.failure_column import cap_time_to_failure
 from bench.analysis.records.first_frames import MIN_FRAMES, count_frames, list_rates, shorten_sources
 from bench.analysis.records.imported_lengths import mention_imports
-from bench.analysis.records.seeds import with_paired_seeds
+from bench.analysis.records.mismatches import find_isolated_models, find_mismatched_models
+from bench.analysis.records.seed_pairing import with_paired_seeds
 from bench.analysis.records.sources import Sources
-from bench.analysis.records.time_to_failure import cap_time_to_failure
 from bench.analysis.titles import display_title
 from bench.errors import PluginError
 from bench.formats.common_format import nearly_equal

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from bench._system.console import join_words
 from bench.analysis.metric_names import EXPOSURE
+from bench.analysis.records.detector_labels import get_variant
 from bench.analysis.records.sources import Sources
-from bench.analysis.records.variants import get_variant
 from bench.analysis.temporal.derived_scores import BLUR, BREAKS, NOISE, with_breaks, with_noise_and_blur
 from bench.analysis.temporal.paired_qualities import RELATIVE_METRICS, with_motion_and_contrast
 from bench.store.records import Record

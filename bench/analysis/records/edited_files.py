@@ -11,14 +11,14 @@ from itertools import combinations, groupby
 from pathlib import Path
 
 from bench._system.console import escape_text
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import join_arguments, make_relative
 from bench.config.importing.file_log import normalize_path
 from bench.config.importing.file_versions import UNKNOWN, has_same_content
 from bench.config.profile import is_profile_file
 from bench.identity.comparison import IGNORED, LOCATION_SEPARATOR, ignore_written, shorten_outside_path, strip_location
 from bench.identity.keys import content_key
-from bench.identity.plugin import IN_HUB_CACHE, IN_WEIGHTS_DIR
+from bench.identity.plugin_files import IN_HUB_CACHE, IN_WEIGHTS_DIR
 from bench.store.method_files import HOME, EditedFile, MethodFiles
 from bench.store.records import Record
 from bench.store.run_info import RunInfo

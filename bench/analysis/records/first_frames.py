@@ -15,7 +15,6 @@ from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import PROMPT_TRUNCATED_KEY, STILLNESS, WHOLE_VIDEO_MOVES
 from bench.analysis.records.imported_lengths import is_nearly_whole, mention_imports, omit_imports
 from bench.analysis.records.sources import Sources
-from bench.analysis.result_files.imports import ImportedResults, is_imported
 from bench.analysis.temporal import switch_scores
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE_LONG
 from bench.analysis.temporal.windows import can_read_series, restore_metric
@@ -23,6 +22,7 @@ from bench.analysis.titles import display_title
 from bench.config.importing.scopes import use_modules_of
 from bench.errors import ConfigError, PluginError, wrap_errors
 from bench.formats.common_format import nearly_equal
+from bench.inputs.result_files.imports import ImportedResults, is_imported
 from bench.store.external_videos import stated_rate, truncation_flag
 from bench.store.records import Record, StoredScore
 from bench.store.score_validation import validate_score

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from bench._system.console import escape_text, join_words
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.result_files.imports import ImportedResults, is_imported
+from bench.inputs.result_files.imports import ImportedResults, is_imported
 from bench.store.external_videos import truncation_flag
 from bench.store.records import Record
 

@@ -9,26 +9,26 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from bench._system.console import join_words, log_message, muted_messages
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.imported_lengths import omit_imports_of_longer_files
 from bench.analysis.records.results_folder import RunRecords, read_results_folder
-from bench.analysis.result_files.arguments import expand_imports
-from bench.analysis.result_files.import_warnings import (
+from bench.analysis.temporal.derived_scores import with_long_dynamics
+from bench.errors import ConfigError
+from bench.inputs.method_names import make_method_name
+from bench.inputs.result_files.arguments import expand_imports
+from bench.inputs.result_files.import_warnings import (
     ModelFolders,
     describe_empty_dimensions,
     find_wrong_files,
     refuse_wrong_files,
     summarize_problems,
 )
-from bench.analysis.result_files.imports import ImportedResults, match_files, merge_files
-from bench.analysis.result_files.reader import ResultsFile, check_scale, load_result_file
-from bench.analysis.result_files.saved_imports import FOLDER, SavedResults, load_saved_results, save_results
-from bench.analysis.result_files.video_matching import ModelResults, assign_results, select_finished
-from bench.analysis.temporal.derived_scores import with_long_dynamics
-from bench.errors import ConfigError
-from bench.inputs.method_names import make_method_name
+from bench.inputs.result_files.imports import ImportedResults, match_files, merge_files
+from bench.inputs.result_files.reader import ResultsFile, check_scale, load_result_file
+from bench.inputs.result_files.saved_imports import FOLDER, SavedResults, load_saved_results, save_results
+from bench.inputs.result_files.video_matching import ModelResults, assign_results, select_finished
 from bench.store.records import Record
 from bench.store.run_info import list_aliases
 from bench.store.store import Store

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.analysis.records.results_folder import RunRecords
 from bench.identity.keys import content_key
 from bench.store.cell_names import format_cell_name, get_key, get_method

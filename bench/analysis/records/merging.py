@@ -15,6 +15,7 @@ from typing import Any
 
 from bench._system.console import abbreviate, count_noun, escape_text
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.records.detector_labels import get_variant, rank_variant
 from bench.analysis.records.merged_keys import match_version_keys
 from bench.analysis.records.model_versions import (
     count_replaced_videos,
@@ -25,7 +26,6 @@ from bench.analysis.records.model_versions import (
 )
 from bench.analysis.records.results_folder import RunRecords
 from bench.analysis.records.training_runs import merge_training_runs
-from bench.analysis.records.variants import get_variant, rank_variant
 from bench.config.prompt import Prompt
 from bench.store.cell_names import format_cell_name, get_key, get_method
 from bench.store.records import Record, StoredScore

@@ -5,13 +5,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text, muted_messages
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import join_arguments, make_relative
 from bench.errors import ConfigError, ConflictError, Remedies
 from bench.inputs.folders import discover_videos
 from bench.store.external_videos import video_exists
-from bench.store.findings.changed_videos import ChangedVideo, get_modification_time
-from bench.store.findings.hidden_videos import list_shown_records
+from bench.store.inspection.changed_videos import ChangedVideo, get_modification_time
+from bench.store.inspection.hidden_videos import list_shown_records
 from bench.store.records import Record
 from bench.store.run_to_report import find_unused_folder
 from bench.store.store import Store

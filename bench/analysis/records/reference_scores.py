@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from bench.inputs.reference_comparison import NO_PARTNER, reference_identity
-from bench.inputs.references import VideoIdentity, match_all_models
+from bench.inputs.reference_matching import VideoIdentity, match_all_models
 from bench.store.records import Record
 
 

@@ -14,7 +14,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import parse_stored_path, remove_common_folder
 from bench.store.records import Record
 

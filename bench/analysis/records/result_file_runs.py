@@ -8,22 +8,27 @@ from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, join_words, pluralize, to_one_line
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.records.clip_counts import ResultFileRecord, have_similar_lengths
 from bench.analysis.records.sources import Sources
 from bench.analysis.records.stray_videos import Evaluation, ListedVideo, find_stray_paths, remove_paths
-from bench.analysis.result_files.history import MatchedFile, Remedy, VideoName
-from bench.analysis.result_files.import_warnings import (
+from bench.config.profile import Profile
+from bench.config.prompt import Prompt
+from bench.errors import ConfigError
+from bench.inputs.file_names import tokenize_name
+from bench.inputs.pairing.by_pattern import fits_pattern, identifies_prompts, split_off_model
+from bench.inputs.result_files.history import MatchedFile, Remedy, VideoName
+from bench.inputs.result_files.import_warnings import (
     ModelFolders,
     find_wrong_files,
     refuse_wrong_files,
     summarize_problems,
 )
-from bench.analysis.result_files.imports import ImportedResults, merge_files
-from bench.analysis.result_files.model_files import MODEL, ModelFiles
-from bench.analysis.result_files.reader import ResultsFile
-from bench.analysis.result_files.samples_in_names import (
+from bench.inputs.result_files.imports import ImportedResults, merge_files
+from bench.inputs.result_files.model_files import MODEL, ModelFiles
+from bench.inputs.result_files.reader import ResultsFile
+from bench.inputs.result_files.samples_in_names import (
     LABELED_SAMPLE,
     NameReading,
     Sample,
@@ -32,13 +37,8 @@ from bench.analysis.result_files.samples_in_names import (
     number_samples,
     read_names,
 )
-from bench.analysis.result_files.video_matching import assign_results
-from bench.analysis.result_files.video_paths import reverse_posix_path
-from bench.config.profile import Profile
-from bench.config.prompt import Prompt
-from bench.errors import ConfigError
-from bench.inputs.file_names import tokenize_name
-from bench.inputs.pairing.by_pattern import fits_pattern, identifies_prompts, split_off_model
+from bench.inputs.result_files.video_matching import assign_results
+from bench.inputs.result_files.video_paths import reverse_posix_path
 from bench.store.records import Record
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.store.store import Store

@@ -1,7 +1,7 @@
 """Read the records of one results folder.
 
 A folder contributes every model that it has for the prompts, seeds and video length in its run.json. Its other
-videos, and interim saves, are hidden unless they are requested. See `bench.store.findings.hidden_videos`.
+videos, and interim saves, are hidden unless they are requested. See `bench.store.inspection.hidden_videos`.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -13,13 +13,13 @@ from bench._system.console import escape_surrogates, to_one_line
 from bench.analysis.records.edited_files import note_edited_files
 from bench.analysis.records.reference_scores import drop_outdated_scores
 from bench.analysis.records.setting_titles import RowDefinition, define_rows
-from bench.analysis.result_files.imports import name_suites
-from bench.analysis.result_files.video_matching import ModelResults
 from bench.identity.comparison import without_local_paths
 from bench.inputs.known_lists import identify_known_list
+from bench.inputs.result_files.imports import name_suites
+from bench.inputs.result_files.video_matching import ModelResults
 from bench.store.cell_names import format_cell_name, get_key, get_method
-from bench.store.findings.hidden_videos import HiddenVideo, find_foreign_records, find_hidden_videos
-from bench.store.findings.interim_saves import find_interim_saves
+from bench.store.inspection.hidden_videos import HiddenVideo, find_foreign_records, find_hidden_videos
+from bench.store.inspection.interim_saves import find_interim_saves
 from bench.store.records import Record
 from bench.store.renaming import restore_former_models
 from bench.store.run_info import (

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from bench._system.console import join_words, normalize_nfc
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench._system.portability import quote_argument
 from bench.analysis.records.results_folder import RunRecords
 from bench.analysis.titles import list_column_titles

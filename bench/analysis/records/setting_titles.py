@@ -8,9 +8,9 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from bench._system.console import abbreviate
-from bench._system.containers import group_by
-from bench.config.sections import CLASS_KEY
-from bench.store.findings.hidden_videos import MAX_NAMED, HiddenVideo, compare_formats, read_format
+from bench._system.grouping import group_by
+from bench.config.profile_sections import CLASS_KEY
+from bench.store.inspection.hidden_videos import MAX_NAMED, HiddenVideo, compare_formats, read_format
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, select_video_settings, settings_of_runs
 from bench.store.setting_labels import label_settings

@@ -7,8 +7,8 @@ although it has this model's other prompts. An unfinished evaluation therefore c
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from bench.analysis.result_files.reader import ResultsFile, omits_videos
-from bench.analysis.result_files.samples_in_names import Sample
+from bench.inputs.result_files.reader import ResultsFile, omits_videos
+from bench.inputs.result_files.samples_in_names import Sample
 
 MIN_SHARED_FRACTION = 0.95
 """The fraction of a model's prompts that another model must have, before a video that it lacks counts as stray."""

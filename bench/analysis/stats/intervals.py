@@ -19,7 +19,7 @@ from typing import Any, TypeGuard
 import numpy as np
 from numpy.typing import NDArray
 
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 
 Array = NDArray[np.float64]
 

@@ -8,7 +8,7 @@ from statistics import fmean
 import numpy as np
 
 from bench.analysis.metric_names import EXPOSURE, MAWE, MAWE_SCRIPT, STILLNESS
-from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, drop_series, find_breaks
+from bench.analysis.temporal.break_detection import checkable_kinds, drop_newer_series, drop_series, find_breaks
 from bench.analysis.temporal.onset_breaks import has_degradation
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
@@ -19,10 +19,8 @@ from metrics.motion.local_change import LOCAL_CHANGE
 from metrics.motion.mawe import MaweScript, derive_script_score
 from metrics.packed_series import has_values, to_array
 from metrics.stability import DEGRADATION, STAGNATION
+from metrics.vbench.dimensions import DYNAMIC_DEGREE
 from metrics.vbench.long import count_dynamic_clips
-
-DYNAMIC_DEGREE = "dynamic_degree"
-"""The metric whose series shows which clips move."""
 
 DYNAMIC_DEGREE_LONG = MetricInfo(
     "dynamic_degree_long",
@@ -62,7 +60,7 @@ BREAKS = MetricInfo(
     "The number of cuts, loops, freezes and drifts in a video.",
 )
 BREAK_METRICS = ("scuts", "stillness", "exposure", "collapse")
-"""Metrics whose series reveal breaks (see `bench.analysis.temporal.breaks`) without weights or optical flow."""
+"""Metrics whose series reveal breaks (see `break_detection`) without weights or optical flow."""
 
 
 CONTEXT_FIGURES = {

@@ -14,8 +14,8 @@ from bench.analysis.metric_names import MAWE, MAWE_SCRIPT
 from bench.analysis.temporal.switch_scores import MAWE_WITHIN_SHOTS
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
+from metrics.failures.break_types import ASSUMED_FPS
 from metrics.failures.events import find_jumps_and_resets
-from metrics.failures.findings import ASSUMED_FPS
 from metrics.failures.jumps import read_cuts
 from metrics.failures.switches import Switches
 from metrics.motion.mawe import Mawe, summarize_series

@@ -10,10 +10,10 @@ from types import MappingProxyType
 from bench.errors import PluginError
 from metrics.api import MetricInfo
 from metrics.cards import apply_card, metrics_with_onset
-from metrics.failures.findings import Finding, Kind
+from metrics.failures.break_types import Finding, Kind
 from metrics.stability import DEGRADATION, STAGNATION, reports_onset
 from metrics.stability.kinds import KINDS, parse_kinds
-from metrics.stability.notes import describe_notes
+from metrics.stability.remarks import describe_notes
 from metrics.stability.severity import CLEAR
 from metrics.stability.variants import ScoreLike
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from pkgutil import resolve_name
 
-from bench.analysis.temporal.breaks import Break, find_breaks
+from bench.analysis.temporal.break_detection import Break, find_breaks
 from bench.config.degradation_default import DINOV2_METRICS, VARIANT_METRICS, choose_fetched_model
 from metrics.api import AssumedFps
 from metrics.features.networks import transnet_version

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from bench.analysis.stats.intervals import Array
-from metrics.failures.findings import Finding, SeriesByMetric, read_series
+from metrics.failures.break_types import Finding, SeriesByMetric, read_series
 
 SUBJECT = "subject_consistency"
 

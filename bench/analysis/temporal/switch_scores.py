@@ -26,7 +26,7 @@ from metrics.appearance.exposure import restore_mean_rgb
 from metrics.cards import metrics_with_trait
 from metrics.continuity.seams import LUMA_WEIGHTS as BT601_WEIGHTS
 from metrics.continuity.seams import Seams, seam_contrasts
-from metrics.failures.findings import ASSUMED_FPS, read_series
+from metrics.failures.break_types import ASSUMED_FPS, read_series
 from metrics.failures.jumps import find_jumps, read_cuts
 from metrics.failures.switches import TRANSITION_FRAMES, Switches
 from metrics.motion.mawe import Mawe

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from functools import cache
 from importlib import resources
 
-from bench.config.sections import CLASS_KEY, Settings, as_section, find_table
+from bench.config.profile_sections import CLASS_KEY, Settings, as_section, find_table
 
 PRETRAINED_PROFILE = "paper"
 """The built-in profile that has the presets, as do all profiles that extend it."""

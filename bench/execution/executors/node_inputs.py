@@ -31,11 +31,11 @@ from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.file_versions import FileVersion, Fingerprint, has_same_content
 from bench.config.importing.modules import get_file
 from bench.config.pretrained_weights import list_named_weights
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import construct, list_weight_locations
 from bench.execution.executors.ray_actor import Installation, locate_caches
 from bench.identity.comparison import is_checkpoint
-from bench.identity.plugin import Identity, read_versions
+from bench.identity.plugin_files import Identity, read_versions
 from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.task import Task
 from bench.store.external_videos import video_digest

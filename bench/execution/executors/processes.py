@@ -23,7 +23,7 @@ from typing import Any
 
 from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
-from bench._system.processes import SHUTDOWN_SECONDS, TERMINATION_SECONDS, delay_ctrl_c, ignore_ctrl_c
+from bench._system.process_signals import SHUTDOWN_SECONDS, TERMINATION_SECONDS, delay_ctrl_c, ignore_ctrl_c
 from bench._system.time_limits import wait_within_limit
 from bench.config.environment import safe_path_env, temporary_env
 from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folders

@@ -25,7 +25,7 @@ from pathlib import Path
 from typing import Any
 
 from bench._system.console import escape_text, log_message, to_one_line
-from bench._system.processes import SHUTDOWN_SECONDS
+from bench._system.process_signals import SHUTDOWN_SECONDS
 from bench.config.environment import OFFLINE_VARIABLE, get_user_offline_value
 from bench.config.importing.scopes import list_program_roots
 from bench.errors import BenchError, ConfigError, StoreError

@@ -39,7 +39,7 @@ from bench.execution.executors.local_workers import describe_processes, describe
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.executors.processes import ProcessWorker
 from bench.execution.executors.system_limits import Capacity, explain_reached_limits, fit_into_limits
-from bench.planning.devices import may_use_device
+from bench.planning.device_checks import may_use_device
 from bench.planning.estimates.network_cost import GPU_ACTIVATION_BYTES
 from bench.planning.estimates.time_estimate import SHORT_JOB_SECONDS, TimeEstimate, describe_estimate, estimate_time
 from bench.planning.grid import Grid

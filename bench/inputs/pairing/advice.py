@@ -36,7 +36,7 @@ from bench.inputs.pairing.candidates import (
 from bench.inputs.pairing.numbers import NON_PROMPT_LABELS, SAMPLE_LABELS
 from bench.inputs.pairing.rules import pair_videos
 from bench.inputs.pairing.types import PromptList, VideoNames
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 
 Attempt = Callable[[Sequence[VideoEntry], str], list[VideoEntry]]
 """Pairs videos by a value of `--names`, which may be empty, exactly as the command would. Raises `ConfigError`."""

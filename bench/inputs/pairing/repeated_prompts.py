@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from pathlib import PureWindowsPath
 
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
 
 

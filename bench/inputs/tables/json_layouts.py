@@ -13,7 +13,7 @@ from typing import Any
 
 from bench.inputs.tables.columns import CATEGORY_COLUMNS, TableSchema
 from bench.inputs.tables.file_formats import NumberedRows
-from bench.inputs.tables.headers import add_inferred_header, trim_to_header
+from bench.inputs.tables.header_rows import add_inferred_header, trim_to_header
 from bench.inputs.tables.text_prompts import is_file_name
 from bench.inputs.times import parse_seconds
 

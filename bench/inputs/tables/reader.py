@@ -22,12 +22,12 @@ from typing import Any
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
 from bench.errors import ConfigError
-from bench.inputs.tables import comments, file_formats, headers
+from bench.inputs.tables import comments, file_formats, header_rows
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.file_formats import NO_SEPARATOR, PADDING_CHARS, NumberedRows
 from bench.inputs.tables.json_layouts import Entry, convert_to_cells, find_entries, find_row_keys, flatten_entry
-from bench.inputs.tables.sections import strip_sections
 from bench.inputs.tables.text_prompts import LINE_FIELDS, parse_prompt_lines, split_below_header
+from bench.inputs.tables.text_sections import strip_sections
 
 SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "bars"}
 
@@ -205,7 +205,7 @@ class _TableReader:
 
     def _split_cells(self, text: str, default_separator: str) -> NumberedRows:
         """Split a text into cells, from its header on. Use the separator that gives the best header."""
-        lines = list(islice(io.StringIO(text, newline=""), headers.HEADER_SEARCH_ROWS))
+        lines = list(islice(io.StringIO(text, newline=""), header_rows.HEADER_SEARCH_ROWS))
         # Excel reads a first line such as `sep=;` as the separator, and does not count it as a row.
         declared = lines[0].strip()[len("sep=") :] if lines and lines[0].lower().startswith("sep=") else ""
         num_directives = 1 if declared else 0
@@ -228,7 +228,7 @@ class _TableReader:
             separator = NO_SEPARATOR
         elif separator not in (declared, default_separator):
             self.guesses.append(f"as separated by {SEPARATORS[separator]}")
-        filler = f"{PADDING_CHARS}{headers.BORDER_CHARS},;|"
+        filler = f"{PADDING_CHARS}{header_rows.BORDER_CHARS},;|"
         num_skipped = sum(bool(line.strip(filler)) for line in lines[num_directives:header_index])
         if num_skipped:
             self.guesses.append(f"without {num_skipped} {'line' if num_skipped == 1 else 'lines'} above the header")
@@ -240,15 +240,15 @@ class _TableReader:
 
         If there are several such sheets, a sheet's name is the default `method` of its rows.
         """
-        tables = {sheet: headers.trim_to_header(rows, self.schema) for sheet, rows in sheets.items()}
+        tables = {sheet: header_rows.trim_to_header(rows, self.schema) for sheet, rows in sheets.items()}
         if not any(tables.values()):
             self.guesses.append("without a header")
-            tables = {sheet: headers.add_inferred_header(rows, self.schema) for sheet, rows in sheets.items()}
+            tables = {sheet: header_rows.add_inferred_header(rows, self.schema) for sheet, rows in sheets.items()}
             self.labels = [cells[0] for rows in tables.values() for _, cells in rows[1:]]
         tables = {sheet: rows for sheet, rows in tables.items() if rows}
         if not tables:
             first_sheet = next((rows for rows in sheets.values() if rows), [])
-            raise self._make_missing_header_error(first_sheet[: headers.HEADER_SEARCH_ROWS])
+            raise self._make_missing_header_error(first_sheet[: header_rows.HEADER_SEARCH_ROWS])
 
         header_by_sheet = {sheet: rows[0][1] for sheet, rows in tables.items()}
         best_columns = self.schema.match_all(max(header_by_sheet.values(), key=self.schema.score_header))
@@ -273,7 +273,7 @@ class _TableReader:
             header = ["", *header]
         rows = self._drop_totals(self._drop_comments(rows))
 
-        title_by_index = headers.name_columns(header, rows, name, self.schema)
+        title_by_index = header_rows.name_columns(header, rows, name, self.schema)
         titles = list(title_by_index.values())
         entries = [_label_cells(cells, title_by_index) for _, cells in rows]
         mapping = self.schema.map_columns(titles, f"{name}, row {header_number}")
@@ -295,7 +295,7 @@ class _TableReader:
 
     def _drop_totals(self, rows: NumberedRows) -> NumberedRows:
         """Return the rows without the sums or means that a spreadsheet has at its end."""
-        while rows and headers.is_summary_row(rows[-1][1]):
+        while rows and header_rows.is_summary_row(rows[-1][1]):
             rows = rows[:-1]
             self.guesses.append("without the totals at the end")
         return rows
@@ -316,7 +316,7 @@ class _TableReader:
     def _fill_merged_cells(self, entries: Sequence[dict[str, str]], mapping: Mapping[str, str]) -> None:
         """Copy the value of a merged cell, which a spreadsheet stores only in its first row, to its other rows."""
         for column, title in mapping.items():
-            if headers.has_merged_cells([entry[title] for entry in entries], column):
+            if header_rows.has_merged_cells([entry[title] for entry in entries], column):
                 for previous, entry in pairwise(entries):
                     entry[title] = entry[title] or previous[title]
                 self.guesses.append(f"with empty cells of `{column}` filled from the row above")
@@ -403,7 +403,7 @@ def build_row(where: str, entry: Mapping[str, Any], mapping: Mapping[str, str]) 
 
 def _is_data_row(cells: Sequence[str], header: Sequence[str]) -> bool:
     """Return False for a border, a comment, and the repeated header of concatenated files."""
-    return cells != header and not headers.is_decoration_row(cells, len(header))
+    return cells != header and not header_rows.is_decoration_row(cells, len(header))
 
 
 def _has_unnamed_row_numbers(header: Sequence[str], rows: NumberedRows) -> bool:

@@ -4,7 +4,7 @@ A generated video is comparable if it differs from the planned ones only in its 
 says nothing about long videos, and an earlier command's video counts even if run.json no longer lists it.
 """
 
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.config.settings import OFFLOAD
 from bench.planning.grid import Grid
 from bench.planning.reuse.finished_table import list_same_version_keys

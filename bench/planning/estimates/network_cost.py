@@ -32,7 +32,7 @@ from metrics.stability.features.sampling import SAMPLES_PER_SECOND
 from metrics.stability.variants import DINOV2, variant_of
 from metrics.vbench.clip_features import FirstFrames, OriginalFirstFrames, PerClip, ReencodedFeature
 from metrics.vbench.dynamic_degree import DynamicDegree, VBenchFlow, sampling_step
-from metrics.vbench.resizing import ResizedFeature, resized_height
+from metrics.vbench.fixed_width import ResizedFeature, resized_height
 
 RAFT_COSTS = {"raft_large": (380, 95), "raft_small": (70, 33)}
 """Per megapixel of a frame pair: the cost of RAFT's encoders, and of each refinement iteration."""

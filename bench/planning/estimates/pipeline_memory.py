@@ -23,7 +23,7 @@ from dataclasses import dataclass, replace
 from baselines.adapters.diffusers_pipeline.modular import list_supported_offloads
 from bench.config.catalog import FIRST_CHUNK
 from bench.config.profile import VideoSettings
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import OFFLOAD
 from generators.weights.activations import PipelineTrace, read_activation_table
 from generators.weights.gpu_memory import MARGIN_GB

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from bench._system.console import join_words
 from bench.config.catalog import Catalog
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import construct, list_weight_locations, with_local_weights
 from bench.errors import ConfigError
 from bench.planning.estimates.comparable_videos import find_comparable_videos

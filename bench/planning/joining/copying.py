@@ -7,8 +7,8 @@ from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.prompt import Prompt
 from bench.errors import CorruptFileError
 from bench.planning.grid import Grid, resolve_start_settings, video_keys
+from bench.planning.joining.joined_table import Table
 from bench.planning.joining.metrics import select_safe_settings
-from bench.planning.joining.table import Table
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, merge_run_info
 from bench.store.store import Store

@@ -11,14 +11,14 @@ import msgspec
 from bench._system.console import count_noun, escape_text
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.profile import DEFAULT_PROFILE, MergedOverrides, load_profile, merge_overrides, packaged_profiles
+from bench.config.profile_sections import CLASS_KEY
 from bench.config.prompt import PromptSet
-from bench.config.sections import CLASS_KEY
 from bench.config.settings import OFFLOAD
 from bench.errors import ConfigError
+from bench.planning.joining.joined_table import Table
 from bench.planning.joining.metrics import take_table_metrics
-from bench.planning.joining.table import Table
-from bench.planning.options import DEFAULT_RUN_PROFILE, RunOptions
 from bench.planning.prompt_selection import choose_prompts, is_prompt_count, take_first_prompts
+from bench.planning.run_options import DEFAULT_RUN_PROFILE, RunOptions
 from bench.store.run_info import settings_of_runs
 from generators.api import Request, method_class
 from generators.weights import MissingWeightsError

@@ -11,24 +11,24 @@ from dataclasses import replace
 from statistics import mode
 
 from bench._system.console import escape_text, join_words
-from bench._system.containers import list_strings
+from bench._system.grouping import list_strings
 from bench._system.portability import quote_argument
 from bench.config.catalog import Catalog
 from bench.config.degradation_default import VARIANT_METRICS
 from bench.config.importing.file_versions import has_same_content
 from bench.config.plugin import Plugin, find_section
 from bench.config.profile import load_profile, merge_overrides
-from bench.config.sections import Settings, as_section
+from bench.config.profile_sections import Settings, as_section
 from bench.config.settings import WEIGHT_SETTINGS, matches_settings, resolve_settings, score_settings, shared_settings
 from bench.errors import ConfigError
 from bench.identity.comparison import Fingerprints, is_checkpoint, list_differences, without_local_paths
-from bench.identity.plugin import Identity, read_versions
+from bench.identity.plugin_files import Identity, read_versions
 from bench.planning.grid import Grid
-from bench.planning.joining.table import Table
-from bench.planning.options import RunOptions
+from bench.planning.joining.joined_table import Table
 from bench.planning.readiness import missing_weights
+from bench.planning.run_options import RunOptions
 from bench.store.records import StoredScore
-from generators.weights.table import weights_table
+from generators.weights.entries import weights_table
 from metrics.api import MetricInfo
 from metrics.features.hub_models import PINNED_REVISIONS
 from metrics.registry import BUILT_IN, GROUPS

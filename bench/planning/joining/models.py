@@ -11,17 +11,17 @@ from bench._system.console import abbreviate, escape_text, join_words
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.importing.file_versions import HASH_DIGITS
 from bench.config.method_source import locate_class
-from bench.config.sections import CLASS_KEY, Settings, as_section
+from bench.config.profile_sections import CLASS_KEY, Settings, as_section
 from bench.config.settings import drop_added_defaults, list_unkeyed_names
 from bench.errors import ConfigError, ConflictError, Remedy
 from bench.identity.comparison import IGNORED, list_differences, shorten_outside_path
 from bench.identity.current_files import CurrentIdentity
 from bench.planning.grid import Grid
 from bench.planning.joining.inputs import MACHINE_SETTINGS, JoinedChunks
+from bench.planning.joining.joined_table import Table
 from bench.planning.joining.metrics import read_own_fingerprints
-from bench.planning.joining.table import Table
 from bench.planning.reuse.finished_table import conflict, count_videos
-from bench.store.findings.hidden_videos import list_shown_records
+from bench.store.inspection.hidden_videos import list_shown_records
 from bench.store.records import OUTDATED_DEFAULTS, Record
 from bench.store.run_info import without_limits
 from bench.store.store import Store

@@ -12,7 +12,7 @@ from functools import cached_property
 from bench._system.console import abbreviate
 from bench.config.catalog import Catalog
 from bench.config.plugin import find_section
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import cache_key_settings, drop_added_defaults
 from bench.config.typed_values import get_defaults
 from bench.identity.current_files import CurrentIdentity
@@ -20,7 +20,7 @@ from bench.identity.keys import content_key
 from bench.planning.grid import Grid
 from bench.planning.reuse.finished_table import conflict
 from bench.planning.reuse.moved_project import follow_move, restore_stored_paths
-from bench.store.findings.hidden_videos import read_format
+from bench.store.inspection.hidden_videos import read_format
 from bench.store.records import Record
 from bench.store.run_info import VideoSet, list_video_sets, select_video_settings
 from bench.store.store import Store

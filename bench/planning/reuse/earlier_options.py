@@ -7,23 +7,23 @@ from itertools import count
 from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, log_message
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.errors import ConfigError
 from bench.inputs.assignment import Assignment
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.method_names import make_method_name
 from bench.inputs.prompt_schedules import Switches
 from bench.planning.model_names import ModelNames
-from bench.planning.options import ScoreOptions
+from bench.planning.run_options import ScoreOptions
 from bench.planning.scoring_settings import MAX_SEAM_FRAME, scoring_folder
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.external_videos import has_same_frames, is_resampled, truncation_flag, video_may_exist
-from bench.store.findings.hidden_videos import list_shown_records
+from bench.store.inspection.hidden_videos import list_shown_records
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_methods
 from bench.store.store import Store
 from metrics.decoding import FrameFormat
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 
 
 class EarlierVideos:

@@ -12,7 +12,7 @@ from bench.config.settings import matches_settings
 from bench.errors import ConflictError, Remedies
 from bench.planning.grid import Grid
 from bench.planning.task import TaskPlanner
-from bench.store.findings.hidden_videos import compare_formats, list_shown_records, read_format
+from bench.store.inspection.hidden_videos import compare_formats, list_shown_records, read_format
 from bench.store.records import Record
 from bench.store.run_info import list_video_sets
 from bench.store.run_to_report import find_unused_folder

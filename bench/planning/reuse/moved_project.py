@@ -11,7 +11,7 @@ from pathlib import Path, PurePath
 from typing import Any
 
 from bench.config.catalog import FIRST_CHUNK, Catalog
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.identity.comparison import Fingerprints
 from bench.identity.current_files import CurrentIdentity
 from bench.identity.environments import are_other_environments

@@ -13,13 +13,13 @@ from bench._system.console import escape_text, log_message, muted_messages
 from bench._system.urls import require_local_input
 from bench.inputs.folders import discover_videos, expand_folder_globs, find_model_folders
 from bench.inputs.manifest import VideoEntry
-from bench.planning.options import ScoreOptions
 from bench.planning.reuse.earlier_options import find_common_options, inherit_prompt, restore_seams
-from bench.store.findings.hidden_videos import list_shown_records
+from bench.planning.run_options import ScoreOptions
+from bench.store.inspection.hidden_videos import list_shown_records
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from bench.store.store import open_store
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 
 
 class Origin(NamedTuple):

@@ -14,12 +14,12 @@ from baselines.adapters.program.command import Command
 from bench._system.console import abbreviate, log_message
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.profile import is_set_by_user, load_profile, merge_overrides
+from bench.config.profile_sections import CLASS_KEY, Settings, as_section, find_table
 from bench.config.prompt import PromptSet
-from bench.config.sections import CLASS_KEY, Settings, as_section, find_table
 from bench.errors import ConfigError
 from bench.planning.grid import Grid, first_chunk_class
-from bench.planning.options import RunOptions
-from bench.store.findings.mixed_videos import find_mixed_videos
+from bench.planning.run_options import RunOptions
+from bench.store.inspection.mixed_videos import find_mixed_videos
 from bench.store.records import Record
 from bench.store.run_info import list_video_sets
 from bench.store.store import Store

@@ -10,15 +10,15 @@ from pathlib import Path
 from bench._system.console import abbreviate, count_noun, escape_text, join_words
 from bench.config.catalog import Catalog
 from bench.planning.grid import Grid
-from bench.planning.options import ScoreOptions
 from bench.planning.reuse.earlier_options import EarlierVideos, find_common_options
 from bench.planning.reuse.finished_table import check_metric_settings, conflict, count_videos, list_scored
+from bench.planning.run_options import ScoreOptions
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.external_videos import has_same_frames, is_truncated, video_may_exist
 from bench.store.records import Record
 from bench.store.store import Store
 from metrics.decoding.rates import same_rate
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 
 
 class Rescoring:

@@ -18,14 +18,14 @@ import msgspec
 
 from baselines.adapters.program.command import KEY_VALUES, Command
 from bench.config.catalog import Catalog
-from bench.config.sections import CLASS_KEY, Settings
+from bench.config.profile_sections import CLASS_KEY, Settings
 from bench.errors import ConfigError, CorruptFileError, StoreError
 from bench.identity.keys import content_key
 from bench.planning.grid import Grid, identify_generator, pin_settings, resolve_start_settings, with_keys
 from bench.planning.planned_run import default_folder
 from bench.planning.reuse.earlier_keys.corrected_settings import explain_regenerated_videos
+from bench.planning.reuse.earlier_keys.earlier_videos import find_earlier_folder, find_related_keys, with_earlier_videos
 from bench.planning.reuse.earlier_keys.own_first_frames import keep_own_first_frames
-from bench.planning.reuse.earlier_keys.videos import find_earlier_folder, find_related_keys, with_earlier_videos
 from bench.planning.reuse.edited_plugins import ignore_new_folders
 from bench.planning.reuse.moved_project import has_moved_with_project, with_moved_videos
 from bench.store.cell import Cell

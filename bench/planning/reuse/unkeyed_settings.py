@@ -11,7 +11,7 @@ from baselines.adapters.program.installation import LAUNCHERS, PYTHON_COMMANDS, 
 from baselines.adapters.program.process_group import build_environment
 from bench._system.console import count_noun, escape_text
 from bench.config.adapter_settings import INCIDENTAL_SETTINGS, is_program
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.config.settings import OFFLOAD, list_unkeyed_names
 from bench.errors import CorruptFileError
 from bench.planning.grid import Grid

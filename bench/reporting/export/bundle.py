@@ -24,12 +24,12 @@ from PIL import Image
 
 from bench._system.console import log_message
 from bench.analysis.dataframes.videos import EXTRA_PREFIX
-from bench.analysis.human_eval.judgements import load_exports
-from bench.analysis.human_eval.shared_answers import anonymize_exports
-from bench.analysis.records.reviews import read_stored_reviews
+from bench.analysis.records.reviewed_times import read_stored_reviews
 from bench.analysis.records.sources import Sources
-from bench.analysis.scorecard.review import ReviewSummary
 from bench.errors import CorruptFileError
+from bench.human_eval.judgements import load_exports
+from bench.human_eval.shared_answers import anonymize_exports
+from bench.report_content.scorecard.review_summary import ReviewSummary
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.redact_paths import PathRedactor, create_redactor
@@ -39,7 +39,7 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.html.failures import PUBLIC_URL
 from bench.store.bundles import BUNDLE_FORMAT
 from bench.store.external_videos import NONFINITE_MARK
-from bench.store.files import encode_text
+from bench.store.file_operations import encode_text
 from bench.store.json_files import nan_to_none
 from bench.store.mounts import atomic_seekable_write
 from bench.store.records import Record

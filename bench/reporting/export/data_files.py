@@ -11,22 +11,22 @@ import numpy as np
 import pandas as pd
 
 from bench._system.console import escape_text
-from bench.analysis.dataframes.breaks import FIELDS, merge_cuts
+from bench.analysis.dataframes.break_rows import FIELDS, merge_cuts
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.event_breaks import add_model_events
 from bench.analysis.metric_names import MAWE
 from bench.analysis.model_events.pooling import ModelEvent
 from bench.analysis.ranking.marks import Ranking
-from bench.analysis.ranking.mismatches import settings_labels
 from bench.analysis.ranking.rows import TableRow
+from bench.analysis.records.mismatches import settings_labels
 from bench.analysis.records.training_runs import list_training_runs, name_curve
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.survival import SurvivalStep
 from bench.analysis.temporal.windows import column_metric, column_name
 from bench.config.prompt import Prompt
+from bench.report_content.sections.event_breaks import add_model_events
+from bench.report_content.sections.report import Report
 from metrics.aggregation.drift import DRIFTS
 
 

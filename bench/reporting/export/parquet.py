@@ -14,9 +14,9 @@ import pyarrow.parquet as pq
 from bench._system.console import escape_surrogates
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.costs import video_costs
-from bench.analysis.leaderboard.content import Report
 from bench.analysis.scores import settings_hash
 from bench.analysis.temporal.windows import column_metric
+from bench.report_content.sections.report import Report
 from bench.reporting.export.data_files import list_video_files
 from bench.store.records import Record
 

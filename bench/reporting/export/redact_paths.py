@@ -21,7 +21,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from bench._system.console import escape_text
-from bench._system.containers import list_strings
+from bench._system.grouping import list_strings
 from bench._system.portability import parse_stored_path
 from bench.analysis.records.sources import Sources
 from bench.reporting.renderers.markdown import escape_markdown

@@ -8,17 +8,17 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from bench._system.console import join_words, log_message
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.protocol.table import find_protocol, protocol_row
-from bench.analysis.leaderboard.protocol.values import select_videos, without_other_suites
-from bench.analysis.result_files.suites import OTHER_SUITES, get_suite
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.profile import load_profile
 from bench.config.protocol import MOVING, Column, Protocol, get_protocol
 from bench.errors import ConfigError
+from bench.inputs.result_files.suites import OTHER_SUITES, get_suite
+from bench.report_content.sections.protocol_results.build import find_protocol, protocol_row
+from bench.report_content.sections.protocol_results.values import select_videos, without_other_suites
+from bench.report_content.sections.report import Report
 from bench.reporting.export.data_files import list_video_files
-from metrics.vbench.totals import DIMENSIONS
+from metrics.vbench.dimensions import DIMENSIONS
 
 LONG_CONSISTENCIES = frozenset({"subject_consistency_long", "background_consistency_long"})
 

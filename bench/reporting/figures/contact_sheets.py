@@ -9,8 +9,8 @@ from urllib.parse import quote
 import numpy as np
 from PIL import Image
 
-from bench.analysis.leaderboard.content import Report
-from bench.reporting.figures.labels import wrap_label
+from bench.report_content.sections.report import Report
+from bench.reporting.figures.model_labels import wrap_label
 from bench.reporting.figures.style import can_draw, create_figure, report_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import STRIP_HEIGHT, Preview, Previews

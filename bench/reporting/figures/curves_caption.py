@@ -5,14 +5,14 @@ from collections.abc import Sequence
 import pandas as pd
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.stability_curves import WindowCurves, find_shared_seconds
 from bench.analysis.metric_names import MAWE
-from bench.analysis.sentences.caveats import warn_of_unknown_words
-from bench.analysis.sentences.formulas import cite_formulas
-from bench.analysis.sentences.scope import describe_prompt_count, describe_toys
-from bench.analysis.sentences.signs import LEGEND, OWN_START
-from bench.analysis.sentences.unfinished import describe_unfinished
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.stability_curves import WindowCurves, find_shared_seconds
+from bench.report_content.sentences.caveats import warn_of_unknown_words
+from bench.report_content.sentences.formulas import cite_formulas
+from bench.report_content.sentences.scope import describe_prompt_count, describe_toys
+from bench.report_content.sentences.signs import LEGEND, OWN_START
+from bench.report_content.sentences.unfinished import describe_unfinished
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
 from bench.reporting.renderers.tex_source import escape_latex
 from bench.reporting.tables.formatting import explain_unranked

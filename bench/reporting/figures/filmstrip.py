@@ -19,13 +19,13 @@ from PIL import Image
 
 from bench._system.console import escape_text, log_message, to_one_line
 from bench._system.resources import count_usable_cores
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.temporal.stability import read_record_stability
+from bench.analysis.temporal.survival_times import read_record_stability
 from bench.config.provenance import current_release
 from bench.errors import ConfigError, StoreError
 from bench.inputs.extra_columns import ID_COLUMN, VALUE_SEPARATOR
-from bench.reporting.figures.labels import count_lines, wrap_label
-from bench.reporting.figures.over_time import OVER_TIME_FILE, TimeAxis, VideoCurves, draw_over_time
+from bench.report_content.sections.report import Report
+from bench.reporting.figures.frames_over_time import OVER_TIME_FILE, TimeAxis, VideoCurves, draw_over_time
+from bench.reporting.figures.model_labels import count_lines, wrap_label
 from bench.reporting.figures.saving import save_pdf
 from bench.reporting.figures.style import (
     COLUMN_WIDTH,

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from bench.reporting.figures.labels import count_lines, measure_text, measure_widest_word, wrap_label
+from bench.reporting.figures.model_labels import count_lines, measure_text, measure_widest_word, wrap_label
 from bench.reporting.figures.style import LINE_HEIGHT, LineStyle
 
 if TYPE_CHECKING:

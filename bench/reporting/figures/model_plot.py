@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Literal
 import numpy as np
 from numpy.typing import ArrayLike
 
-from bench.analysis.leaderboard.content import Report
-from bench.reporting.figures.labels import wrap_label
+from bench.report_content.sections.report import Report
 from bench.reporting.figures.legend import Legend
+from bench.reporting.figures.model_labels import wrap_label
 from bench.reporting.figures.saving import SavedFigure, save_figure
 from bench.reporting.figures.small_multiples import SmallMultiples
 from bench.reporting.figures.style import (

@@ -8,13 +8,14 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from bench.analysis.dataframes.costs import timed_records_by_hardware
-from bench.analysis.leaderboard.content import Report
 from bench.analysis.metric_names import STABILITY_METRICS
-from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.analysis.ranking.rows import has_any_mean
 from bench.analysis.records.training_runs import name_curve
 from bench.analysis.titles import display_unit, with_display_title
-from bench.reporting.figures.curves import (
+from bench.report_content.sections.report import Report
+from bench.reporting.figures.legend import Legend
+from bench.reporting.figures.model_curves import (
     ModelCurves,
     cut_long_videos,
     fit_y_axis,
@@ -24,8 +25,7 @@ from bench.reporting.figures.curves import (
     start_like_the_paper,
     use_log_scale_if_wide,
 )
-from bench.reporting.figures.labels import format_label
-from bench.reporting.figures.legend import Legend
+from bench.reporting.figures.model_labels import format_label
 from bench.reporting.figures.model_plot import ModelPlot, has_small_multiples
 from bench.reporting.figures.saving import SavedFigure, save_figure
 from bench.reporting.figures.style import (
@@ -41,7 +41,7 @@ from bench.reporting.figures.style import (
     paper_style,
     to_hollow_markers,
 )
-from bench.reporting.figures.timelines import draw_timelines
+from bench.reporting.figures.timeline_panels import draw_timelines
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_header
 from bench.store.records import Record

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from bench.reporting.figures.labels import count_lines, measure_widest_word, wrap_label
+from bench.reporting.figures.model_labels import count_lines, measure_widest_word, wrap_label
 from bench.reporting.figures.style import (
     COLUMN_WIDTH,
     FONT_SIZE,

@@ -16,9 +16,9 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from bench._system.console import abbreviate, log_message, to_one_line
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.protocols.published_table_1 import find_published_row
 from bench.analysis.ranking.rows import TableRow
+from bench.report_content.sections.report import Report
 from bench.store.run_info import generated_methods
 from metrics.api import MetricInfo
 

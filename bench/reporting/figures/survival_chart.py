@@ -8,11 +8,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.timelines import choose_axis_end
-from bench.analysis.ranking.stability import ModelStability
+from bench.analysis.ranking.stability_order import ModelStability
 from bench.analysis.stats.survival import SurvivalStep
-from bench.reporting.figures.curves import describe_cut_videos
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.timelines import choose_axis_end
+from bench.reporting.figures.model_curves import describe_cut_videos
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import MAX_INTERVALS, find_row, paper_style

@@ -12,14 +12,16 @@ import numpy as np
 import pandas as pd
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.stability_curves import CUT_METRIC, WindowCurves, find_shared_seconds
-from bench.analysis.leaderboard.table_1 import Table1Analysis
-from bench.analysis.leaderboard.timelines import choose_axis_end, list_durations
-from bench.analysis.protocols.table_1 import TABLE_1
-from bench.analysis.ranking.precision import format_value
+from bench.analysis.protocols.published_table_1 import TABLE_1
+from bench.analysis.ranking.digits import format_value
 from bench.analysis.titles import with_display_title
-from bench.reporting.figures.curves import (
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.stability_curves import CUT_METRIC, WindowCurves, find_shared_seconds
+from bench.report_content.sections.table_1_content import Table1Analysis
+from bench.report_content.sections.timelines import choose_axis_end, list_durations
+from bench.reporting.figures.curves_caption import write_cumulative_caption, write_windows_caption
+from bench.reporting.figures.legend import Legend
+from bench.reporting.figures.model_curves import (
     ModelCurves,
     describe_cut_videos,
     group_curves,
@@ -30,9 +32,7 @@ from bench.reporting.figures.curves import (
     select_curves,
     start_like_the_paper,
 )
-from bench.reporting.figures.curves_caption import write_cumulative_caption, write_windows_caption
-from bench.reporting.figures.labels import count_lines, wrap_label
-from bench.reporting.figures.legend import Legend
+from bench.reporting.figures.model_labels import count_lines, wrap_label
 from bench.reporting.figures.saving import SavedFigure, save_figure, save_pdf, save_svg
 from bench.reporting.figures.small_multiples import TITLE_LINE_HEIGHT
 from bench.reporting.figures.style import (
@@ -51,7 +51,7 @@ from bench.reporting.figures.style import (
     to_hollow_markers,
 )
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.drift import MIN_SPAN
+from bench.reporting.tables.drift_cells import MIN_SPAN
 from bench.reporting.tables.formatting import format_header, format_name
 from metrics.api import MetricInfo
 

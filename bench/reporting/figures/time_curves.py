@@ -9,20 +9,26 @@ from typing import TYPE_CHECKING
 import numpy as np
 from numpy.typing import NDArray
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.segments import find_common_switches
-from bench.analysis.leaderboard.timelines import list_durations
-from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.analysis.temporal.windows import SLIDING_FRAMES
 from bench.analysis.titles import display_unit
-from bench.reporting.figures.curves import (
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.segments import find_common_switches
+from bench.report_content.sections.timelines import list_durations
+from bench.reporting.figures.model_curves import (
     ModelCurves,
     cut_long_videos,
     fit_y_axis,
     group_curves,
     has_line,
 )
-from bench.reporting.figures.labels import ROW_LABEL_FRACTION, count_lines, label_rows, measure_widest_word, wrap_label
+from bench.reporting.figures.model_labels import (
+    ROW_LABEL_FRACTION,
+    count_lines,
+    label_rows,
+    measure_widest_word,
+    wrap_label,
+)
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.saving import SavedFigure, save_figure
 from bench.reporting.figures.style import (
@@ -60,7 +66,7 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
 
     Args:
         report: Gives the models and metrics.
-        windows: The result of `bench.analysis.leaderboard.timelines.summarize_time_windows`.
+        windows: The result of `bench.report_content.sections.timelines.summarize_time_windows`.
         folder: The report's folder.
     """
     curves_by_metric = group_curves(report, windows)

@@ -13,10 +13,10 @@ from pathlib import Path
 import av
 from av import VideoFrame
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence, list_failed_videos
 from bench.analysis.records.sources import Sources, preview_file
 from bench.errors import StoreError
+from bench.report_content.sections.failed_videos import FailedVideo, limit_evidence, list_failed_videos
+from bench.report_content.sections.report import Report
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import (
     Evidence,
@@ -29,7 +29,7 @@ from bench.reporting.html.previews import (
     write_in_parallel,
 )
 from bench.reporting.html.transcode import decode_plain_video, encode_preview
-from bench.reporting.progress import ReportProgress
+from bench.reporting.progress_events import ReportProgress
 from bench.store.records import Record
 from generators.api import Frames
 

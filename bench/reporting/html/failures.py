@@ -5,11 +5,11 @@ from dataclasses import dataclass
 from pathlib import PurePath, PurePosixPath
 from urllib.parse import unquote, urlsplit
 
-from bench._system.containers import group_by
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.failed_videos import FailedVideo, list_failed_videos
-from bench.analysis.sentences.outcomes import name_cause
-from bench.reporting.html.findings import Sighting, list_sightings
+from bench._system.grouping import group_by
+from bench.report_content.sections.failed_videos import FailedVideo, list_failed_videos
+from bench.report_content.sections.report import Report
+from bench.report_content.sentences.outcomes import name_cause
+from bench.reporting.html.finding_examples import Sighting, list_sightings
 from bench.reporting.html.previews import Evidence, Previews
 from bench.store.records import Record
 

@@ -4,15 +4,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from bench.analysis.exclusions import DOUBTFUL_STABILITY
-from bench.analysis.leaderboard.content import Report
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.ranking.stability import ModelStability
-from bench.analysis.records.time_to_failure import to_scored_video
-from bench.analysis.sentences.outcomes import name_cause
-from bench.analysis.temporal.breaks import DRIFTS
+from bench.analysis.ranking.stability_order import ModelStability
+from bench.analysis.records.failure_column import to_scored_video
+from bench.analysis.temporal.break_detection import DRIFTS
 from bench.analysis.temporal.onset_breaks import describe_detector_notes
-from bench.analysis.temporal.stability import VideoStability, read_record_stability
+from bench.analysis.temporal.survival_times import VideoStability, read_record_stability
 from bench.config.prompt import Prompt
+from bench.report_content.sections.report import Report
+from bench.report_content.sentences.outcomes import name_cause
 from bench.reporting.html.previews import Preview, Previews, choose_strip_frames
 from bench.store.records import Record
 from metrics.failures.rules import FAILURE_KINDS, SAME_EVENT_SECONDS, find_degradation_metric

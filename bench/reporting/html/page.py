@@ -8,33 +8,33 @@ from typing import Literal
 import pandas as pd
 
 from bench._system.console import count_noun, pluralize
-from bench.analysis.dataframes.breaks import summarize_break_kinds
+from bench.analysis.dataframes.break_rows import summarize_break_kinds
 from bench.analysis.dataframes.comparisons import significant_pairs
-from bench.analysis.human_eval.agreement import summarize_judgements
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.event_breaks import add_model_events
-from bench.analysis.leaderboard.problems import list_missing_results
 from bench.analysis.metric_names import is_time_to_failure
-from bench.analysis.ranking.precision import format_value
-from bench.analysis.result_files.imports import is_imported_column
-from bench.analysis.sentences.names import format_p_value
-from bench.analysis.sentences.outcomes import name_first_failure
-from bench.analysis.temporal.breaks import KINDS
+from bench.analysis.ranking.digits import format_value
+from bench.analysis.temporal.break_detection import KINDS
+from bench.human_eval.agreement import summarize_judgements
+from bench.inputs.result_files.imports import is_imported_column
+from bench.report_content.sections.event_breaks import add_model_events
+from bench.report_content.sections.problems import list_missing_results
+from bench.report_content.sections.report import Report
+from bench.report_content.sentences.outcomes import name_first_failure
+from bench.report_content.sentences.phrases import format_p_value
 from bench.reporting.figures.model_plot import has_small_multiples
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.table_1_curves import CUMULATIVE_FIGURE, WINDOWS_FIGURE
 from bench.reporting.figures.time_curves import MAX_LINES
+from bench.reporting.html.blind_studies import ReviewSample, describe_comparison_form, describe_review_form
 from bench.reporting.html.failures import collect_evidence, read_public_url
 from bench.reporting.html.filmstrips import build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, describe_broken, to_script_json
 from bench.reporting.html.previews import STRIP_FRAMES, Previews
-from bench.reporting.html.review import ReviewSample, describe_comparison_form, describe_review_form
 from bench.reporting.html.review_results import describe_review_results
-from bench.reporting.html.scorecard import describe_scorecard
+from bench.reporting.html.scorecard_layout import describe_scorecard
 from bench.reporting.html.tables import build_page_tables
 from bench.reporting.renderers.html import create_environment, to_html
 from bench.reporting.tables import formatting
-from bench.reporting.tables.breaks import describe_evidence
+from bench.reporting.tables.break_descriptions import describe_evidence
 from bench.store.records import describe_status
 from metrics.api import MetricInfo
 from metrics.cards import MetricCard, load_cards

@@ -10,12 +10,12 @@ import math
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.ranking.precision import format_value, is_identical
+from bench.analysis.ranking.digits import format_value, is_identical
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.temporal.windows import SLIDING_FRAMES
 from bench.analysis.titles import display_title
 from bench.config.prompt import Prompt
+from bench.report_content.sections.report import Report
 from bench.reporting.figures.style import get_method_style
 from bench.reporting.html.filmstrips import index_prompts
 from bench.reporting.html.previews import Previews

@@ -30,7 +30,7 @@ from bench.analysis.records.sources import Sources, preview_file
 from bench.errors import BenchError, StoreError
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.transcode import decode_plain_video, encode_preview, is_plain_video, wrap_rgb_frames
-from bench.reporting.progress import SILENT, ReportProgress
+from bench.reporting.progress_events import SILENT, ReportProgress
 from bench.store.external_videos import is_resampled
 from bench.store.ffv1 import pick_frames
 from bench.store.records import Record

@@ -5,10 +5,10 @@ from dataclasses import dataclass
 
 from bench._system.console import count_noun, to_one_line
 from bench.analysis.dataframes.comparisons import name_test, significant_pairs
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.failed_videos import CONTEXT_SECONDS
-from bench.analysis.scorecard.review import ComparedVideo, ReviewSummary
-from bench.analysis.sentences.outcomes import name_cause
+from bench.report_content.scorecard.review_summary import ComparedVideo, ReviewSummary
+from bench.report_content.sections.failed_videos import CONTEXT_SECONDS
+from bench.report_content.sections.report import Report
+from bench.report_content.sentences.outcomes import name_cause
 from bench.reporting.html.previews import Preview, Previews
 from bench.store.records import Record
 from bench.store.reviews import REVIEW_KINDS, Answer

@@ -3,16 +3,16 @@
 from collections.abc import Collection
 from dataclasses import replace
 
-from bench.analysis.leaderboard.content import Report
 from bench.analysis.metric_names import is_time_to_failure
-from bench.reporting.tables.ablation import build_ablation_table
-from bench.reporting.tables.costs import build_cost_tables
+from bench.report_content.sections.report import Report
+from bench.reporting.tables.ablation_table import build_ablation_table
+from bench.reporting.tables.cost_tables import build_cost_tables
 from bench.reporting.tables.display import split_columns
+from bench.reporting.tables.mean_scores import build_scores_table
 from bench.reporting.tables.over_time import build_first_seconds_tables, build_prompt_segment_tables
-from bench.reporting.tables.protocol import build_protocol_table
-from bench.reporting.tables.review import build_review_tables
-from bench.reporting.tables.scorecard import build_scorecard_table
-from bench.reporting.tables.scores import build_scores_table
+from bench.reporting.tables.protocol_table import build_protocol_table
+from bench.reporting.tables.review_table import build_review_tables
+from bench.reporting.tables.scorecard_table import build_scorecard_table
 from bench.reporting.tables.table import Table
 from bench.reporting.tables.table_1 import build_table_1
 

@@ -8,7 +8,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup, escape
 
 from bench.analysis.inline_code import split_code
-from bench.analysis.sentences.signs import LEGEND
+from bench.report_content.sentences.signs import LEGEND
 from bench.reporting.tables.table import Table
 
 CURVE_WIDTH, CURVE_HEIGHT = 64, 18

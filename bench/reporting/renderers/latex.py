@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 
-from bench.analysis.sentences.signs import LEGEND, LOWER_BOUND
+from bench.report_content.sentences.signs import LEGEND, LOWER_BOUND
 from bench.reporting.renderers.caption import divide_sentences
 from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable
 from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables

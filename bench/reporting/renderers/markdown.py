@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 from bench._system.console import escape_text, to_one_line
 from bench.analysis.inline_code import split_code
-from bench.analysis.sentences.signs import LOWER_BOUND
+from bench.report_content.sentences.signs import LOWER_BOUND
 from bench.reporting.tables.table import Cell, Column, Table
 
 MARKS = {"best": "**{}**", "second": "<ins>{}</ins>", "": "{}"}

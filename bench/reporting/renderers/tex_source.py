@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 
 from bench._system.console import escape_text, normalize_nfc, to_one_line
-from bench.analysis.sentences.signs import (
+from bench.report_content.sentences.signs import (
     ENCODING_SIGN,
     FEWER_VIDEOS,
     HAS_MEDIAN,

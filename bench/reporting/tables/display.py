@@ -7,11 +7,11 @@ from dataclasses import replace
 
 from bench._system.console import to_one_line
 from bench._system.shortening import shorten_titles
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.main_columns import omit_diagnostics
-from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.analysis.ranking.rows import has_any_mean
 from bench.analysis.titles import with_display_title
+from bench.report_content.sections.main_columns import omit_diagnostics
+from bench.report_content.sections.report import Report
 from metrics.api import MetricInfo
 from metrics.cards import apply_card
 

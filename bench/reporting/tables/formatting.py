@@ -4,13 +4,13 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from bench._system.console import join_words, pluralize
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
+from bench.analysis.ranking.digits import format_value
 from bench.analysis.ranking.marks import Ranking
-from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.sentences import signs
 from bench.analysis.stats.intervals import Summary
 from bench.analysis.titles import display_title
+from bench.report_content.sentences import signs
 from bench.reporting.tables.table import ARROWS, Cell, Row
 from metrics.api import MetricInfo
 

@@ -4,19 +4,19 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from bench.analysis.dataframes.summary import index_summaries
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.fidelity import fidelity_table
-from bench.analysis.leaderboard.segments import build_segment_tables
-from bench.analysis.ranking.precision import format_value
-from bench.analysis.sentences.formulas import explain_formulas
-from bench.analysis.sentences.signs import UNRANKED_SIGN
+from bench.analysis.ranking.digits import format_value
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
 from bench.analysis.titles import display_title, display_unit
+from bench.report_content.sections.fidelity_summary import fidelity_table
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.segments import build_segment_tables
+from bench.report_content.sentences.formulas import explain_formulas
+from bench.report_content.sentences.signs import UNRANKED_SIGN
 from bench.reporting.renderers.markdown import format_markdown_note, to_markdown
 from bench.reporting.tables.formatting import explain_unranked, format_mean, format_name, group_rows
-from bench.reporting.tables.scores import list_standing_warnings
+from bench.reporting.tables.mean_scores import list_standing_warnings
 from bench.reporting.tables.table import MODEL_COLUMN, Cell, Column, Row, Table
 from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS
 from metrics.api import MetricInfo

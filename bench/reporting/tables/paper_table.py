@@ -4,18 +4,23 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from bench._system.console import pluralize
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.lengths import merge_notes, merge_sentences
 from bench.analysis.metric_names import is_time_to_failure
-from bench.analysis.sentences.detector import find_detector_accuracies
-from bench.analysis.sentences.notes import make_remarks, make_scope_notes, order_notes
-from bench.analysis.sentences.outcomes import count_first_failures
 from bench.analysis.titles import display_unit
+from bench.report_content.sections.lengths import merge_notes, merge_sentences
+from bench.report_content.sections.report import Report
+from bench.report_content.sentences.detector import find_detector_accuracies
+from bench.report_content.sentences.notes import make_remarks, make_scope_notes, order_notes
+from bench.report_content.sentences.outcomes import count_first_failures
 from bench.reporting.tables.display import arrange_for_display, label_toy_models, select_scored_columns
-from bench.reporting.tables.own_columns import add_own_columns
-from bench.reporting.tables.review import describe_review
-from bench.reporting.tables.scorecard import add_motion, format_times
-from bench.reporting.tables.scores import describe_sample, has_detector_column, list_standing_warnings, tabulate_means
+from bench.reporting.tables.mean_scores import (
+    describe_sample,
+    has_detector_column,
+    list_standing_warnings,
+    tabulate_means,
+)
+from bench.reporting.tables.own_column_cells import add_own_columns
+from bench.reporting.tables.review_table import describe_review
+from bench.reporting.tables.scorecard_table import add_motion, format_times
 from bench.reporting.tables.table import MISSING, Cell, Column, Table
 from metrics.api import MetricInfo
 from metrics.motion.motion_amplitude import MotionAmplitude

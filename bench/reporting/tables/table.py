@@ -14,8 +14,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from bench.analysis.sentences.notes import Note
-from bench.analysis.sentences.signs import LEGEND, LOWER_BOUND
+from bench.report_content.sentences.notes import Note
+from bench.report_content.sentences.signs import LEGEND, LOWER_BOUND
 
 ARROWS = {"lower": "↓", "higher": "↑", "neither": ""}
 

@@ -4,19 +4,19 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from bench.analysis.exclusions import STATIC_ROWS
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.stability_curves import find_shared_seconds
-from bench.analysis.leaderboard.table_1 import Table1Analysis
-from bench.analysis.scorecard.verdict import describe_scope
-from bench.analysis.sentences.names import format_range
-from bench.analysis.sentences.notes import make_remarks, order_notes
-from bench.analysis.sentences.signs import LEGEND, UNRANKED_SIGN
-from bench.analysis.sentences.unfinished import describe_unfinished
+from bench.report_content.scorecard.verdict import describe_scope
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.stability_curves import find_shared_seconds
+from bench.report_content.sections.table_1_content import Table1Analysis
+from bench.report_content.sentences.notes import make_remarks, order_notes
+from bench.report_content.sentences.phrases import format_range
+from bench.report_content.sentences.signs import LEGEND, UNRANKED_SIGN
+from bench.report_content.sentences.unfinished import describe_unfinished
 from bench.reporting.tables.display import label_toy_models
-from bench.reporting.tables.drift import format_drift, scale_curves
-from bench.reporting.tables.own_columns import add_own_columns
-from bench.reporting.tables.scorecard import FINDING_COLUMN
-from bench.reporting.tables.scores import describe_sample, tabulate_means
+from bench.reporting.tables.drift_cells import format_drift, scale_curves
+from bench.reporting.tables.mean_scores import describe_sample, tabulate_means
+from bench.reporting.tables.own_column_cells import add_own_columns
+from bench.reporting.tables.scorecard_table import FINDING_COLUMN
 from bench.reporting.tables.table import Cell, Column, Table
 
 

@@ -19,11 +19,11 @@ from bench._system.shortening import shorten_titles
 from bench.config.prompt import Prompt
 from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
-from bench.planning.references import ReferencePairs
+from bench.planning.reference_pairs import ReferencePairs
 from bench.reporting.export.csv_text import strip_control_characters
 from bench.reporting.terminal.screen import MIN_PROSE_WIDTH, detect_screen, shorten
 from bench.store.cell import Cell
-from metrics.decoding.sources import absolute_path
+from metrics.decoding.source_checks import absolute_path
 
 VIDEOS_AT_EACH_END = 20
 """Number of videos shown at the start and at the end of a long list."""

@@ -5,10 +5,10 @@ from collections.abc import Collection
 from rich.console import Console
 
 from bench._system.console import log_message, print_output, stderr_is_terminal
-from bench.analysis.leaderboard.content import Report
-from bench.reporting.progress import ReportProgress
+from bench.report_content.sections.report import Report
+from bench.reporting.progress_events import ReportProgress
+from bench.reporting.terminal.report_summary import format_summary, without_hidden_notes
 from bench.reporting.terminal.screen import Screen
-from bench.reporting.terminal.summary import format_summary, without_hidden_notes
 
 LOGGED_EVERY = 10
 """Without a terminal, a step logs one line per this many files."""

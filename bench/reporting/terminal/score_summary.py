@@ -4,17 +4,17 @@ from collections.abc import Collection, Sequence
 
 from bench._system.console import print_output
 from bench.analysis.broken import ENDS_EARLY, flag_truncated
-from bench.analysis.leaderboard.prompt_selection import advise_on_shared_prompts
-from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.records.common_duration import find_common_lengths
 from bench.formats.common_format import advise_on_formats
+from bench.report_content.sections.build import build_run_report
+from bench.report_content.sections.prompt_filter import advise_on_shared_prompts
 from bench.reporting.terminal import scores_table
 from bench.reporting.terminal.plan_table import SCREEN_VIDEOS
+from bench.reporting.terminal.report_summary import format_summary
 from bench.reporting.terminal.screen import Screen
-from bench.reporting.terminal.summary import format_summary
-from bench.store.files import encode_text
+from bench.store.file_operations import encode_text
 from bench.store.records import Record
 from bench.store.store import Store
 from metrics.api import MetricInfo

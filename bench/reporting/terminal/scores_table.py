@@ -12,24 +12,24 @@ from pathlib import Path
 from typing import Any
 
 from bench._system.console import join_words
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.analysis.broken import describe_broken_videos, describe_suspect_videos, fail_if_broken, flag_truncated
 from bench.analysis.dataframes.summary import summarize_records
+from bench.analysis.exclusion_rules.contest import Contest
+from bench.analysis.exclusion_rules.rules import find_exclusions
 from bench.analysis.metric_names import is_survival_time, is_time_to_failure
-from bench.analysis.ranking.contest import Contest
-from bench.analysis.ranking.precision import choose_decimals, format_significant, format_value, is_identical
-from bench.analysis.ranking.rules import find_exclusions
+from bench.analysis.ranking.digits import choose_decimals, format_significant, format_value, is_identical
 from bench.analysis.records.common_duration import find_common_lengths, with_capped_times
-from bench.analysis.records.seeds import with_paired_seeds
+from bench.analysis.records.failure_column import read_table_checks
+from bench.analysis.records.seed_pairing import with_paired_seeds
 from bench.analysis.records.sources import Sources
-from bench.analysis.records.time_to_failure import read_table_checks
-from bench.analysis.sentences.outcomes import name_first_failure
-from bench.analysis.sentences.signs import LOWER_BOUND
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
-from bench.analysis.temporal.stability import read_record_stability
+from bench.analysis.temporal.survival_times import read_record_stability
 from bench.analysis.titles import display_title
 from bench.config.provenance import current_release
-from bench.reporting.renderers.text import format_plain_rows
+from bench.report_content.sentences.outcomes import name_first_failure
+from bench.report_content.sentences.signs import LOWER_BOUND
+from bench.reporting.renderers.plain_text import format_plain_rows
 from bench.reporting.tables.formatting import format_header
 from bench.reporting.terminal.plan_table import VIDEOS_AT_EACH_END, format_path, shorten_prompt
 from bench.reporting.terminal.screen import PIPE, Screen

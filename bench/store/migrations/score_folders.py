@@ -16,9 +16,9 @@ from typing import Any
 
 from bench._system.console import to_one_line
 from bench.config.prompt import Prompt
+from bench.store.backends import Folder, create_local_folder
 from bench.store.external_videos import size_on_disk
-from bench.store.files import list_visible, make_folders, read_bytes, write_bytes
-from bench.store.folder import Folder, create_local_folder
+from bench.store.file_operations import list_visible, make_folders, read_bytes, write_bytes
 from bench.store.json_files import read_json
 from bench.store.migrations.releases import FIRST_RELEASE
 from bench.store.records import Record, StoredScore, write_record

@@ -8,11 +8,11 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.errors import CorruptFileError
+from bench.store.backends import Folder
 from bench.store.cell_names import format_cell_name
-from bench.store.files import list_visible
-from bench.store.folder import Folder
+from bench.store.file_operations import list_visible
 from bench.store.index import Index
 from bench.store.records import Record
 from bench.store.run_info import RunInfo

@@ -3,11 +3,11 @@
 from collections.abc import Callable
 from pathlib import Path
 
-from bench.store.migrations import fields, mawe, protocols
+from bench.store.migrations import fields, mawe_formula, protocols
+from bench.store.migrations.derived_formats import add_native_format
+from bench.store.migrations.derived_independent_calls import add_independent_calls
 from bench.store.migrations.hidden_words import restore_hidden_words
 from bench.store.migrations.imported_suites import correct_imported_suites
-from bench.store.migrations.independent_calls import add_independent_calls
-from bench.store.migrations.native_formats import add_native_format
 from bench.store.migrations.retrained_weights import add_earlier_weights
 from bench.store.migrations.stored_run import StoredRun
 from bench.store.records import Record, read_record
@@ -18,7 +18,7 @@ RUN_STEPS: tuple[Callable[[RunInfo], RunInfo], ...] = (
     fields.unrank_diagnostic_metrics,
     fields.rename_own_prompts,
     protocols.upgrade_protocols,
-    mawe.rename_mawe_in_run,
+    mawe_formula.rename_mawe_in_run,
 )
 """The steps for run.json."""
 
@@ -28,7 +28,7 @@ RECORD_STEPS: tuple[Callable[[Record], Record], ...] = (
     fields.add_outdated_parts,
     Record.with_broken_continuation,
     correct_imported_suites,
-    mawe.rename_mawe_scores,
+    mawe_formula.rename_mawe_scores,
 )
 """The steps that need only the record. The index caches their result."""
 

@@ -7,9 +7,9 @@ Example:
 
 import argparse
 
+from bench.studies.calibration.simulated_totals import tabulate_total_error_rates
 from bench.studies.calibration.simulation import tabulate_error_rates, tabulate_large_losses
 from bench.studies.calibration.subsets import tabulate_findings
-from bench.studies.calibration.totals import tabulate_total_error_rates
 
 
 def main() -> None:

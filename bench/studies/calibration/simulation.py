@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from bench.analysis.regression.verdicts import compare_scores
 from bench.analysis.stats.intervals import Array, summarize_rows
 from bench.analysis.stats.joint_test import PairedScores, run_joint_test
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
+from bench.gate.verdicts import compare_scores
 from metrics.api import MetricInfo
 from metrics.motion.mawe import Mawe
 

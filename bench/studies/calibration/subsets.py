@@ -9,12 +9,12 @@ import numpy as np
 from bench.analysis.dataframes.comparisons import pair_scores, prompt_codes
 from bench.analysis.loader import load_results
 from bench.analysis.metric_names import MAWE
-from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.protocols.published_table_1 import find_published_row
 from bench.analysis.records.comparison_scores import add_derived_metrics
-from bench.analysis.regression.gate import CompareOptions, choose_metrics
-from bench.analysis.regression.measurements import measure_differences
 from bench.analysis.results import Results
 from bench.analysis.stats.joint_test import PairedScores
+from bench.gate.gate import CompareOptions, choose_metrics
+from bench.gate.measurements import measure_differences
 from bench.store.bundles import open_records
 
 RANKED_METRICS = (MAWE, "scuts", "clip")

@@ -14,13 +14,13 @@ from bench.analysis.loader import load_results
 from bench.errors import BenchError, ConfigError
 from bench.reporting.html.failures import PUBLIC_URL
 from bench.store.bundles import open_records
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.studies import five_models
-from bench.studies.five_models.variants import compare_variants
+from bench.studies.five_models.detector_rankings import compare_variants
 from bench.studies.publish import publish
 from bench.studies.real_videos.addresses import Address
-from bench.studies.real_videos.download import GitHub
-from bench.validation.markdown import markdown_table
+from bench.studies.real_videos.github_files import GitHub
+from bench.validation.templating import markdown_table
 from metrics.cards import metrics_with_trait
 from metrics.stability.variants import DINOV2
 

@@ -17,10 +17,10 @@ from pathlib import Path
 
 import pandas as pd
 
-from bench.studies.human_ratings.agreement import compare_with_ratings
 from bench.studies.human_ratings.alignment import compare_clip_scores
 from bench.studies.human_ratings.fetv import list_clips, read_clip_scores, read_ratings
-from bench.validation.markdown import markdown_table
+from bench.studies.human_ratings.rating_correlations import compare_with_ratings
+from bench.validation.templating import markdown_table
 
 SHIPPED_SCORES = Path(__file__).with_name("scores.csv")
 """The scores behind the manual's table.

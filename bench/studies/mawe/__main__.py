@@ -25,7 +25,7 @@ import numpy as np
 import pandas as pd
 
 from bench.errors import BenchError
-from bench.studies.mawe import clip_and_scuts, scales
+from bench.studies.mawe import clip_and_scuts, magnitudes
 from bench.studies.mawe.measuring import (
     COMPARED_VARIANTS,
     DENSE_PAIRS,
@@ -42,7 +42,7 @@ from bench.studies.mawe.measuring import (
 from bench.studies.mawe.originals import SHIPPED_ORIGINAL_PAIRS, download_originals, measure_originals, select_originals
 from bench.studies.stability.labels import SHIPPED_LABELS
 from bench.validation.correlation import spearman_correlation
-from bench.validation.markdown import markdown_table
+from bench.validation.templating import markdown_table
 from metrics import WeightsError
 from metrics.features.flow_statistics import FlowSettings
 from metrics.flow.pair_sampling import PairSampler
@@ -183,16 +183,16 @@ def main() -> None:
 
     pairs = read_pairs(options.pairs or SHIPPED_PAIRS)
     original_pairs = pd.read_csv(options.original_pairs or SHIPPED_ORIGINAL_PAIRS)
-    scored = originals.join(scales.score_videos(original_pairs, "sha256"), how="inner")
+    scored = originals.join(magnitudes.score_videos(original_pairs, "sha256"), how="inner")
     original_scores = pd.read_csv(options.original_scores or clip_and_scuts.SHIPPED_ORIGINAL_SCORES, index_col="sha256")
     scored_originals = originals.join(original_scores, how="inner")
     tables = (
-        scales.compare_with_published(scored),
+        magnitudes.compare_with_published(scored),
         clip_and_scuts.compare_clip(scored_originals),
         clip_and_scuts.compare_scuts(scored_originals),
-        scales.summarize_groups(scored, "motion_group"),
-        scales.compare_static_with_moving(scored),
-        scales.estimate_sampling_bias(select_dense_pairs(pairs)),
+        magnitudes.summarize_groups(scored, "motion_group"),
+        magnitudes.compare_static_with_moving(scored),
+        magnitudes.estimate_sampling_bias(select_dense_pairs(pairs)),
         relate_to_labels(pairs, labels),
         compare_estimators(pairs),
         simulate_sampling(pairs),

@@ -28,7 +28,7 @@ import pandas as pd
 
 from bench.config.protocol import packaged_protocols
 from bench.errors import BenchError
-from bench.studies.stability.accuracy import format_bootstrap, format_rate
+from bench.studies.stability.label_accuracy import format_bootstrap, format_rate
 from metrics import read_frames, score_frames
 from metrics.alignment.clip import ClipScore
 from metrics.decoding.headers import read_header

@@ -21,7 +21,7 @@ from bench.config.profile import load_profile
 from bench.errors import BenchError, ConfigError
 from bench.store.bundles import open_records
 from bench.store.records import Record
-from bench.validation.markdown import markdown_table
+from bench.validation.templating import markdown_table
 from generators.mini.renderer import FPS, random_clip
 from generators.weights import resolve_weights
 from metrics import score_frames

@@ -11,7 +11,7 @@ import pandas as pd
 from bench.errors import BenchError
 from bench.studies.mawe.measuring import STATISTICS, PairMeter, decode_pairs
 from bench.studies.real_videos.addresses import list_videos_of_splits
-from bench.studies.real_videos.download import GitHub, download_videos
+from bench.studies.real_videos.github_files import GitHub, download_videos
 from bench.studies.stability.labels import SPLITS
 from metrics.decoding.headers import read_header
 

@@ -10,7 +10,7 @@ from bench._system.console import log_message
 from bench.errors import BenchError
 from bench.studies import real_videos
 from bench.studies.real_videos.addresses import list_videos_for_tests, list_videos_of_splits
-from bench.studies.real_videos.download import GitHub, download_videos
+from bench.studies.real_videos.github_files import GitHub, download_videos
 from bench.studies.stability.labels import SPLITS
 
 

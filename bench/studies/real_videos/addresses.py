@@ -7,7 +7,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.studies.repeats.videos import FOOTAGE_VIDEOS
+from bench.studies.repeats.video_list import FOOTAGE_VIDEOS
 from bench.studies.stability.labels import SHIPPED_LABELS
 
 UNLABELLED_VIDEOS = Path(__file__).with_name("unlabelled.csv")

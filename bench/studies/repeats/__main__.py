@@ -12,9 +12,14 @@ from bench.errors import BenchError
 from bench.studies import repeats
 from bench.studies.repeats.edits import TOLERANCE_SECONDS, measure_edits
 from bench.studies.repeats.measuring import measure_verdicts
-from bench.studies.repeats.summary import label_whole_videos, read_verdict_file, summarize_accuracy, summarize_encodings
-from bench.studies.repeats.videos import list_videos
-from bench.validation.markdown import markdown_table
+from bench.studies.repeats.verdict_counts import (
+    label_whole_videos,
+    read_verdict_file,
+    summarize_accuracy,
+    summarize_encodings,
+)
+from bench.studies.repeats.video_list import list_videos
+from bench.validation.templating import markdown_table
 from metrics.stability.variants import BUNDLED, DINOV2
 
 

@@ -10,13 +10,13 @@ import cv2
 import numpy as np
 import pandas as pd
 
-from bench.analysis.temporal.breaks import Break, find_breaks
+from bench.analysis.temporal.break_detection import Break, find_breaks
 from bench.studies.stability.labels import Label
 from bench.validation.invariances import reencode
 from metrics.api import Frames, Score
 from metrics.continuity.repetition import SinkCollapse
 from metrics.decoding.reader import VideoReader
-from metrics.failures.findings import Kind
+from metrics.failures.break_types import Kind
 from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
 

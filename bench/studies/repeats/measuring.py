@@ -12,7 +12,7 @@ import pandas as pd
 from bench._system.console import track_progress
 from bench.errors import BenchError
 from bench.studies.repeats.encodings import ENCODINGS, ORIGINAL, REENCODED_SECONDS, REENCODED_VARIANT, write_encoding
-from bench.studies.repeats.videos import FOOTAGE_SECONDS, StudyVideo
+from bench.studies.repeats.video_list import FOOTAGE_SECONDS, StudyVideo
 from metrics.decoding import probe, read_frames
 from metrics.failures.time_to_failure import score_video
 from metrics.features.cache import FeatureCache, default_folder

@@ -14,21 +14,21 @@ import pandas as pd
 import metrics.stability
 from bench._system.console import track_progress
 from bench.errors import BenchError, ConfigError
-from bench.studies.stability.accuracy import (
+from bench.studies.stability.baselines import score_baselines
+from bench.studies.stability.camera_moves import select_photographs
+from bench.studies.stability.descriptions import embed_descriptions
+from bench.studies.stability.fitting import fit_calibration, predict
+from bench.studies.stability.label_accuracy import (
     summarize_degradation,
     summarize_ranking,
     summarize_stagnation,
     summarize_subject_drift,
 )
-from bench.studies.stability.baselines import score_baselines
-from bench.studies.stability.camera_moves import select_photographs
-from bench.studies.stability.descriptions import embed_descriptions
-from bench.studies.stability.fitting import fit_calibration, predict
 from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
 from bench.studies.stability.measuring import MeasuredVideo, Measurer, select_embedded_images
 from bench.studies.stability.samples import load_samples
 from bench.studies.stability.trimming import measure_trimming, summarize_trimming
-from bench.validation.markdown import markdown_table
+from bench.validation.templating import markdown_table
 from metrics.errors import SettingError, VideoError, WeightsError
 from metrics.stability.accuracy import SHORT
 from metrics.stability.calibration import COEFFICIENTS_FILE, load_calibration

@@ -9,7 +9,7 @@ import numpy as np
 import pandas as pd
 
 from bench._system.console import track_progress
-from bench.studies.stability.accuracy import format_rate
+from bench.studies.stability.label_accuracy import format_rate
 from bench.studies.stability.labels import Label
 from bench.studies.stability.measuring import MeasuredVideo, Measurer
 from metrics.stability.assessment import VideoChanges

@@ -16,7 +16,7 @@ from diffusers import AutoencoderKL
 from torch import Tensor, nn
 
 from generators.frames import to_tensor
-from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR
+from generators.mini.denoiser_training import CACHE_DIR, WEIGHTS_DIR
 from generators.mini.latent_dataset import REFINER_VAE, SHARED_VAE, load_latent_dataset
 from generators.mini.rendered_dataset import load_rendered_dataset
 from generators.training import Recipe, StepRandom, TrainingTask, save_half_precision

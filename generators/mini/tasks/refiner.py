@@ -13,7 +13,7 @@ import torch
 from diffusers import UNet3DConditionModel
 from torch import Tensor, nn
 
-from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR, FrozenTextEncoder
+from generators.mini.denoiser_training import CACHE_DIR, WEIGHTS_DIR, FrozenTextEncoder
 from generators.mini.refiner_pairs import load_pairs
 from generators.mini.tasks.text_to_video import CONFIG as TEXT_TO_VIDEO
 from generators.streaming_t2v.refiner import Refiner, pad_rows_when_downsampling

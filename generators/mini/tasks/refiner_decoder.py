@@ -16,7 +16,7 @@ from torch import Tensor, nn
 from torchvision.transforms.functional import rgb_to_grayscale
 
 from generators.frames import to_tensor
-from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.denoiser_training import WEIGHTS_DIR
 from generators.mini.latent_dataset import REFINER_VAE, load_shared_codec
 from generators.mini.refiner_pairs import REFINED_SIZE, degrade_frames, upscale_frames
 from generators.mini.rendered_dataset import MAX_START_TIME

@@ -9,7 +9,7 @@ import torch
 from diffusers import EulerDiscreteScheduler, UNetSpatioTemporalConditionModel
 from torch import Tensor, nn
 
-from generators.mini.denoising import DenoisingTask, sample_clips_with_embeddings, write_model_index
+from generators.mini.denoiser_training import DenoisingTask, sample_clips_with_embeddings, write_model_index
 from generators.training import Recipe, StepRandom
 
 CONFIG: dict[str, Any] = {

@@ -15,7 +15,7 @@ from diffusers import UNet2DConditionModel
 from torch import Tensor, nn
 from transformers import CLIPTextConfig, CLIPTextModel
 
-from generators.mini.denoising import Batch, DenoisingTask, drop_captions, sample_stills
+from generators.mini.denoiser_training import Batch, DenoisingTask, drop_captions, sample_stills
 from generators.mini.tasks.clip import IMAGE_ENCODER_TEXT
 from generators.mini.tokenizer import PROMPT_LENGTH, build_tokenizer
 from generators.pipelines import clip_token_ids

@@ -17,7 +17,7 @@ from diffusers.models.transformers.transformer_temporal import TransformerTempor
 from numpy.typing import NDArray
 from torch import Tensor, nn
 
-from generators.mini.denoising import (
+from generators.mini.denoiser_training import (
     NOISE_SCHEDULE,
     Batch,
     DenoisingTask,

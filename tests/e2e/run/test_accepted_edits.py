@@ -11,7 +11,7 @@ import pytest
 
 import bench
 from bench.errors import ConflictError
-from bench.store.findings.hidden_videos import find_hidden_videos
+from bench.store.inspection.hidden_videos import find_hidden_videos
 from bench.store.store import Store
 from tests.support.commands import call
 from tests.support.repositories import define_method, get_means, run, write

@@ -145,7 +145,7 @@ def test_touched_deleted_and_unrelated_files_are_no_change():
 @pytest.mark.parametrize("max_hashed_bytes", [2**37, 0], ids=["whole", "samples"])
 def test_a_large_file_is_compared_by_its_content(max_hashed_bytes, monkeypatch):
     monkeypatch.setattr(file_versions, "BLOCK_BYTES", 1)
-    monkeypatch.setattr("bench.identity.plugin.MAX_HASHED_BYTES", max_hashed_bytes)
+    monkeypatch.setattr("bench.identity.plugin_files.MAX_HASHED_BYTES", max_hashed_bytes)
     Path("last.ckpt").write_bytes(bytes(10_000))
     run()
     os.utime("last.ckpt", (2**32, 2**32))

@@ -10,8 +10,8 @@ from msgspec.structs import asdict
 
 from bench.errors import ConfigError
 from bench.planning.grid import empty_record, run_info
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
 from bench.store.records import write_record
 from bench.store.run_info import merge_run_info
 from bench.store.store import Store

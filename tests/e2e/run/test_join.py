@@ -14,7 +14,7 @@ from bench.config.profile import load_profile
 from bench.config.resolved_settings import metric_settings
 from bench.planning.joining.metrics import is_safe_setting
 from bench.reporting.export.bundle import write_zip
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.first_chunks import SHARED_FIELDS
 from bench.store.store import Store, open_store
 from bench.studies.publish import publish

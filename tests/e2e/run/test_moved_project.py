@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from bench.errors import ConfigError
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
 from bench.store.store import Store
 from tests.support.repositories import define_method, get_means, run, write
 from tests.support.stores import write_flat_video

@@ -25,7 +25,7 @@ from bench.execution.worker import Worker
 from bench.planning.grid import plan
 from bench.planning.task import Task
 from bench.store.ffv1 import read_video
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.store import Store
 from tests.e2e.run.faulty import PLUGIN, command, scores
 from tests.support.commands import ClosingLine, call, read_closing_line

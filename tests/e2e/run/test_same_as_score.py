@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 import bench
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
 from bench.store.ffv1 import read_verified_video
 from bench.store.store import Store
 from metrics.decoding import VideoReader

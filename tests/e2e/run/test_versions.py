@@ -14,7 +14,7 @@ import pytest
 from safetensors.numpy import save_file
 
 import bench
-from bench.analysis.ranking.mismatches import find_other_settings
+from bench.analysis.records.mismatches import find_other_settings
 from bench.analysis.records.sources import gather
 from bench.config.importing import file_versions
 from bench.errors import ConfigError
@@ -145,7 +145,7 @@ def test_a_checkpoint_that_the_code_names_is_watched(folder, monkeypatch):
 
 
 def test_an_edited_library_that_cannot_be_imported_again_generates_nothing(monkeypatch):
-    monkeypatch.setattr("bench.identity.plugin.Identity._list_outdated_code", lambda self: [Path("kernel.so")])
+    monkeypatch.setattr("bench.identity.plugin_files.Identity._list_outdated_code", lambda self: [Path("kernel.so")])
     with pytest.raises(ConfigError, match=r"kernel.so changed.*Restart Python"):
         generate("out")
     assert not Store("out").records()

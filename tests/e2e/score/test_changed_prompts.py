@@ -12,7 +12,7 @@ import pytest
 
 from bench import load
 from bench.cli import main
-from bench.inputs.tables.captions import Caption
+from bench.inputs.tables.caption_files import Caption
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import Record
 from bench.store.store import Store

@@ -17,7 +17,7 @@ from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
 from bench.store.ffv1 import VideoWriter
-from bench.store.findings.verify import verify
+from bench.store.inspection.verify import verify
 from bench.store.store import Store
 from tests.e2e.score.experiments import load_levels, score_levels
 from tests.e2e.score.scoring import get_brightness, load_model_titles, replace_stored_score, score

@@ -12,7 +12,7 @@ import pytest
 
 import bench
 import metrics
-from bench.analysis.ranking.mismatches import find_other_settings
+from bench.analysis.records.mismatches import find_other_settings
 from bench.config.settings import COLOR_CONVERSION
 from bench.store.records import read_record
 from metrics.decoding import VideoReader, read_frames

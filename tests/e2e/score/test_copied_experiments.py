@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 import bench
-from bench._system.containers import group_by
+from bench._system.grouping import group_by
 from bench.analysis.loader import load_results
 from bench.analysis.records.replaced_samples import find_replacements
 from bench.analysis.records.sources import gather
@@ -19,8 +19,8 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.store import index
 from bench.store.bundles import open_records
-from bench.store.findings.changed_videos import describe_changed_videos
-from bench.store.findings.verify import verify
+from bench.store.inspection.changed_videos import describe_changed_videos
+from bench.store.inspection.verify import verify
 from bench.store.records import Record, read_record, write_record
 from bench.store.store import Store
 from tests.e2e.score.experiments import load_levels, score_levels

@@ -14,7 +14,7 @@ from bench import Monitor, compare, load, run, score
 from bench.analysis.temporal.single_video import score_and_find_breaks
 from bench.config.degradation_default import marker_path
 from bench.errors import ConfigError
-from bench.reporting.terminal.summary import format_run_summary
+from bench.reporting.terminal.report_summary import format_run_summary
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.weights import find_entry, find_weights, hub_snapshot, weights_table
@@ -226,7 +226,7 @@ def test_an_unreadable_weights_folder_does_not_fail_the_summary(tmp_path, score_
     def deny(entry, weights_dir):
         raise PermissionError(weights_dir)
 
-    monkeypatch.setattr("bench.analysis.sentences.detector.find_in_weights_dir", deny)
+    monkeypatch.setattr("bench.report_content.sentences.detector.find_in_weights_dir", deny)
     assert "90 MB" in format_run_summary(store)
 
 

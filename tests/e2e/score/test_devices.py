@@ -16,8 +16,8 @@ from bench.execution.executors import scaling
 from bench.inputs.collection import collect
 from bench.planning.estimates import time_estimate
 from bench.planning.estimates.video_shapes import VideoShape
-from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
+from bench.planning.run_options import ScoreOptions
 from bench.planning.task import find_pending_work
 from metrics.stability.variants import DINOV2
 from tests.e2e.score.scoring import PLUGIN, get_brightness, replace_stored_score, score

@@ -8,8 +8,8 @@ from click.testing import CliRunner
 from bench.cli import cli
 from bench.config.settings import with_local_weights
 from bench.inputs.manifest import VideoEntry
-from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
+from bench.planning.run_options import ScoreOptions
 from metrics.motion.stillness import Stillness
 from tests.support.hub import accept_mock_files
 

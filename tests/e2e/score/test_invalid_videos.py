@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from bench.analysis.ranking.flags import collect_flags
+from bench.analysis.exclusion_rules.flags import collect_flags
 from bench.cli import main
 from bench.config.catalog import find_plugins
 from bench.execution.external_scoring import score_external

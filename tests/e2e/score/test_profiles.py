@@ -7,8 +7,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.analysis.leaderboard.content import Report
 from bench.analysis.records.sources import gather
+from bench.report_content.sections.report import Report
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from tests.support.commands import call

@@ -16,12 +16,12 @@ from PIL import Image
 
 import bench
 from bench import report, run, score
-from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.loader import load_results
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.inputs.reference_comparison import compare
+from bench.report_content.sections.build import build_run_report
 from bench.reporting.tables.over_time import build_first_seconds_tables
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store

@@ -471,6 +471,6 @@ def test_a_log_that_a_plugin_leaves_open_is_complete(here: Path) -> None:
 def test_the_printed_table_reads_no_windows_of_a_series(run_command, monkeypatch):
     """Windows take a hundred times as long as whole videos, and only a report shows them."""
     calls = []
-    monkeypatch.setattr("bench.analysis.dataframes.scores.score_windows", lambda *arguments: calls.append(1) or ())
+    monkeypatch.setattr("bench.analysis.dataframes.score_rows.score_windows", lambda *arguments: calls.append(1) or ())
     run_command("score a.mkv --metrics flickering --no-cache")
     assert not calls

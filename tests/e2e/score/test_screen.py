@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from rich.cells import cell_len
 
-from bench.cli.progress import ProgressDisplay
+from bench.cli.run_progress import ProgressDisplay
 from bench.reporting.terminal.plan_table import format_path
 from bench.store.ffv1 import VideoWriter
 from tests.e2e.score.scoring import PLUGIN, score
@@ -34,7 +34,7 @@ def use_terminal(monkeypatch):
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
     # The plugin metric stands for a built-in one, which leaves the terminal to the progress bar.
-    monkeypatch.setattr("bench.cli.progress.ProgressDisplay", lambda **options: ProgressDisplay())
+    monkeypatch.setattr("bench.cli.run_progress.ProgressDisplay", lambda **options: ProgressDisplay())
 
 
 def score_all():

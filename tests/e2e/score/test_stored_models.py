@@ -13,8 +13,8 @@ import pytest
 
 import bench
 from bench.analysis.records.sources import gather
-from bench.analysis.regression.runs import open_versions
 from bench.errors import ConfigError
+from bench.gate.runs import open_versions
 from bench.store.renaming import Rename, rename_models
 from bench.store.run_info import list_aliases
 from bench.store.store import Store

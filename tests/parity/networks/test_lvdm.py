@@ -10,7 +10,7 @@ from safetensors.torch import load_file
 
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
 from baselines.dynamicrafter_xl.resampler import Resampler, convert_resampler_keys
-from baselines.freenoise.windows import enable_windowed_attention, reschedule_noise
+from baselines.freenoise.noise_and_windows import enable_windowed_attention, reschedule_noise
 from baselines.networks.videocrafter import VideoCrafterUNet, convert_videocrafter_keys
 from tests.parity.goldens import Golden, SeededGolden, capture_outputs
 

@@ -177,7 +177,7 @@ class EmptyHub:
             return network
 
         patch.setattr("generators.checkpoints.check_state_dict", lambda *_: None)
-        patch.setattr("baselines.networks.checkpoints.convert_ldm_vae_checkpoint", lambda *_: {})
+        patch.setattr("baselines.networks.official_checkpoints.convert_ldm_vae_checkpoint", lambda *_: {})
         patch.setattr(DerivedNetwork, "state_dict", lambda network: {"weight": ZERO})
         patch.setattr(nn.Module, "load_state_dict", load_state_dict)
         patch.setattr(nn.Module, "to", record_dtype)

@@ -17,7 +17,7 @@ from bench.config.profile import load_profile
 from bench.config.protocol import packaged_protocols
 from bench.config.settings import construct, resolve_settings, shared_settings
 from generators.frames import resize
-from generators.weights.table import weights_table
+from generators.weights.entries import weights_table
 from tests.parity.published.originals import read_original
 from tests.parity.published.runs import PAPER, START_FRAMES, build_method
 

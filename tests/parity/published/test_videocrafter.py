@@ -7,7 +7,7 @@ import torch
 from diffusers.models.attention_processor import Attention
 from diffusers.pipelines.stable_video_diffusion.pipeline_stable_video_diffusion import _resize_with_antialiasing
 
-from baselines.freenoise.windows import WindowedAttention
+from baselines.freenoise.noise_and_windows import WindowedAttention
 from generators.api import InitialChunk
 from tests.parity.published import samplers
 from tests.parity.published.layers import (

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from metrics.vbench.totals import DIMENSIONS, QUALITY, SEMANTIC
+from metrics.vbench.dimensions import DIMENSIONS, QUALITY, SEMANTIC
 from tests.conftest import golden
 from tests.support.vbench_totals import compute_vbench_totals
 

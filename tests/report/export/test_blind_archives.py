@@ -13,14 +13,14 @@ import av
 import numpy as np
 import pytest
 
-from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT
-from bench.analysis.leaderboard.options import ReportOptions
+from bench.human_eval.judgements import JUDGEMENT_FORMAT
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.reporting.folder import ReportFolder
 from bench.reporting.saved_options import encode_options, read_saved_options
 from bench.store.ffv1 import VideoWriter
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.report_list import FILE_LIST
 from bench.store.reviews import REVIEW_FORMAT
 from bench.store.store import Store

@@ -15,17 +15,17 @@ import pandas as pd
 import pytest
 from matplotlib.colors import to_rgb
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.report import build_short_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.results import Results
 from bench.config.catalog import find_plugins
+from bench.report_content.sections.build import build_short_report
+from bench.report_content.sections.report import Report
 from bench.reporting import write_report
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.saving import save_figure
 from bench.reporting.figures.small_multiples import SmallMultiples
 from bench.reporting.figures.style import COLORS, create_figure, report_style
-from bench.reporting.figures.timelines import draw_timelines
+from bench.reporting.figures.timeline_panels import draw_timelines
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.display import label_toy_models
 from bench.store.store import Store

@@ -12,8 +12,8 @@ import pandas as pd
 import pytest
 from matplotlib.text import Text
 
-from bench.analysis.leaderboard.options import ReportOptions
 from bench.config.prompt import Prompt
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures import saving, table_1_curves
@@ -21,7 +21,7 @@ from bench.reporting.figures.curves_caption import write_windows_caption
 from bench.reporting.figures.table_1_curves import select_table_1_curves
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.display import with_distinct_titles
-from bench.reporting.tables.drift import format_drift
+from bench.reporting.tables.drift_cells import format_drift
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.support.curve_runs import FPS, NUM_FRAMES, build_report, describe_run, make_video

@@ -11,13 +11,13 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from bench.analysis.leaderboard import failed_videos, preview_selection
-from bench.analysis.leaderboard.failed_videos import FailedVideo, limit_evidence, list_failed_videos
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import load_results
 from bench.analysis.records.sources import gather
 from bench.cli import cli, main
+from bench.report_content.sections import failed_videos, preview_selection
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.failed_videos import FailedVideo, limit_evidence, list_failed_videos
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.html import previews
 from bench.reporting.html.evidence import STILL_HEIGHT, plan_evidence

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.records.time_to_failure import add_time_to_failure
+from bench.analysis.records.failure_column import add_time_to_failure
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Preview, Previews
 from bench.reporting.tables.display import arrange_for_display

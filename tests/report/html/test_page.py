@@ -15,11 +15,11 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.problems import list_missing_results
-from bench.analysis.sentences.notes import make_warnings
 from bench.config.prompt import Prompt
+from bench.report_content.sections.problems import list_missing_results
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.report_options import ReportOptions
+from bench.report_content.sentences.notes import make_warnings
 from bench.reporting import write_report
 from bench.reporting.figures.contact_sheets import MARGIN, TEXT_WIDTH
 from bench.reporting.figures.style import can_draw, create_figure, escape_label

@@ -1,6 +1,6 @@
 """A caption is short, says what the means cover, and loses no sentence that a paper's readers need."""
 
-from bench.analysis.sentences.notes import make_remarks, make_scope_notes, make_warnings
+from bench.report_content.sentences.notes import make_remarks, make_scope_notes, make_warnings
 from bench.reporting.renderers.caption import divide_sentences
 from bench.reporting.tables.table import MODEL_COLUMN, Table
 

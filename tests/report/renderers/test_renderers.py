@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 from rich.cells import cell_len
 
-from bench.analysis.sentences.notes import Note, make_remarks, make_warnings
+from bench.report_content.sentences.notes import Note, make_remarks, make_warnings
 from bench.reporting.renderers.html import to_html
 from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.markdown import to_markdown
-from bench.reporting.renderers.text import to_text
+from bench.reporting.renderers.plain_text import to_text
 from bench.reporting.tables.table import MODEL_COLUMN, Cell, Column, Row, Table
 from bench.reporting.terminal.screen import Screen
 

@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import load_results
 from bench.config.profile import load_profile, packaged_profiles
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting.renderers.tex_layout import SmallPrint, TexTable, fit_to_page
 from bench.reporting.write import build_text_files
 from tests.support.scored_runs import BUILT_IN_METRICS, write_scored_run

@@ -6,15 +6,15 @@ from dataclasses import replace
 import pytest
 
 import bench
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults, load_results
 from bench.config.profile import load_profile
-from bench.reporting.tables.comparison import format_comparison_markdown
-from bench.reporting.tables.costs import build_cost_tables
+from bench.gate.output.full_table import format_comparison_markdown
+from bench.gate.output.printout import format_comparison_text
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
+from bench.reporting.tables.cost_tables import build_cost_tables
 from bench.reporting.tables.paper_table import build_paper_table
-from bench.reporting.terminal.comparison import format_comparison_text
-from bench.reporting.terminal.summary import list_summary_tables
+from bench.reporting.terminal.report_summary import list_summary_tables
 from bench.reporting.write import build_data_tables
 from metrics.api import MetricInfo
 from tests.support.scored_runs import BUILT_IN_METRICS, write_scored_run

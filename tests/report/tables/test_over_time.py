@@ -5,14 +5,14 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.dataframes.breaks import describe_detector_agreement, merge_cuts
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.problems import list_missing_results
-from bench.analysis.leaderboard.report import build_full_report
+from bench.analysis.dataframes.break_rows import describe_detector_agreement, merge_cuts
 from bench.analysis.loader import LoadedResults
 from bench.analysis.temporal.windows import column_name
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.problems import list_missing_results
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting.export import data_files
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.tables.over_time import format_drift_markdown

@@ -11,11 +11,11 @@ import pytest
 from matplotlib.collections import PolyCollection
 from matplotlib.colors import to_hex
 
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults, load_results
 from bench.analysis.records.sources import gather
 from bench.errors import ConfigError
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.figures import filmstrip, saving
 from bench.reporting.figures.style import HIGHLIGHT_STYLE

@@ -3,12 +3,12 @@
 import pandas as pd
 import pytest
 
-from bench.analysis.regression.gate import VersionComparison
-from bench.analysis.regression.metric_comparison import Change
-from bench.analysis.temporal.stability import VideoStability
-from bench.reporting.tables.breaks import describe_slight_degradation
-from bench.reporting.tables.comparison import format_comparison_json
-from bench.reporting.terminal.comparison import format_comparison_text
+from bench.analysis.temporal.survival_times import VideoStability
+from bench.gate.gate import VersionComparison
+from bench.gate.metric_comparison import Change
+from bench.gate.output.full_table import format_comparison_json
+from bench.gate.output.printout import format_comparison_text
+from bench.reporting.tables.break_descriptions import describe_slight_degradation
 
 
 def comparison_of(*rows: Change) -> VersionComparison:

@@ -9,7 +9,7 @@ from baselines.adapters.diffusers_pipeline.checks import nearest_valid_counts
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from bench.config.plugin import strip_description
 from bench.config.profile import load_profile
-from bench.config.sections import CLASS_KEY
+from bench.config.profile_sections import CLASS_KEY
 from bench.config.settings import construct, resolve_settings
 from tests.support import tiny_modern
 

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import numpy as np
 
+from bench.analysis.model_events.model_videos import Video
 from bench.analysis.model_events.pooling import pool_events
-from bench.analysis.model_events.videos import Video
-from bench.analysis.sentences.model_events import name_event
+from bench.report_content.sentences.event_descriptions import name_event
 from bench.store.records import StoredScore
 from tests.support.stable_runs import stability_run, stability_scores
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pandas as pd
 
 from bench.validation.metrics_under_test import MEASUREMENTS_BY_NAME
-from bench.validation.verdicts import classify_response
+from bench.validation.severity_responses import classify_response
 
 LOWER, HIGHER = "mawe", "background"
 """A lower-is-better and a higher-is-better measurement, both without a minimum change."""

@@ -26,7 +26,7 @@ from generators.streaming_t2v.checkpoint import refiner_module
 from generators.streaming_t2v.denoising import parameter_table
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
-from generators.weights.table import weights_table
+from generators.weights.entries import weights_table
 from metrics.features.amt import AmtS
 from metrics.features.dino import VisionTransformer
 from metrics.features.musiq import Musiq

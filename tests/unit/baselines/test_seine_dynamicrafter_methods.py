@@ -21,8 +21,8 @@ from transformers import CLIPTextConfig, CLIPTextModel, CLIPTokenizer, CLIPVisio
 from baselines.dynamicrafter_xl.method import DynamiCrafterXl
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
 from baselines.dynamicrafter_xl.resampler import Resampler, encode_image
-from baselines.networks import checkpoints
-from baselines.networks.checkpoints import LVDM_COMPONENTS, write_seine
+from baselines.networks import official_checkpoints
+from baselines.networks.official_checkpoints import LVDM_COMPONENTS, write_seine
 from baselines.seine.method import Seine
 from baselines.seine.network import SeineUNet
 from generators.api import InitialChunk, Request
@@ -31,7 +31,7 @@ from generators.components.encoders import CLIP_MEAN, CLIP_STD
 from generators.components.loading import load_text_encoder
 from generators.pipelines import PipelineSettings, clip_token_ids
 from generators.weights import MissingWeightsError
-from generators.weights.conversion import find_or_convert
+from generators.weights.checkpoint_conversion import find_or_convert
 
 SIZE = 16
 FRAMES = 4
@@ -258,7 +258,7 @@ def test_seine_file_is_converted_once(
     tmp_path: Path, seine_weights: Path, encoders: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "cache"))
-    monkeypatch.setattr(checkpoints, "SeineUNet", partial(SeineUNet, **SEINE_UNET))
+    monkeypatch.setattr(official_checkpoints, "SeineUNet", partial(SeineUNet, **SEINE_UNET))
     network = SeineUNet.from_pretrained(seine_weights / "unet")
     official = {key.removeprefix("unet."): tensor for key, tensor in network.state_dict().items()}
     torch.save({"ema": official}, tmp_path / "seine.pt")
@@ -338,6 +338,6 @@ def test_deepspeed_file_of_dynamicrafter_is_converted(
     first_stage = {ldm_name(key): to_ldm_shape(key, tensor) for key, tensor in vae.state_dict().items()}
     state = {f"_forward_module.first_stage_model.{key}": tensor for key, tensor in first_stage.items()}
     torch.save({"module": state}, tmp_path / "model.ckpt")
-    monkeypatch.setattr(checkpoints, "AUTOENCODER_CONFIG", AUTOENCODER)
-    loaded = checkpoints.read_lvdm(tmp_path / "model.ckpt")["vae"]
+    monkeypatch.setattr(official_checkpoints, "AUTOENCODER_CONFIG", AUTOENCODER)
+    loaded = official_checkpoints.read_lvdm(tmp_path / "model.ckpt")["vae"]
     assert all(torch.equal(loaded[key], tensor) for key, tensor in vae.state_dict().items())

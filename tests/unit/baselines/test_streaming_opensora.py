@@ -43,7 +43,7 @@ from baselines.streaming_opensora.training import (
 )
 from generators.api import InitialChunk, Request
 from generators.checkpoints import CheckpointError
-from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.denoiser_training import WEIGHTS_DIR
 from generators.mini.latent_dataset import SHARED_VAE, LatentDataset
 from generators.mini.rendered_dataset import dataset_clip
 from generators.mini.window_samples import ConditioningCache

@@ -22,7 +22,7 @@ from baselines.sparsectrl.method import SparseCtrl
 from bench.config.profile import load_profile
 from generators.api import Frames, InitialChunk, Request
 from generators.frames import resize
-from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.denoiser_training import WEIGHTS_DIR
 from generators.mini.grammar import parse
 from generators.mini.latent_dataset import LatentDataset
 from generators.mini.renderer import Clip
@@ -45,7 +45,7 @@ def small_dataset(monkeypatch: pytest.MonkeyPatch) -> None:
         torch.randn(shape, generator=generator).half() for shape in [(2, 25, 4, 8, 8), (2, 5, 96), (2, 4, 8, 8)]
     )
     small = LatentDataset(clips, [CIRCLE, SQUARE], embeddings, stills, [CIRCLE, SQUARE], 1.0)
-    monkeypatch.setattr("generators.mini.denoising.load_latent_dataset", lambda *_: small)
+    monkeypatch.setattr("generators.mini.denoiser_training.load_latent_dataset", lambda *_: small)
 
 
 @pytest.fixture(scope="module")

@@ -28,7 +28,7 @@ from baselines.train import TASKS
 from generators.api import InitialChunk, Request
 from generators.checkpoints import CheckpointError, read_tensors
 from generators.frames import to_tensor
-from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.denoiser_training import WEIGHTS_DIR
 from generators.mini.grammar import caption, random_scene
 from generators.mini.latent_dataset import SHARED_VAE, LatentDataset
 from generators.mini.rendered_dataset import RenderedDataset, dataset_clip

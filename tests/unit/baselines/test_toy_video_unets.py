@@ -20,7 +20,7 @@ from baselines.i2vgen_xl import training as i2vgen_training
 from baselines.i2vgen_xl.method import I2vgenXl
 from baselines.train import TASKS
 from generators.api import InitialChunk, Request
-from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.denoiser_training import WEIGHTS_DIR
 from generators.mini.latent_dataset import LatentDataset
 from generators.training import StepRandom
 from tests.support.training import run_training
@@ -44,7 +44,7 @@ def small_dataset(monkeypatch: pytest.MonkeyPatch) -> LatentDataset:
         still_captions=[],
         scaling_factor=0.5,
     )
-    monkeypatch.setattr("generators.mini.denoising.load_latent_dataset", lambda *_: small)
+    monkeypatch.setattr("generators.mini.denoiser_training.load_latent_dataset", lambda *_: small)
     return small
 
 

@@ -9,7 +9,7 @@ import pytest
 import torch
 from diffusers.models.attention_processor import Attention, AttnProcessor2_0
 
-from baselines.freenoise.windows import WindowedAttention
+from baselines.freenoise.noise_and_windows import WindowedAttention
 from generators.attention_processors import watch_processors
 from generators.supervision.video_context import video_context
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.result_files.saved_imports import load_saved_results
 from bench.errors import StoreError
 from bench.inputs.folders import discover_videos
+from bench.inputs.result_files.saved_imports import load_saved_results
 from bench.monitoring.step_log import StepLog
 from bench.reporting.folder import ReportFolder
 from bench.store.migrations.score_folders import holds_earlier_scores

@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from bench.analysis.ranking.flags import detect_static
+from bench.analysis.exclusion_rules.flags import detect_static
 from metrics.content import ContentCheck
 from tests.support.stores import PROMPTS, record
 

@@ -11,7 +11,7 @@ from importlib.metadata import packages_distributions
 import pytest
 from packaging.requirements import Requirement
 
-from generators.weights.table import READER_VERSIONS
+from generators.weights.entries import READER_VERSIONS
 from metrics.errors import NETWORK_PACKAGES
 from tests.conftest import REPOSITORY
 

@@ -30,7 +30,7 @@ from bench.store.store import Store
 from generators.mini.grammar import parse
 from generators.mini.renderer import Clip
 from metrics import read_frames
-from metrics.vbench.totals import QUALITY
+from metrics.vbench.dimensions import QUALITY
 from tests.conftest import REPOSITORY, shared_data
 from tests.support.protocol_runs import write_long_files
 

@@ -21,7 +21,7 @@ from typing import NamedTuple
 import numpy as np
 
 from baselines.adapters.diffusers_pipeline.lora.layer_names import OUTPUT_LAYER, SWAPPED_OUTPUTS, find_layers, flatten
-from baselines.adapters.diffusers_pipeline.lora.settings import find_lora_file
+from baselines.adapters.diffusers_pipeline.lora.lora_specs import find_lora_file
 from generators.weights import MissingWeightsError
 from generators.weights.integrity import describe_damage, read_safetensors_header
 from generators.weights.quantization import find_quantized_tensor
@@ -111,7 +111,7 @@ class LoraFile:
 
 
 def _list_differences_of_adapter(layer: Layer, keys: Mapping[str, str]) -> list[str]:
-    """Return the roles of the differences that `conversion` puts into a layer's adapter."""
+    """Return the roles of the differences that `tensor_conversion` puts into a layer's adapter."""
     if "down" in keys:
         return [] if "bias" in keys else ["bias difference"]
     if "weight difference" in keys and find_layers(layer.name, {OUTPUT_LAYER: OUTPUT_LAYER}):

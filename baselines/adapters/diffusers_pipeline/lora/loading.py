@@ -17,7 +17,6 @@ from typing import Any
 from safetensors.torch import load_file
 from torch import Tensor, nn
 
-from baselines.adapters.diffusers_pipeline.lora.conversion import WRONG_MODEL_ADVICE, convert_lora
 from baselines.adapters.diffusers_pipeline.lora.differences import add_difference, take_differences
 from baselines.adapters.diffusers_pipeline.lora.file import (
     LoraFile,
@@ -25,9 +24,10 @@ from baselines.adapters.diffusers_pipeline.lora.file import (
     has_nonzero_differences,
     read_lora_file,
 )
+from baselines.adapters.diffusers_pipeline.lora.lora_specs import EXPERTS, ExpertError, Lora, find_lora_file
 from baselines.adapters.diffusers_pipeline.lora.scales import Scales, read_config_scales, read_own_scales
-from baselines.adapters.diffusers_pipeline.lora.settings import EXPERTS, ExpertError, Lora, find_lora_file
 from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
+from baselines.adapters.diffusers_pipeline.lora.tensor_conversion import WRONG_MODEL_ADVICE, convert_lora
 from generators.pipelines import build_empty_network, quiet_libraries
 
 DENOISERS = ("transformer", "unet")

@@ -12,8 +12,8 @@ from typing import Any
 
 from bench._system.console import escape_text
 from bench.config.catalog import Catalog
+from bench.config.profile_sections import Settings
 from bench.config.provenance import current_release
-from bench.config.sections import Settings
 from bench.config.settings import get_added_defaults
 from bench.planning.grid import Grid
 from bench.store.store import Store

@@ -13,7 +13,7 @@ from baselines.adapters.diffusers_pipeline.lora.file import try_read_lora_files
 from bench._system.console import count_noun, escape_text
 from bench.config.adapter_settings import is_pipeline
 from bench.config.catalog import Catalog
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.planning.grid import Grid, identify_generator, resolve_start_settings, video_keys
 from bench.store.cell import Cell
 from bench.store.store import Store

@@ -11,7 +11,7 @@ from bench._system.console import count_noun, escape_text
 from bench._system.portability import join_arguments
 from bench.config.catalog import Catalog
 from bench.config.plugin import Plugin
-from bench.config.sections import Settings, as_section
+from bench.config.profile_sections import Settings, as_section
 from bench.planning.grid import Grid, identify_generator, resolve_start_settings, with_keys
 from bench.store.migrations.releases import predates
 from bench.store.run_info import list_video_sets

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from bench._system.console import join_words, log_message, muted_messages
 from bench.config.presets import load_presets
-from bench.config.sections import as_section
+from bench.config.profile_sections import as_section
 from bench.errors import ConfigError
 from bench.planning.grid import Grid
 from bench.planning.planned_run import PlannedRun

@@ -9,7 +9,7 @@ Example:
 from collections.abc import Mapping
 from typing import Any
 
-from bench.config.sections import Settings
+from bench.config.profile_sections import Settings
 from bench.store.migrations.retrained_weights import Retraining
 
 

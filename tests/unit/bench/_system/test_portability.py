@@ -32,7 +32,7 @@ from bench.reporting.export.bundle import write_bundle
 from bench.reporting.figures.style import create_figure, explain_missing_glyphs
 from bench.reporting.folder import ReportFolder
 from bench.reporting.terminal.plan_table import format_path
-from bench.store.files import find_file, read_bytes, write_text
+from bench.store.file_operations import find_file, read_bytes, write_text
 from bench.store.store import Store
 from tests.support import stores
 

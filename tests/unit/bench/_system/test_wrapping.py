@@ -11,7 +11,7 @@ from rich.cells import cell_len
 from bench._system.console import print_output, print_stderr
 from bench._system.wrapping import wrap_text
 from bench.cli import cli
-from bench.reporting.terminal import summary
+from bench.reporting.terminal import report_summary
 from bench.reporting.terminal.screen import PIPE, Screen
 from tests.support.commands import call
 
@@ -91,9 +91,9 @@ def test_an_interim_table_is_printed_only_for_a_new_leader(monkeypatch):
         return SimpleNamespace(ordered_rows=rows, rankings={"mawe": SimpleNamespace(leaders=set(leader))})
 
     reports = iter([*map(make_report, ["", "a", "ab", "cab", "acb"]), make_report("acb", "a"), make_report("abc", "a")])
-    monkeypatch.setattr(summary, "load_results", lambda stores: None)
-    monkeypatch.setattr(summary, "build_run_report", lambda sources: next(reports))
-    monkeypatch.setattr(summary, "format_summary", lambda *arguments: "table")
-    monkeypatch.setattr(summary, "without_hidden_notes", lambda report: report)
-    interim = summary.InterimSummary(None, PIPE, ())
+    monkeypatch.setattr(report_summary, "load_results", lambda stores: None)
+    monkeypatch.setattr(report_summary, "build_run_report", lambda sources: next(reports))
+    monkeypatch.setattr(report_summary, "format_summary", lambda *arguments: "table")
+    monkeypatch.setattr(report_summary, "without_hidden_notes", lambda report: report)
+    interim = report_summary.InterimSummary(None, PIPE, ())
     assert [interim.format_if_new() for _ in range(7)] == ["", "table", "", "table", "", "table", ""]

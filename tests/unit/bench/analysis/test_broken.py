@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 import bench
 from bench import compare, load, report
 from bench.analysis.broken import OUTDATED_VERDICTS, describe_broken_videos, describe_lost_videos, fail_if_broken
-from bench.analysis.dataframes.scores import build_scores_table
+from bench.analysis.dataframes.score_rows import build_scores_table
 from bench.config.prompt import Prompt
 from bench.store.records import Failure, StoredScore
 from bench.store.store import Store

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.human_eval.exports import list_counted_answers
-from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT, load_exports, load_saved_judgements
 from bench.analysis.records.sources import gather
+from bench.human_eval.exports import list_counted_answers
+from bench.human_eval.judgements import JUDGEMENT_FORMAT, load_exports, load_saved_judgements
 from bench.store.reviews import REVIEW_FORMAT
 from tests.support import stores
 from tests.support.commands import call

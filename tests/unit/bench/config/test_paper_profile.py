@@ -10,7 +10,7 @@ import pytest
 
 from baselines.opensora.method import OpenSora
 from baselines.opensora_plan.method import OpenSoraPlan
-from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.protocols.published_table_1 import find_published_row
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.settings import construct, resolve_settings, shared_settings

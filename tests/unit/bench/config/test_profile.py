@@ -12,7 +12,7 @@ from bench.config.profile import load_profile, packaged_profiles
 from bench.config.protocol import packaged_protocols
 from bench.config.resolved_settings import metric_settings
 from bench.errors import ConfigError
-from metrics.vbench.totals import QUALITY
+from metrics.vbench.dimensions import QUALITY
 from tests.conftest import REPOSITORY
 
 

@@ -16,8 +16,8 @@ from bench.config.profile import load_profile, packaged_profiles
 from bench.config.settings import construct, resolve_settings
 from bench.config.typed_values import read_section
 from bench.errors import ConfigError
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
 from tests.support.command_lines import bench
 from tests.support.repositories import define_method, get_means, run, write
 

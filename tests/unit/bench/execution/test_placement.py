@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from bench.execution.placement import place_plugins
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
 from tests.support.repositories import define_method, define_metric, get_means, run, write
 
 

@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from bench.analysis.ranking.mismatches import find_other_settings
+from bench.analysis.records.mismatches import find_other_settings
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.plugin import Plugin
 from bench.config.prompt import Prompt

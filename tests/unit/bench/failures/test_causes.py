@@ -493,6 +493,6 @@ def test_an_interruption_of_the_final_table_does_not_advise_to_redo_all(here, mo
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("bench.cli.progress.format_last_line", interrupt)
+    monkeypatch.setattr("bench.cli.run_progress.format_last_line", interrupt)
     assert call(*arguments("--redo", "all", "--quiet", methods="still")) == 130
     assert "--redo failed" in capsys.readouterr().err.partition("To resume")[2]

@@ -20,7 +20,7 @@ from bench.inputs.pairing import PromptList, VideoNames, pair_videos
 from bench.inputs.prompt_lists import PROMPT_LIST_SCHEMA, load_prompts
 from bench.inputs.prompt_schedules import parse_frame_rate
 from bench.inputs.tables.reader import MAX_TEXT_LENGTH, read_table
-from metrics.decoding import read_frames, reader, sources
+from metrics.decoding import read_frames, reader, source_checks
 from metrics.errors import VideoError
 from tests.support.work import limit_calls
 
@@ -64,7 +64,7 @@ def test_frame_size_limit_applies_to_every_video_format(
     else:
         write_raw_avi(path)
     assert sum(map(len, read_frames(path))) > 1
-    monkeypatch.setattr(sources, "MAX_FRAME_PIXELS", SIDE * SIDE - 1)
+    monkeypatch.setattr(source_checks, "MAX_FRAME_PIXELS", SIDE * SIDE - 1)
     with pytest.raises(VideoError, match="16 x 16 pixels"):
         list(read_frames(path))
 

@@ -9,20 +9,20 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from bench.analysis.human_eval.judgements import load_saved_judgements
 from bench.analysis.records.sources import gather
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.errors import StoreError
+from bench.human_eval.judgements import load_saved_judgements
 from bench.inputs.collection import collect
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.method_names import MAX_NAME_LENGTH, assign_method_names, choose_model_titles, make_method_name
 from bench.reporting.terminal.text_table import format_text_table
-from bench.store.findings.verify import verify
+from bench.store.inspection.verify import verify
 from bench.store.run_to_report import find_latest_run
 from bench.store.store import Store
 from metrics.decoding import probe
-from metrics.decoding.sources import find_existing_spelling
+from metrics.decoding.source_checks import find_existing_spelling
 from metrics.errors import VideoError
 from tests.support.reports import make_report, save_judgements
 from tests.support.stores import PROMPTS, info, record, run

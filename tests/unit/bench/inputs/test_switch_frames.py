@@ -19,8 +19,8 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
 from bench.inputs.prompt_lists import load_prompts
-from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
+from bench.planning.run_options import ScoreOptions
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from metrics.api import PromptSchedule

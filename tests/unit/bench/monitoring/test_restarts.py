@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 from bench import Monitor, load
-from bench.monitoring import client, scoring
+from bench.monitoring import client, scoring_process
 from tests.support.monitoring import score_in_process
 
 PROMPTS = ["rain", "snow", "wind", "hail", "mist"]
@@ -29,7 +29,7 @@ class Training:
         self.warnings = []
         self._monkeypatch = monkeypatch
         self._levels = {}  # By the file's content.
-        monkeypatch.setattr(scoring, "log_message", self.warnings.append)
+        monkeypatch.setattr(scoring_process, "log_message", self.warnings.append)
 
     def log(self, launcher, started, rank, size, prompts):
         """Log one video per prompt as a rank of the run that began at `started`, and return their gray levels."""
@@ -50,8 +50,8 @@ class Training:
             patch.setitem(sys.modules, "torch.distributed", distributed)
             patch.setattr("bench.monitoring.writer._process_identity", lambda pid: (f"{started}-{rank}", started))
             patch.setattr("bench.monitoring.writer._lock_path", lambda out, name: out.parent)  # Keeps no file open.
-            patch.setattr(scoring, "check_scoring_device", lambda *_: None)
-            patch.setattr(scoring, "_score", lambda *_, **__: {})  # The test scores once, at its end.
+            patch.setattr(scoring_process, "check_scoring_device", lambda *_: None)
+            patch.setattr(scoring_process, "_score", lambda *_, **__: {})  # The test scores once, at its end.
             self.monitor.log(1, [np.full((2, 16, 16, 3), level, np.uint8) for level in new], prompts)
         return set(new)
 

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from bench.analysis.protocols.table_1 import find_published_row
+from bench.analysis.protocols.published_table_1 import find_published_row
 from bench.config.catalog import find_plugins, load_plugin_file
 from bench.config.profile import Profile, load_profile
 from bench.config.settings import (

@@ -9,8 +9,8 @@ import pytest
 
 from bench.api import _build_overrides
 from bench.errors import ConfigError
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
 
 
 @pytest.fixture(autouse=True)

@@ -10,10 +10,10 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from bench.store.backends import LOCAL_FOLDER_PREFIX, create_local_folder
 from bench.store.ffv1 import VideoWriter, encode_video
-from bench.store.files import file_digest, remove_leftovers
+from bench.store.file_operations import file_digest, remove_leftovers
 from bench.store.first_chunks import FirstChunks
-from bench.store.folder import LOCAL_FOLDER_PREFIX, create_local_folder
 from bench.store.records import StoredScore
 from bench.store.store import Store, open_store
 from generators.api import InitialChunk
@@ -60,7 +60,9 @@ def test_a_folder_without_hard_links_works_with_a_warning(tmp_path, monkeypatch)
 
 
 def test_shards_are_warned_if_a_bucket_creates_exclusively_but_updates_unconditionally(monkeypatch):
-    monkeypatch.setattr("bench.store.folder.ObjectStorage.can_create_exclusively", lambda _: True)  # As gs:// and az://
+    monkeypatch.setattr(
+        "bench.store.backends.ObjectStorage.can_create_exclusively", lambda _: True
+    )  # As gs:// and az://
     coordination = open_store("memory://bucket/unconditional").coordination
     assert coordination.list_storage_warnings(is_shard=False) == []
     (warning,) = coordination.list_storage_warnings(is_shard=True)
@@ -103,7 +105,7 @@ def test_scores_of_a_video_that_was_replaced_meanwhile_are_dropped(tmp_path):
 
 @pytest.mark.slow
 def test_a_starting_command_spares_the_file_of_a_writer_whose_lock_it_cannot_see(tmp_path, monkeypatch):
-    script = "from bench.store.files import *\nwith atomic_write(Path('a')): print(flush=True); input()"
+    script = "from bench.store.file_operations import *\nwith atomic_write(Path('a')): print(flush=True); input()"
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     monkeypatch.setattr(fcntl, "flock", lambda *_: None)
     with subprocess.Popen([sys.executable, "-c", script], cwd=tmp_path, env=environment(), **pipes) as writer:

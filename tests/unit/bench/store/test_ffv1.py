@@ -7,7 +7,7 @@ import pytest
 
 from bench.errors import StoreError
 from bench.store.ffv1 import VideoWriter, frames_digest, pick_frames, read_video
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 
 
 def noise(*shape: int) -> np.ndarray:

@@ -15,7 +15,7 @@ from bench import load
 from bench.errors import CorruptFileError
 from bench.store import index
 from bench.store import store as stores
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.records import Record, StoredScore, read_record
 from bench.store.store import Store
 from tests.support.stores import PROMPTS, info, record, run

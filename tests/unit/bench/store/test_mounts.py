@@ -13,11 +13,11 @@ import pytest
 
 from bench.errors import StoreError
 from bench.reporting.folder import ReportFolder
+from bench.store.backends import Folder
 from bench.store.ffv1 import VideoWriter, encode_video
-from bench.store.files import MOUNT_HINT, create_exclusively, write_bytes
-from bench.store.folder import Folder
+from bench.store.file_operations import MOUNT_HINT, create_exclusively, write_bytes
 from bench.store.store import Store
-from generators.weights.conversion import convert_once
+from generators.weights.checkpoint_conversion import convert_once
 from tests.support.quick_runs import RUN, QuickRuns
 
 pytestmark = pytest.mark.usefixtures("no_retry_delays")

@@ -22,9 +22,9 @@ from bench.config.prompt import Prompt
 from bench.errors import CorruptFileError, StoreError
 from bench.planning.grid import Grid
 from bench.planning.task import update_records
+from bench.store.backends import LOCAL_FOLDER_PREFIX, ObjectStorage, _object_state
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.files import atomic_write, file_digest
-from bench.store.folder import LOCAL_FOLDER_PREFIX, ObjectStorage, _object_state
+from bench.store.file_operations import atomic_write, file_digest
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.run_to_report import find_latest_run

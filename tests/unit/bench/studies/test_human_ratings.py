@@ -8,9 +8,9 @@ import pytest
 from scipy.stats import spearmanr
 
 from bench.errors import ConfigError
-from bench.studies.human_ratings.agreement import MEASURED_ASPECTS, compare_with_ratings, correlate
 from bench.studies.human_ratings.alignment import compare_clip_scores, count_agreeing_pairs
 from bench.studies.human_ratings.fetv import ASPECTS, MODELS, RATERS, SCORE_FILES, read_clip_scores, read_ratings
+from bench.studies.human_ratings.rating_correlations import MEASURED_ASPECTS, compare_with_ratings, correlate
 
 
 def test_a_difference_between_models_does_not_count_within_a_model():

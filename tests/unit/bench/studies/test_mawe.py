@@ -8,9 +8,9 @@ from bench.errors import BenchError
 from bench.store.ffv1 import VideoWriter
 from bench.studies.mawe import __main__ as study
 from bench.studies.mawe import clip_and_scuts, jumps
+from bench.studies.mawe.magnitudes import score_videos
 from bench.studies.mawe.measuring import SHIPPED_PAIRS, measure_missing_pairs, select_compared_videos, shorten_path
 from bench.studies.mawe.originals import SHIPPED_ORIGINAL_PAIRS, measure_originals, select_originals
-from bench.studies.mawe.scales import score_videos
 from bench.studies.speed import moving_texture
 from bench.studies.stability.labels import SHIPPED_LABELS
 from generators.weights import resolve_weights

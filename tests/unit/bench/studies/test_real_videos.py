@@ -10,7 +10,7 @@ import pytest
 
 from bench.studies.real_videos.__main__ import main
 from bench.studies.real_videos.addresses import Address, RemoteVideo, list_videos_for_tests, list_videos_of_splits
-from bench.studies.real_videos.download import GitHub, download_videos
+from bench.studies.real_videos.github_files import GitHub, download_videos
 from bench.studies.stability.labels import SPLITS
 
 FILES = "/raw/lab/page/abc"

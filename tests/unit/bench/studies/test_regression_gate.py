@@ -3,8 +3,8 @@
 import json
 import re
 
-from bench.analysis.regression.new_failures import COUNTED_KINDS
 from bench.analysis.temporal.switch_scores import JUMP
+from bench.gate.new_failures import COUNTED_KINDS
 from bench.planning.scoring_settings import build_profile_metrics
 from bench.studies.regression_gate import DERIVED_METRICS, PROFILE
 from metrics.cards import load_cards

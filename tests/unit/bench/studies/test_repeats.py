@@ -7,12 +7,17 @@ import pytest
 from bench.studies.repeats.__main__ import main
 from bench.studies.repeats.encodings import ENCODINGS, ORIGINAL, write_encoding
 from bench.studies.repeats.measuring import read_verdicts
-from bench.studies.repeats.summary import label_whole_videos, read_verdict_file, summarize_accuracy, summarize_encodings
-from bench.studies.repeats.videos import list_videos
-from bench.validation.markdown import markdown_table
+from bench.studies.repeats.verdict_counts import (
+    label_whole_videos,
+    read_verdict_file,
+    summarize_accuracy,
+    summarize_encodings,
+)
+from bench.studies.repeats.video_list import list_videos
+from bench.validation.templating import markdown_table
 from metrics.cards import load_cards
 from metrics.decoding import probe, read_frames
-from metrics.failures.accuracy import LENGTH_BANDS, find_accuracy
+from metrics.failures.error_rates import LENGTH_BANDS, find_accuracy
 from metrics.files import score_file
 from metrics.stability.accuracy import DetectorAccuracy
 from metrics.stability.degradation import Degradation

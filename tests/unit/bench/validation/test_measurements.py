@@ -10,7 +10,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bench.analysis.temporal import breaks, subject_change
+from bench.analysis.temporal import break_detection, subject_change
 from bench.validation import Counts, tasks
 from bench.validation.breaks import render_card
 from bench.validation.cuts import CUT_FRAMES, VIDEO_KINDS, measure_cuts, sample_cuts, summarize_cuts
@@ -21,8 +21,8 @@ from bench.validation.measuring import collect_rows
 from bench.validation.metrics_under_test import MEASUREMENTS
 from bench.validation.pages import Tables, render_stored_pages, write_pages
 from bench.validation.rerender import rerender_cards
+from bench.validation.severity_responses import classify_responses
 from bench.validation.severity_sweep import STRENGTHS, create_fault, sweep_severities
-from bench.validation.verdicts import classify_responses
 from generators.mini.faults import STRENGTH_UNITS
 from metrics import BUILT_IN
 from metrics.aggregation.drift import DRIFTS
@@ -256,7 +256,7 @@ def test_committed_cards_are_up_to_date():
 def test_breaks_card_renders_with_the_current_thresholds(monkeypatch):
     monkeypatch.setattr(subject_change, "MIN_DISTANCE", 0.4321)
     faults = pd.DataFrame({"fault": "freeze", "strength": [3, 6], "on_time": [False, True], "detected": True})
-    alarms = pd.DataFrame([{"videos": "clean toy videos", "minutes": 2.0, **dict.fromkeys(breaks.KINDS, 1)}])
+    alarms = pd.DataFrame([{"videos": "clean toy videos", "minutes": 2.0, **dict.fromkeys(break_detection.KINDS, 1)}])
     card = render_card(faults, alarms)
     assert "| freeze (3, 6 frames) | freeze | 0% | 100% | 100% |" in card
     assert "| clean toy videos | 2 | 1 | 1 | 1 | 1 | 1 |" in card

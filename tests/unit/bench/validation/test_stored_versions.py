@@ -8,7 +8,7 @@ from bench.errors import ConfigError
 from bench.validation.metrics_under_test import find_metric_versions
 from bench.validation.pages import read_numbers, write_numbers
 from bench.validation.remeasure import remeasure_metrics
-from bench.validation.results import QUICK
+from bench.validation.validation_results import QUICK
 from tests.conftest import REPOSITORY
 
 CARDS = REPOSITORY / "docs" / "metric-cards"

@@ -8,7 +8,7 @@ import torch
 from accelerate.state import AcceleratorState
 
 from generators.mini import anchor_samples, seam_samples
-from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.denoiser_training import WEIGHTS_DIR
 from generators.mini.grammar import caption
 from generators.mini.latent_dataset import load_shared_codec
 from generators.pipelines import PipelineSettings

@@ -12,7 +12,7 @@ from bench.config.profile import load_profile
 from bench.studies import refiner
 from bench.studies.anchor import CONDITIONS, draw_trials
 from generators.frames import to_tensor
-from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.denoiser_training import WEIGHTS_DIR
 from generators.mini.grammar import BACKGROUND_PHRASES, parse
 from generators.mini.renderer import Clip, random_clip
 from generators.streaming_t2v.method import StreamingT2V

@@ -10,7 +10,7 @@ import pytest
 import torch
 
 from generators.mini import rendered_dataset as rendered
-from generators.mini.denoising import consecutive_frames, sample_clips_with_embeddings
+from generators.mini.denoiser_training import consecutive_frames, sample_clips_with_embeddings
 from generators.mini.latent_dataset import EMBEDDING_STRIDE, LatentDataset
 from generators.training import StepRandom
 

@@ -28,7 +28,7 @@ def test_a_training_step_exports_the_layout_of_the_bundled_weights(name, tmp_pat
         still_captions=captions,
         scaling_factor=0.5,
     )
-    monkeypatch.setattr("generators.mini.denoising.load_latent_dataset", lambda *_: dataset)
+    monkeypatch.setattr("generators.mini.denoiser_training.load_latent_dataset", lambda *_: dataset)
     task = find_tasks(tasks)[name]()
     task.recipe = replace(task.recipe, steps=1, batch=4 if name in ("scorer", "image_encoder") else 1)
     weights = tmp_path / "weights"

@@ -10,7 +10,7 @@ from transformers import CLIPTextModel, CLIPTokenizer
 
 from bench.studies.raft_training import sample_flow_batch
 from generators.frames import to_tensor
-from generators.mini.denoising import WEIGHTS_DIR, FrozenTextEncoder
+from generators.mini.denoiser_training import WEIGHTS_DIR, FrozenTextEncoder
 from generators.mini.grammar import COLORS, MOTIONS, PHRASES, SHAPES
 from generators.mini.renderer import random_clip
 from generators.mini.tasks.clip import FAMILY_SIZE, augment_frames, sample_scene_family

@@ -7,8 +7,8 @@ import pytest
 
 from generators.weights import find_entry, find_in_weights_dir, resolve_weights
 from generators.weights.completeness import list_missing_files
+from generators.weights.entries import read_table
 from generators.weights.locations import hub_snapshot
-from generators.weights.table import read_table
 from tests.support.weight_files import SHARD_INDEX, SHARDS, create_files, write_network
 
 COGVIDEOX = find_entry("zai-org/CogVideoX-5b-I2V")

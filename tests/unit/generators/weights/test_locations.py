@@ -30,8 +30,8 @@ from generators.weights import (
     resolve_weights,
 )
 from generators.weights.download import fetch_weights
+from generators.weights.entries import read_table, weights_table
 from generators.weights.locations import missing_patterns, verify_checksums
-from generators.weights.table import read_table, weights_table
 from tests.conftest import REPOSITORY
 from tests.support.weight_files import create_files
 

@@ -14,7 +14,7 @@ import pytest
 from msgspec.structs import replace
 
 from bench.studies.real_videos.addresses import Address
-from bench.studies.real_videos.download import GitHub
+from bench.studies.real_videos.github_files import GitHub
 from generators.weights import MissingWeightsError, download, find_entry
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.costs import build_cost_tables
+from bench.reporting.tables.cost_tables import build_cost_tables
 from bench.reporting.write import build_text_files
 from bench.store.records import OUTDATED_TIMES, ChunkTime
 from tests.support.reports import make_report

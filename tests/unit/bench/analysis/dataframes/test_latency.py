@@ -13,13 +13,13 @@ import pytest
 from bench import score
 from bench.analysis.dataframes.costs import LIVE_COSTS, timed_records_by_hardware, video_costs
 from bench.analysis.dataframes.latency import Playback, prompt_latency, simulate_playback
-from bench.analysis.hardware import hardware_name
-from bench.analysis.leaderboard.report import build_run_report
 from bench.analysis.loader import load_results
+from bench.analysis.timing_conditions import hardware_name
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError
 from bench.execution.cost import CostMeter
 from bench.inputs.timing import match_timings
+from bench.report_content.sections.build import build_run_report
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import ChunkTime, Record, read_record, write_record

@@ -8,9 +8,9 @@ import pandas as pd
 import pytest
 
 from bench import load
-from bench.analysis.regression.gate import CompareOptions, compare_versions
-from bench.analysis.regression.runs import combine_versions
 from bench.errors import ConfigError
+from bench.gate.gate import CompareOptions, compare_versions
+from bench.gate.runs import combine_versions
 from bench.reporting.export.data_files import tabulate_video_breaks
 from bench.reporting.terminal.scores_table import summarize_models
 from bench.store.store import Store

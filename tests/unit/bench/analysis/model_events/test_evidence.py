@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from bench.analysis.regression.gate import CompareOptions, compare_versions
-from bench.analysis.regression.runs import combine_versions
+from bench.gate.gate import CompareOptions, compare_versions
+from bench.gate.runs import combine_versions
 from tests.support.reports import make_sources
 from tests.support.series.events import JOINS, at_joins, make_jumping_run, make_video, make_videos, name_events
 

@@ -7,14 +7,14 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from bench.analysis.model_events.model_videos import collect_videos
 from bench.analysis.model_events.pooling import find_seam_faults, pool_events
-from bench.analysis.model_events.videos import collect_videos
-from bench.analysis.regression.new_events import compare_videos
 from bench.analysis.results import Results
-from bench.analysis.scorecard.findings import list_findings
-from bench.analysis.sentences.model_events import describe_model_events, name_event
-from bench.reporting.figures.curves import select_curves
-from bench.reporting.figures.timelines import draw_timelines
+from bench.gate.new_events import compare_videos
+from bench.report_content.scorecard.findings import list_findings
+from bench.report_content.sentences.event_descriptions import describe_model_events, name_event
+from bench.reporting.figures.model_curves import select_curves
+from bench.reporting.figures.timeline_panels import draw_timelines
 from bench.store.records import StoredScore
 from bench.studies.model_events import draw_clean_reports
 from generators.api import MethodInfo, TextChange

@@ -12,7 +12,7 @@ from bench.config.profile import load_profile
 from bench.config.protocol import get_protocol, packaged_protocols
 from bench.config.resolved_settings import metric_settings
 from bench.config.settings import score_settings
-from bench.identity.plugin import Identity
+from bench.identity.plugin_files import Identity
 from bench.store.records import StoredScore
 from generators.weights import find_entry
 from tests.support.stores import PROMPTS, info, record

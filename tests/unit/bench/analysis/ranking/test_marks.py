@@ -7,8 +7,8 @@ import pandas as pd
 import pytest
 
 from bench.analysis.metric_names import GUARD_METRICS
+from bench.analysis.ranking.digits import is_same_mean
 from bench.analysis.ranking.marks import is_better_mean, rank_models, sort_rows
-from bench.analysis.ranking.precision import is_same_mean
 from bench.analysis.stats.intervals import NO_SUMMARY
 from bench.analysis.stats.significance import fewest_prompts
 from metrics.failures.time_to_failure import TIME_TO_FAILURE

@@ -11,9 +11,9 @@ import pytest
 
 from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.ranking.marks import rank_models
-from bench.analysis.regression.gate import CompareOptions, compare_versions
-from bench.analysis.regression.runs import combine_versions
 from bench.config.catalog import find_plugins
+from bench.gate.gate import CompareOptions, compare_versions
+from bench.gate.runs import combine_versions
 from bench.studies.calibration.simulation import DISTRIBUTIONS
 from bench.validation.metrics_under_test import MEASUREMENTS
 from tests.conftest import REPOSITORY

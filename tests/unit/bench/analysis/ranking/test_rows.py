@@ -8,13 +8,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.problems import list_missing_results
+from bench.analysis.ranking.digits import format_value
 from bench.analysis.ranking.marks import rank_columns
-from bench.analysis.ranking.precision import format_value
 from bench.analysis.ranking.rows import TableRow
+from bench.report_content.sections.problems import list_missing_results
+from bench.report_content.sections.report import Report
+from bench.reporting.terminal.report_summary import format_summary
 from bench.reporting.terminal.screen import Screen
-from bench.reporting.terminal.summary import format_summary
 from bench.store.records import Record, StoredScore
 from metrics.alignment.clip import ClipScore
 from metrics.api import MetricInfo

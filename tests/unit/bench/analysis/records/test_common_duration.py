@@ -10,11 +10,11 @@ import pandas as pd
 import pytest
 
 import bench
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report, build_run_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.common_duration import keep_common_duration
-from bench.reporting.terminal.summary import format_summary
+from bench.report_content.sections.build import build_full_report, build_run_report
+from bench.report_content.sections.report_options import ReportOptions
+from bench.reporting.terminal.report_summary import format_summary
 from bench.reporting.write import build_text_files
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import StoredScore

@@ -11,9 +11,9 @@ import pytest
 
 import bench
 from bench.analysis.exclusions import Cause
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import load_results
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
 from bench.store.bundles import open_records
 from tests.support.commands import call
 

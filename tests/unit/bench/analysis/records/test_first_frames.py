@@ -7,11 +7,11 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions, select_frames
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.config.catalog import find_plugins
 from bench.errors import ConfigError
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions, select_frames
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo

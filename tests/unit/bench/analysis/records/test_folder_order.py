@@ -12,13 +12,13 @@ from pathlib import Path
 import pytest
 
 from bench import load
-from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT, fit_judgements, load_saved_judgements
-from bench.analysis.human_eval.review_import import import_review
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
-from bench.analysis.records.reviews import REVIEWED_METRIC
+from bench.analysis.records.reviewed_times import REVIEWED_METRIC
 from bench.analysis.records.sources import gather
+from bench.human_eval.judgements import JUDGEMENT_FORMAT, fit_judgements, load_saved_judgements
+from bench.human_eval.review_import import import_review
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting.export.bundle import write_bundle
 from bench.reporting.folder import ReportFolder
 from bench.reporting.write import build_data_tables

@@ -7,13 +7,13 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import load_results
 from bench.analysis.records.imported_scores import check_imports, save_imports
 from bench.analysis.records.sources import gather
-from bench.analysis.result_files.arguments import expand_imports
 from bench.errors import ConfigError
+from bench.inputs.result_files.arguments import expand_imports
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
 from tests.support.protocol_runs import LEVELS, NAMES, write_long_files, write_unscored_run
 
 COPIES = [f"A tram at stop {number}-0" for number in range(len(NAMES))]

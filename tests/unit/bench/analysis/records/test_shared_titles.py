@@ -8,8 +8,6 @@ import numpy as np
 import pytest
 
 import bench
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.records.sources import gather
@@ -17,8 +15,10 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile, packaged_profiles
 from bench.config.protocol import get_protocol
 from bench.errors import ConfigError
-from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
+from bench.planning.run_options import RunOptions
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting.write import find_highlighted_model
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store

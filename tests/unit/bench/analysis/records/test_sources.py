@@ -9,16 +9,16 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.records.sources import gather
-from bench.analysis.sentences.notes import make_remarks
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.report_options import ReportOptions
+from bench.report_content.sentences.notes import make_remarks
 from bench.reporting import write_report
 from bench.store.bundles import unpack
-from bench.store.files import file_digest
+from bench.store.file_operations import file_digest
 from bench.store.records import StoredScore
 from bench.store.run_info import external_method_info, external_methods, merge_run_info
 from bench.store.store import Store

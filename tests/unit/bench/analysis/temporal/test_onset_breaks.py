@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from bench import compare
-from bench.analysis.temporal.breaks import find_breaks
+from bench.analysis.temporal.break_detection import find_breaks
 from bench.analysis.temporal.onset_breaks import BREAK_KINDS
 from bench.analysis.temporal.single_video import score_and_find_breaks
 from bench.store.records import StoredScore

@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 import pytest
 
-from bench.analysis.temporal.breaks import checkable_kinds, drop_newer_series, find_breaks
+from bench.analysis.temporal.break_detection import checkable_kinds, drop_newer_series, find_breaks
 from bench.store.store import Store
 from bench.studies.repeats.edits import KINDS, ONSET_SECONDS, edit_video, find_alarms, move, score_chunks
 from bench.validation.invariances import write_h264

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from bench.analysis.temporal.breaks import find_breaks
+from bench.analysis.temporal.break_detection import find_breaks
 from bench.store.records import StoredScore
 from tests.support.series.onsets import degradation, events
 

@@ -6,16 +6,16 @@ import numpy as np
 import pytest
 
 from bench import compare, load
-from bench.analysis.dataframes.breaks import build_breaks_table
-from bench.analysis.leaderboard.report import build_short_report
-from bench.analysis.leaderboard.segments import build_segment_tables, find_common_switches
+from bench.analysis.dataframes.break_rows import build_breaks_table
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.sources import gather
 from bench.analysis.results import Results
-from bench.analysis.temporal.breaks import find_breaks
+from bench.analysis.temporal.break_detection import find_breaks
 from bench.analysis.temporal.derived_scores import with_noise_and_blur
 from bench.analysis.temporal.switch_scores import with_switch_scores
 from bench.config.prompt import Prompt
+from bench.report_content.sections.build import build_short_report
+from bench.report_content.sections.segments import build_segment_tables, find_common_switches
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from generators.api import TextChange

@@ -10,13 +10,13 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bench.analysis.leaderboard.content import Report
-from bench.analysis.leaderboard.options import ReportOptions
 from bench.analysis.temporal.windows import Layout, WindowReader, prefix_lengths, read_windows
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
+from bench.report_content.sections.report import Report
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
-from bench.reporting.figures.curves import select_curves
+from bench.reporting.figures.model_curves import select_curves
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.plots import _label_models, _plot_means, draw_figures
 from bench.reporting.folder import ReportFolder

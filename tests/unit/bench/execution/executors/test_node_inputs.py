@@ -28,7 +28,7 @@ from bench.execution.executors.node_inputs import (
     list_source_files,
 )
 from bench.execution.executors.ray_actor import CACHE_VARIABLES, choose_caches, read_installation
-from bench.identity.plugin import Identity
+from bench.identity.plugin_files import Identity
 from bench.planning.grid import plan, run_info
 from bench.planning.task import Task
 from bench.store.external_videos import video_digest
@@ -92,7 +92,7 @@ def test_sent_code_keeps_its_fingerprint_beside_a_stale_file(project):
 
 
 def test_files_in_baselines_are_named_from_the_installation(tmp_path, monkeypatch):
-    monkeypatch.setattr("bench.identity.plugin.PACKAGE_ROOT", tmp_path)
+    monkeypatch.setattr("bench.identity.plugin_files.PACKAGE_ROOT", tmp_path)
     write("baselines/mine/method.py", method_source(header="import node_steps"))
     write("baselines/mine/node_steps.py", "STEPS = 1")
     identity = Identity(find_plugins(["baselines/mine/method.py"]).methods["mine"].cls, {})

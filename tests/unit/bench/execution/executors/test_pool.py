@@ -13,7 +13,7 @@ import pytest
 import torch
 
 from bench._system.devices import VISIBLE_DEVICES_VARIABLE
-from bench._system.processes import describe_exit
+from bench._system.process_signals import describe_exit
 from bench.config.catalog import find_plugins
 from bench.config.profile import RunSettings, load_profile
 from bench.config.prompt import Prompt

@@ -15,7 +15,7 @@ from torch import Tensor
 from torch.nn.functional import interpolate
 
 from generators.frames import to_tensor
-from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.denoiser_training import WEIGHTS_DIR
 from generators.mini.grammar import parse
 from generators.mini.latent_dataset import REFINER_VAE, SHARED_VAE, LatentDataset
 from generators.mini.rendered_dataset import RenderedDataset

@@ -16,7 +16,7 @@ from bench.config.profile import load_profile
 from bench.config.settings import drop_added_defaults, resolve_settings
 from bench.planning.grid import empty_record, plan, run_info
 from bench.planning.planned_run import default_folder
-from bench.planning.reuse.earlier_keys.videos import find_earlier_folder, with_earlier_videos
+from bench.planning.reuse.earlier_keys.earlier_videos import find_earlier_folder, with_earlier_videos
 from bench.store.store import Store
 from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed

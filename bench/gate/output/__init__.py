@@ -1,0 +1,1 @@
+"""What `compare` prints and writes: its tables, its wording, and its JSON and JUnit files."""

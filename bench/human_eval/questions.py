@@ -1,0 +1,77 @@
+"""Find the question to which each answer belongs, such as one on color and one on motion. Each has its own result."""
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+
+from bench._system.grouping import group_by
+from bench.human_eval.exports import (
+    COLUMNS,
+    IDENTITY_COLUMNS,
+    PERSON,
+    QUESTION_COLUMN,
+    ROUND_COLUMN,
+    Answer,
+)
+from bench.inputs.tables.columns import normalize_column_name
+
+MIN_REPEATED_PAIRS = 2
+"""The number of pairs on which a person must have answered every question, if the column's name does not state one."""
+
+MIN_FRACTION = 0.8
+"""The fraction of a person's repeated pairs that must have each question equally often. A few rows may be repeats."""
+
+_PERIOD_COLUMN = re.compile(r"(batch|day|date|week|wave|phase|pass|run|attempt|rep)(id|index|no|number)?|seconds")
+
+_DATE = re.compile(r"\d{4}-\d\d-\d\d")
+
+
+def find_questions(answers: Sequence[Answer], *, anonymize: bool = False) -> dict[Answer, str]:
+    """Return the question of each answer, or "" if it has none.
+
+    With `anonymize`, the values of a column that is not named like a question are numbered, since they may be private.
+    """
+    by_pair = group_by(answers, lambda answer: answer.select({PERSON, "a", "b"}))
+    repeated_pairs = [rows for rows in by_pair.values() if len(rows) > 1]
+    labels = {}
+    for column in sorted({name for answer in answers for name in answer.cells} - IDENTITY_COLUMNS):
+        is_stated = _states_question(column, answers)
+        if is_stated or _alternates(column, repeated_pairs):
+            values = sorted({answer.cells[column] for answer in answers if column in answer.cells})
+            for number, value in enumerate(values, start=1):
+                labels[column, value] = str(number) if anonymize and not is_stated else value.strip().casefold()
+    return {
+        answer: ", ".join(sorted({labels[cell] for cell in answer.cells.items() if cell in labels}))
+        for answer in answers
+    }
+
+
+def _states_question(column: str, answers: Sequence[Answer]) -> bool:
+    """Return whether a column is named like a question. Survey tools also call each pair of videos a question."""
+    match = QUESTION_COLUMN.fullmatch(normalize_column_name(column))
+    if match is None or match[1] != "question":
+        return match is not None
+    filled = [answer for answer in answers if column in answer.cells]
+
+    def has_several_pairs(columns: set[str]) -> bool:
+        groups = group_by(filled, lambda answer: answer.select(columns)).values()
+        return any(len({frozenset(row.select({"a", "b"})) for row in rows}) > 1 for rows in groups)
+
+    person = {PERSON} if has_several_pairs({PERSON}) else set()
+    return has_several_pairs({column, *person}) or not has_several_pairs(set())
+
+
+def _alternates(column: str, repeated_pairs: Sequence[Sequence[Answer]]) -> bool:
+    """Return whether people answered the same pairs once per value of a column that names no round or time."""
+    name = normalize_column_name(column)
+    if COLUMNS.match_exact(column) or ROUND_COLUMN.fullmatch(name) or _PERIOD_COLUMN.fullmatch(name):
+        return False
+    filled_pairs = [rows for rows in repeated_pairs if all(column in row.cells for row in rows)]
+    counts = [Counter(row.cells[column] for row in rows) for rows in filled_pairs]
+    values = set().union(*counts)
+    num_complete = sum(len(count) == len(values) for count in counts)  # Ids, times and comments differ between pairs.
+    if num_complete < MIN_REPEATED_PAIRS or any(map(_DATE.match, values)):
+        return False
+    num_balanced = sum(len(count) > 1 and len(set(count.values())) == 1 for count in counts)
+    has_names = all(PERSON in rows[0].cells for rows in filled_pairs)  # Otherwise the values may be people.
+    return has_names and num_balanced >= MIN_FRACTION * len(repeated_pairs)

@@ -1,0 +1,203 @@
+"""Draw a row of frames per model above the curves of the same videos, on one time axis."""
+
+from __future__ import annotations
+
+import statistics
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from bench.analysis.temporal.survival_times import read_record_stability
+from bench.analysis.titles import with_display_title
+from bench.report_content.sections.report import Report
+from bench.report_content.sentences.outcomes import name_cause
+from bench.reporting.figures.model_curves import ModelCurves, group_curves, has_line
+from bench.reporting.figures.model_labels import count_lines, measure_text, wrap_label
+from bench.reporting.figures.style import (
+    LINE_HEIGHT,
+    TEXT_WIDTH,
+    choose_line_style,
+    choose_marked_points,
+    create_figure,
+    escape_label,
+    find_row,
+)
+from bench.reporting.figures.time_curves import describe_window_unit, fit_metric_axis
+from bench.reporting.tables.formatting import format_header
+from bench.store.external_videos import stated_rate
+from bench.store.records import Record
+from generators.api import Frames
+from metrics.api import MetricInfo
+from metrics.stability import STABLE_TIME
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
+OVER_TIME_FILE = "over-time.pdf"
+
+LABEL_WIDTH, RIGHT_MARGIN, GAP = 1.15, 0.1, 0.03
+AXIS_WIDTH = TEXT_WIDTH - LABEL_WIDTH - RIGHT_MARGIN
+TITLE_HEIGHT, PLOT_HEIGHT, TICKS_HEIGHT = 0.22, 1.15, 0.3
+SAMPLE_WIDTH = 0.25
+"""Sizes in inches. The sample of a model's line stands between its name and its frames."""
+
+MAX_ROW_HEIGHT, ROWS_HEIGHT = 0.5, 3.2
+"""A row of frames is about this high in inches, or lower if all rows together would exceed the second height."""
+
+MIN_FRAMES, MAX_FRAMES = 4, 16
+
+FAILURE_COLOR = "#e11d2e"
+
+
+@dataclass(frozen=True)
+class VideoCurves:
+    """One metric's sliding windows on one video per model. The column `mean` has that video's score."""
+
+    metric: MetricInfo
+    curves: ModelCurves
+
+
+def select_video_curves(report: Report, videos: Sequence[Record]) -> VideoCurves | None:
+    """Return the curves of the first metric that has one for these videos, as below the page's players."""
+    keys = {video.key for video in videos}
+    lengths = {index: record.num_frames for index, record in enumerate(report.results.records) if record.key in keys}
+    scores = report.results.scores
+    windows = scores[(scores["reading"] == "sliding") & scores["video"].isin(lengths)]
+    windows = windows[windows["stop"] <= windows["video"].map(lengths)].sort_values("start")
+    by_metric = group_curves(report, windows.assign(mean=windows["measured"], low=np.nan, high=np.nan))
+    for name, metric in report.by_name.items():
+        if name != STABLE_TIME and has_line(by_metric.get(name, {})):
+            return VideoCurves(with_display_title(metric), by_metric[name])
+    return None
+
+
+class TimeAxis:
+    """The axis that some videos share. It counts seconds, or frames if a video has no frame rate.
+
+    Attributes:
+        is_timed: Whether it counts seconds.
+        end: The end of the longest video.
+        num_frames: The number of frames in a full row. Each covers an equal part of the axis.
+    """
+
+    def __init__(self, videos: Sequence[Record]) -> None:
+        self.is_timed = all(stated_rate(video) for video in videos)
+        self.end = max(video.num_frames / self.get_rate(video) for video in videos)
+        aspect_ratio = statistics.median(video.width / video.height for video in videos)
+        row_height = min(MAX_ROW_HEIGHT, ROWS_HEIGHT / len(videos))
+        self.num_frames = min(max(round(AXIS_WIDTH / row_height / aspect_ratio), MIN_FRAMES), MAX_FRAMES)
+
+    def get_rate(self, video: Record) -> float:
+        """Return the frames of a video per unit of the axis."""
+        return video.fps if self.is_timed else 1.0
+
+    def list_frames(self, video: Record) -> list[int]:
+        """Return the index of the frame at the center of each picture. A shorter video gets fewer, but at least one."""
+        centers = (np.arange(self.num_frames) + 0.5) * self.end / self.num_frames
+        indices = [int(center * self.get_rate(video)) for center in centers]
+        return [index for index in indices if index < video.num_frames] or [video.num_frames - 1]
+
+
+def draw_over_time(
+    report: Report, videos: Sequence[Record], axis: TimeAxis, frames: Mapping[str, Sequence[Frames]], shown: VideoCurves
+) -> Figure:
+    """Draw the figure across two columns of a paper.
+
+    Args:
+        report: The report, arranged for figures.
+        videos: One video per model, in the order of the rows.
+        axis: Their time axis.
+        frames: The frames that `TimeAxis.list_frames` names, by method.
+        shown: Their curves.
+    """
+    labels, heights = {}, {}
+    for video in videos:
+        method = video.method
+        title = find_row(report, method).title
+        labels[method] = wrap_label(title, LABEL_WIDTH - SAMPLE_WIDTH - 3 * GAP, is_bold=method == report.highlight)
+        heights[method] = max(_measure_picture(axis, frames[method][0])[1], LINE_HEIGHT * count_lines(labels[method]))
+    height = sum(heights.values()) + GAP * len(videos) + TITLE_HEIGHT + PLOT_HEIGHT + TICKS_HEIGHT
+    figure = create_figure(TEXT_WIDTH, height)
+
+    def add_axes(bottom: float, axes_height: float) -> Axes:
+        return figure.add_axes(
+            (LABEL_WIDTH / TEXT_WIDTH, bottom / height, AXIS_WIDTH / TEXT_WIDTH, axes_height / height)
+        )
+
+    bottom = height
+    for video in videos:
+        bottom -= GAP + heights[video.method]
+        row = add_axes(bottom, heights[video.method])
+        _draw_frames(row, axis, frames[video.method], heights[video.method])
+        _label_row(row, report, video.method, labels[video.method])
+        _mark_failure(row, axis, video)
+    _draw_curves(add_axes(TICKS_HEIGHT, PLOT_HEIGHT), report, videos, axis, shown)
+    return figure
+
+
+def _measure_picture(axis: TimeAxis, frame: Frames) -> tuple[float, float]:
+    """Return the width and the height of a frame in inches. A very tall one is narrower than its part of the axis."""
+    aspect_ratio = frame.shape[1] / frame.shape[0]
+    height = min((AXIS_WIDTH / axis.num_frames - GAP) / aspect_ratio, 1.2 * MAX_ROW_HEIGHT)
+    return height * aspect_ratio, height
+
+
+def _draw_frames(row: Axes, axis: TimeAxis, frames: Sequence[Frames], row_height: float) -> None:
+    """Center each frame on its time. The y axis is in inches from the middle of the row."""
+    for position, frame in enumerate(frames):
+        width, height = _measure_picture(axis, frame)
+        center, half_width = (position + 0.5) * axis.end / axis.num_frames, width / 2 * axis.end / AXIS_WIDTH
+        extent = (center - half_width, center + half_width, -height / 2, height / 2)
+        row.imshow(frame, extent=extent, aspect="auto", interpolation="none")
+    row.set(xlim=(0, axis.end), ylim=(-row_height / 2, row_height / 2))
+    row.set_axis_off()
+
+
+def _label_row(row: Axes, report: Report, method: str, label: str) -> None:
+    """Put a model's name and a sample of its line before its frames, so that the curves need no legend."""
+    sample = (np.array([-1.0, -0.5, 0.0]) * SAMPLE_WIDTH - GAP) / AXIS_WIDTH
+    style = choose_line_style(report, method)
+    row.plot(sample, [0.5] * 3, markevery=[1], transform=row.transAxes, clip_on=False, **style)
+    weight = "bold" if method == report.highlight else "normal"
+    row.text(sample[0] - GAP / AXIS_WIDTH, 0.5, label, ha="right", va="center", weight=weight, transform=row.transAxes)
+
+
+def _mark_failure(row: Axes, axis: TimeAxis, video: Record) -> None:
+    """Draw a line at a video's first failure, with its cause and its time."""
+    stability = read_record_stability(video)
+    if stability is None or stability.onset is None:
+        return
+    label = escape_label(f"{name_cause(stability)} at {stability.onset:.1f} s")
+    position = min(stability.onset * video.fps / axis.get_rate(video), axis.end)
+    row.axvline(position, color="white", linewidth=2.6, solid_capstyle="butt", clip_on=False)
+    row.axvline(position, color=FAILURE_COLOR, linewidth=1.4, solid_capstyle="butt", clip_on=False)
+    fits_right = measure_text(label) + 2 * GAP < AXIS_WIDTH * (1 - position / axis.end)
+    row.annotate(
+        label,
+        (position, 0),
+        xycoords=row.get_xaxis_transform(),
+        xytext=(1.5 if fits_right else -1.5, 1),
+        textcoords="offset points",
+        ha="left" if fits_right else "right",
+        va="bottom",
+        color="white",
+        bbox={"facecolor": FAILURE_COLOR, "linewidth": 0, "pad": 1},
+        annotation_clip=False,
+    )
+
+
+def _draw_curves(axes: Axes, report: Report, videos: Sequence[Record], axis: TimeAxis, shown: VideoCurves) -> None:
+    for turn, video in enumerate(videos):
+        if (windows := shown.curves.get(video.method)) is not None:
+            times = (windows["start"] + windows["stop"]) / 2 / axis.get_rate(video)
+            marked = choose_marked_points(windows["mean"], turn)
+            axes.plot(times, windows["mean"], markevery=marked, **choose_line_style(report, video.method))
+    axes.locator_params(axis="y", nbins=4)
+    fit_metric_axis(axes, shown.metric, shown.curves)
+    unit = describe_window_unit(shown.metric)
+    axes.set_title(escape_label(format_header(shown.metric) + (f" ({unit})" if unit else "")))
+    axes.set(xlim=(0, axis.end), xlabel="time (s)" if axis.is_timed else "frame")
+    axes.grid(visible=True)

@@ -1,0 +1,87 @@
+"""`report --columns` prints the user's values beside the scores, and nowhere else."""
+
+import zipfile
+from dataclasses import replace
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+import bench
+from bench.errors import ConfigError
+from bench.report_content.sections.ablation import build_ablation
+from bench.report_content.sections.report_options import ReportOptions
+from bench.reporting.tables.ablation_table import build_ablation_table
+from bench.reporting.tables.own_column_cells import load_own_columns
+from bench.reporting.tables.paper_table import build_paper_table
+from bench.reporting.tables.table_1 import build_paper_table_1
+from tests.support.protocol_runs import draw_scores, write_long_files, write_protocol_run
+from tests.support.table_1 import build_from_videos, make_scored_videos
+
+pytestmark = pytest.mark.usefixtures("workdir", "blank_figures")
+
+
+def write_columns(text):
+    Path("facts.csv").write_text(text, encoding="utf-8")
+    return Path("facts.csv")
+
+
+@pytest.fixture(scope="module")
+def contest():
+    """A report in which `loop` is not ranked."""
+    videos = make_scored_videos("loop", (30.0, 6.0, 2.0, 33.0), range(2), flag="loop")
+    for number, name in enumerate(("alpha", "beta", "gamma", "delta")):
+        videos += make_scored_videos(name, (20.0 + number, 7.0, 0.0, 30.0), range(2))
+    report = build_from_videos(videos)
+    return replace(report, ablation=build_ablation(report, ReportOptions(baseline="alpha")))
+
+
+@pytest.mark.parametrize("build", [build_paper_table_1, build_paper_table, build_ablation_table])
+def test_values_are_printed_as_typed_and_only_plain_numbers_of_ranked_rows_compete(contest, build):
+    rows = "alpha,007,9.50,4\nBeta,1.3B,23.10,50\ngamma,,2,1\ndelta,N/A,~99,4\nloop,2,100,0\n"
+    table = build(load_own_columns(contest, write_columns(f"model,Params,FPS ↑,Steps↓\n{rows}")))
+    assert [column.header for column in table.columns[1:4]] == ["Params", "FPS ↑", "Steps ↓"]
+    assert len(table.columns) == len(build(contest).columns) + 3
+    assert {row.key: [(cell.text, cell.mark) for cell in row.cells[1:4]] for row in table.rows} == {
+        "alpha": [("007", ""), ("9.50", "second"), ("4", "second")],
+        "beta": [("1.3B", ""), ("23.10", "best"), ("50", "")],
+        "gamma": [("–", ""), ("2", ""), ("1", "best")],
+        "delta": [("N/A", ""), ("~99", ""), ("4", "second")],
+        "loop": [("2", ""), ("100", ""), ("0", "")],
+    }
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("model,FPS\nalpha,1\nalhpa,2\n", "row 3: unknown model 'alhpa'"),
+        ("model,FPS\nalpha,1\nAlpha,2\n", "row 3: 'Alpha' already has a row"),
+        ("model\nalpha\n", "has no values"),
+    ],
+)
+def test_an_invalid_file_is_refused(contest, text, problem):
+    with pytest.raises(ConfigError, match=problem):
+        load_own_columns(contest, write_columns(text))
+
+
+def test_a_hidden_model_is_accepted_and_every_format_has_text():
+    folders = [write_long_files(f"eval/{model}") for model in ("base", "ours", "old")]
+    columns = write_columns("model,<b>FPS ↑\nbase,=1+1 & <i>\nours,23.10\nold,99\n")
+    bench.report(*folders, profile="vbench-long-quality", methods="base,ours=Mine", columns=columns, out="paper")
+    assert pd.read_csv("paper/protocol.csv", dtype=str)["extra.<b>FPS ↑"].tolist() == ["'=1+1 & <i>", "23.10"]
+    assert r"base & =1+1 \& \textless{}i\textgreater{} &" in Path("paper/protocol.tex").read_text(encoding="utf-8")
+    for name in ("protocol.md", "index.html"):
+        assert "=1+1 &amp; &lt;i&gt;" in Path("paper", name).read_text(encoding="utf-8")
+    assert "FPS" not in Path("paper/comparisons.csv").read_text(encoding="utf-8")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("compact", [False, True])
+def test_a_bundle_has_none_of_the_columns(compact):
+    store = write_protocol_run(Path("run"), {"base": draw_scores(0), "ours": draw_scores(1)})
+    columns = write_columns("model,Codename\nours,Bluebird\n")
+    bench.report(store.path, columns=columns, baseline="base", bundle="run.zip", compact=compact, out="paper")
+    for name in ("protocol.tex", "ablation.md", "table1.txt", "table1.csv", "index.html"):
+        assert "Bluebird" in Path("paper", name).read_text(encoding="utf-8")
+    with zipfile.ZipFile("run.zip") as bundle:
+        assert not [name for name in bundle.namelist() if b"Bluebird" in bundle.read(name)]
