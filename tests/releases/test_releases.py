@@ -84,7 +84,7 @@ def test_scores_open_with_their_original_numbers(sample: Path) -> None:
     before = sorted(path.name for path in (sample / "scores").iterdir())
     then = json.loads((sample / "scores.json").read_text())
     means = pd.DataFrame({row["method"]: row["mean"] for row in then.get("rows", then.get("groups"))}).T.astype(float)
-    if "mawe_script" not in means:  # Up to 0.24.0, `mawe` had the script's formula.
+    if int(then.get("release", "0.1").split(".")[1]) < 25:  # Up to 0.24.0, `mawe` had the script's formula.
         means = means.rename(columns={"mawe": "mawe_script"})
     now = load("scores").pivot_table("value", "title", "metric")
     pd.testing.assert_frame_equal(now[means.columns], means, check_names=False)
