@@ -37,7 +37,8 @@ def doctor(
 ) -> None:
     """Show which metrics `score` can compute on this machine, and how to get the others.
 
-    With --profile, also show which methods can run. With METHOD, list everything that this method still needs.
+    With --profile, also show which of the profile's methods can run, and limit --all to their weights and to those of
+    its metrics. With METHOD, list everything that this method still needs.
     """
     from bench.cli import machine_report
     from bench.config.catalog import find_plugins
@@ -61,7 +62,7 @@ def doctor(
     print_output("\n".join(machine_report.describe_scoring(catalog, scoring, changes)) + "\n")
     command = _format_command(profile if has_profile else "", overrides, weights_dir, plugins)
     if show_all:
-        print_output("\n".join(machine_report.describe_machine(catalog, settings, command)))
+        print_output("\n".join(machine_report.describe_machine(catalog, settings, command, only_profile=has_profile)))
     elif has_profile:
         print_output(machine_report.describe_methods(catalog, settings, command))
     else:

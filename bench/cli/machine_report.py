@@ -12,6 +12,7 @@ from bench.config.presets import list_defined_methods
 from bench.config.profile import Overrides, Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
 from bench.config.resolved_settings import metric_settings
+from bench.config.settings import list_weight_locations
 from bench.config.subclass_review import describe_ignored_code, review_subclass
 from bench.errors import BenchError
 from bench.execution.executors.budget import estimate_worker_bytes
@@ -83,18 +84,18 @@ def describe_scoring(catalog: Catalog, profile: Profile, overrides: Overrides = 
 def describe_methods(catalog: Catalog, profile: Profile, command: str = "doctor", *, show_all: bool = False) -> str:
     """Return a table that says for every method whether it can run here. `command` is `doctor` with its options.
 
-    The profile's models come first. Without `show_all`, a terminal gets one line for the presets of other models.
+    The profile's models come first. Without `show_all`, one line stands for the presets of other models.
     """
     machine = Machine.detect(profile.run.device)
     screen = detect_screen()
     names, presets = _order_methods(catalog.with_sections(profile.methods), profile)
-    if show_all or screen.width is None:
+    if show_all:
         names, presets = [*names, *presets], []
     rows = [(name, _summarize_obstacles(name, catalog, profile, machine, command)) for name in names]
     table = screen.fit_table([("method", f"with profile {profile.name}"), *rows])
     if not presets:
         return table
-    summary = f"{count_noun(len(presets), 'preset')} of other models: `{command} --all`"
+    summary = f"{count_noun(len(presets), 'preset')} of other models: `doctor --profile modern`"
     return f"{table}\n{screen.wrap(summary)}"
 
 
@@ -109,12 +110,28 @@ def _order_methods(catalog: Catalog, profile: Profile) -> tuple[list[str], list[
     return [name for name in names if name not in presets], presets
 
 
-def describe_machine(catalog: Catalog, profile: Profile, command: str = "doctor") -> Iterator[str]:
-    """Yield the tables of packages, of pretrained weights and of methods."""
+def describe_machine(catalog: Catalog, profile: Profile, command: str, *, only_profile: bool) -> Iterator[str]:
+    """Yield the tables of packages, of pretrained weights and of methods. `only_profile` omits other models."""
     versions = [(name, installed_version(name) or "MISSING") for name in PACKAGES]
     yield detect_screen().fit_table([("package", "version"), *versions]) + "\n"
-    yield from _describe_weights_table(profile.run.weights_dir)
-    yield describe_methods(catalog, profile, command, show_all=True)
+    entries = _select_weights(catalog, profile) if only_profile else weights_table()
+    yield from _describe_weights_table(entries, profile.run.weights_dir)
+    yield describe_methods(catalog, profile, command, show_all=not only_profile)
+
+
+def _select_weights(catalog: Catalog, profile: Profile) -> list[Weights]:
+    """Return the weights of the first chunk, of a profile's methods and of its metrics."""
+    catalog = catalog.with_sections(profile.methods)
+    methods, _ = _order_methods(catalog, profile)
+    metrics = catalog.choose_metrics(profile.run.metrics)
+    users = {FIRST_CHUNK, *metrics, *methods, *(catalog.methods[name].root.info.name for name in methods)}
+    sections = {name: profile.methods.get(name, {}) for name in methods} | {FIRST_CHUNK: profile.first_chunk}
+    locations = [location.removeprefix("hub:") + "/" for location in list_weight_locations(sections).values()]
+    return [
+        entry
+        for entry in weights_table()
+        if users.intersection(entry.methods) or any(one.startswith(f"{entry.repository}/") for one in locations)
+    ]
 
 
 def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
@@ -213,7 +230,7 @@ def _describe_gpu() -> str:
     return "\n".join(text if count == 1 else f"{count} x {text}" for text, count in descriptions.items())
 
 
-def _describe_weights_table(weights_dir: str) -> Iterator[str]:
+def _describe_weights_table(entries: Sequence[Weights], weights_dir: str) -> Iterator[str]:
     """Yield the table of pretrained weights, with a description and the license below each row."""
     rows = [
         (
@@ -222,11 +239,11 @@ def _describe_weights_table(weights_dir: str) -> Iterator[str]:
             entry.methods[0],
             _describe_state(entry, weights_dir),
         )
-        for entry in weights_table()
+        for entry in entries
     ]
     header, *lines = detect_screen().fit_rows([("pretrained weights", "GB", "NAME", "state"), *rows])
     yield header
-    for line, entry in zip(lines, weights_table(), strict=True):
+    for line, entry in zip(lines, entries, strict=True):
         yield line
         yield detect_screen().fill(_describe_entry(entry), "    ", "    ")
     yield f"Download missing or damaged weights with `{fetch_command(['NAME'], weights_dir)}`.\n"

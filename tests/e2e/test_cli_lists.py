@@ -17,6 +17,7 @@ from bench.config.presets import load_presets
 from bench.config.profile import load_profile
 from bench.config.settings import resolve_settings, shared_settings
 from bench.reporting.terminal.screen import Screen
+from generators.weights import required_weights, weights_table
 from metrics.cards import QUESTIONS, load_cards
 from tests.support.fake_gpus import report_gpus
 from tests.support.tiny_grid import BRIGHTNESS
@@ -325,7 +326,7 @@ def test_doctor_lists_packages_and_weights(capsys: pytest.CaptureFixture[str]) -
 
 
 @pytest.mark.parametrize(
-    ("profile", "width", "lists_presets"), [("table1", 200, False), ("table1", None, True), ("modern", 200, True)]
+    ("profile", "width", "lists_presets"), [("table1", 200, False), ("table1", None, False), ("modern", 200, True)]
 )
 def test_doctor_leads_with_the_models_of_the_profile(
     monkeypatch: pytest.MonkeyPatch, profile: str, width: int | None, lists_presets: bool
@@ -337,7 +338,20 @@ def test_doctor_leads_with_the_models_of_the_profile(
     leading = [*load_presets()] if profile == "modern" else PAPER_MODELS
     assert set(names[: len(leading)]) == set(leading)
     assert set(names) == {*find_plugins().methods, *(load_presets() if lists_presets else ())}
-    assert text.endswith(f"{len(load_presets())} presets of other models: `doctor --all`") != lists_presets
+    assert text.endswith(f"{len(load_presets())} presets of other models: `doctor --profile modern`") != lists_presets
+
+
+@pytest.mark.parametrize("section", ["", 'class = "wan22_ti2v_5b"', 'class = "diffusers_video"\nweights = "hub:{}"'])
+def test_doctor_lists_only_the_models_and_weights_of_a_profile(run_command, monkeypatch, workdir, section):
+    monkeypatch.setattr(machine_report, "_summarize_obstacles", lambda *_: "can run")
+    (wan,) = required_weights("wan22_ti2v_5b")
+    Path("own.toml").write_text(f'extends = "table1"\nname = "own"\n[methods.mine]\n{section.format(wan.repository)}')
+    text = run_command(f"doctor --profile {'own.toml' if section else 'table1'} --all").out
+    methods = set(re.findall(r"(?m)^(\w+) +can run", text))
+    assert methods == {*find_plugins().methods, *(["mine"] if section else [])}
+    users = (*PAPER_MODELS, "first_chunk", "mawe", "clip", "degradation", *(["wan22_ti2v_5b"] if section else []))
+    listed = set(re.findall(r"(?m)^(\S+) +[\d.]+ +\S+ +(?:missing|present|damaged)$", text))
+    assert listed == {entry.repository for entry in weights_table() if {*entry.methods} & {*users}}
 
 
 def test_fetch_rejects_names_without_weights(capsys: pytest.CaptureFixture[str]) -> None:
