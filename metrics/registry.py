@@ -111,12 +111,7 @@ def metric_entry_points() -> dict[str, EntryPoint]:
     """
     installed = {entry.name: entry for entry in find_entry_points(METRIC_ENTRY_POINT_GROUP)}
     built_in = {name: EntryPoint(name, target, METRIC_ENTRY_POINT_GROUP) for name, target in BUILT_IN.items()}
-    overrides = {
-        name: entry
-        for name, entry in installed.items()
-        # Metadata left by an editable install of an earlier release may list our own metrics.
-        if name not in RESERVED_METRICS and not entry.module.startswith("metrics.")
-    }
+    overrides = {name: entry for name, entry in installed.items() if name not in RESERVED_METRICS}
     return installed | built_in | overrides
 
 

@@ -108,9 +108,6 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
         raise ConfigError(f"{where}.{typed.errors[0]}")
     section = typed.values
     unknown = sorted(section.keys() - fields.keys())
-    removed_settings = getattr(cls, "removed_settings", {})
-    if removed := [name for name in unknown if name in removed_settings]:
-        raise ConfigError(f"{where}: delete the setting {removed[0]!r}. {removed_settings[removed[0]]}")
     if unknown:
         valid = ", ".join(sorted(fields)) or "none"
         similar = difflib.get_close_matches(unknown[0], [*fields, *DESCRIPTION_KEYS], 1)

@@ -17,6 +17,7 @@ import msgspec
 from bench.errors import StoreError
 from bench.store.file_operations import encode_text, read_bytes
 from bench.store.json_files import read_json
+from bench.store.migrations.mawe_formula import rename_mawe_in_options
 from bench.store.own_files import find_digest, find_digests
 from generators.paths import is_symlink, list_folder
 
@@ -69,7 +70,7 @@ def list_report_files(path: Path) -> list[str]:
 def read_file_list(path: Path) -> Mapping[str, object]:
     """Return the content of a report's `FILE_LIST`, which is empty if the file is missing or corrupt."""
     try:
-        return read_json(path / FILE_LIST)
+        return rename_mawe_in_options(read_json(path / FILE_LIST))
     except StoreError:
         return {}
 

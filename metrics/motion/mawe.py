@@ -31,7 +31,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -68,11 +67,6 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
     """
 
     coeff: float = 9.5
-
-    removed_settings: ClassVar[Mapping[str, str]] = {
-        "mode": "`mawe` always has the paper's formula. For the authors' script, write `mawe_script` in place of "
-        "`mawe` wherever you read or select a score"
-    }
 
     def __post_init__(self) -> None:
         if not self.coeff > 0:

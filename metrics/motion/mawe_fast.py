@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -39,10 +38,6 @@ class MaweFast(SampledFlowSettings, MaweScript):
     Series, one value per sampled pair: `pair`, `weight`, `warp_error`, `motion` and `motion_squared`. See
     `metrics.features.sampled_flow.SampledFlowPass`. A window that contains no sampled pair has no score.
     """
-
-    removed_settings: ClassVar[Mapping[str, str]] = {
-        "mode": "`mawe_fast` always has the script's formula. For the paper's, score `mawe`"
-    }
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
         inside = (start <= series["pair"]) & (series["pair"] + 1 < stop)

@@ -36,9 +36,9 @@ def write_example(**options):
     "options",
     [
         {},
-        {"sort": "mawe_appendix"},
+        {"sort": "mawe"},
         {"metrics": "mawe,scuts,clip"},
-        {"metrics": "mawe_appendix=Error,scuts,clip"},
+        {"metrics": "mawe=Error,scuts,clip"},
     ],
 )
 def test_the_tables_have_the_same_bold_means_and_cite_the_appendix(options):

@@ -3,6 +3,7 @@
 The details of each score hold the values of both formulas, so nothing is computed from a video again.
 """
 
+import re
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
@@ -14,6 +15,9 @@ from bench.store.run_info import RunInfo, UnusedSection
 from metrics.api import MetricInfo
 
 MAWE, SCRIPT, FAST = "mawe", "mawe_script", "mawe_fast"
+
+APPENDIX = "mawe_appendix"
+"""Up to 0.25.0, a name of the paper's formula. Settings and a report's options stored it as the user typed it."""
 
 WITHIN_SHOTS = "mawe_within_shots"
 """A score that is derived on reading. Bundles stored it with the old formula."""
@@ -96,7 +100,7 @@ def _drop_mode(values: Mapping[str, Any]) -> dict[str, Any]:
 def rename_mawe_in_run(info: RunInfo) -> RunInfo:
     """Upgrade the descriptions of MAWE, its settings, and the columns of a protocol."""
     plugins = {metric.name for metric in info.metrics if not metric.is_built_in}
-    names = {MAWE, FAST} - plugins
+    names = {MAWE, FAST, APPENDIX} - plugins
     metrics = tuple(
         _upgrade_description(metric) if metric.name in names else metric
         for metric in info.metrics
@@ -128,16 +132,32 @@ def _upgrade_settings(settings: Any, names: set[str]) -> Any:
     upgraded = dict(settings)
     if sections := settings.get("metrics"):
         upgraded["metrics"] = {name: _drop_mode(one) if name in names else one for name, one in sections.items()}
+    run = settings.get("run")
+    if APPENDIX in names and isinstance(run, Mapping) and APPENDIX in run.get("metrics", ()):
+        selected = dict.fromkeys(MAWE if name == APPENDIX else name for name in run["metrics"])
+        upgraded["run"] = {**run, "metrics": [*selected]}
     table = settings.get("table")
     if isinstance(table, Mapping) and "columns" in table:
-        upgraded["table"] = {**table, "columns": {name: _upgrade_column(one) for name, one in table["columns"].items()}}
+        columns = {name: _upgrade_column(one, names) for name, one in table["columns"].items()}
+        upgraded["table"] = {**table, "columns": columns}
     return upgraded
 
 
-def _upgrade_column(column: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Let a protocol's column name the metric instead of a detail of `mawe`."""
+def _upgrade_column(column: Mapping[str, Any], names: set[str]) -> Mapping[str, Any]:
+    """Let a protocol's column name the metric instead of a detail or a former name of `mawe`."""
+    if APPENDIX in names and column.get("metric") == APPENDIX:
+        return {**column, "metric": MAWE}
     metric = {"paper": MAWE, "official": SCRIPT}.get(column.get("part", ""))
     if column.get("metric") != MAWE or metric is None:
         return column
     title = "MAWE" if column["title"] == "MAWE (appendix)" else column["title"]
     return {name: value for name, value in column.items() if name != "part"} | {"title": title, "metric": metric}
+
+
+def rename_mawe_in_options(options: Mapping[str, object]) -> Mapping[str, object]:
+    """Upgrade the saved `--metrics` and `--sort` of a report, with which `judge` writes the report again."""
+    pattern = re.compile(rf"(^|,)\s*{APPENDIX}\s*(?=[,=]|$)", re.IGNORECASE)
+    return {
+        name: pattern.sub(rf"\1{MAWE}", value) if name in ("metrics", "sort") and isinstance(value, str) else value
+        for name, value in options.items()
+    }

@@ -199,10 +199,3 @@ def test_an_empty_list_of_paths_is_still_an_error(score):
     score("a --metrics scuts")
     with pytest.raises(ConfigError, match="no videos to score"):
         bench.score([], metrics="scuts", out="out")
-
-
-@pytest.mark.slow
-def test_mawe_appendix_selects_mawe(score):
-    score("a --metrics scuts")
-    score("--metrics mawe_appendix --flow dis --set metrics.mawe.size=64")
-    assert {*bench.load("out")["metric"]} == {"scuts", "mawe", "mawe_script"}

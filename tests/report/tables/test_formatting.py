@@ -132,9 +132,7 @@ def test_protocol_csv_names_the_formula(metrics, formula, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "options", [{"sort": "mawe_appendix"}, {"sort": "clip"}, {"metrics": "mawe_appendix,scuts,clip"}]
-)
+@pytest.mark.parametrize("options", [{"sort": "mawe"}, {"sort": "clip"}, {"metrics": "mawe,scuts,clip"}])
 def test_sorting_and_the_three_columns_of_the_paper_keep_the_answer(options, tmp_path):
     models = ("streaming_opensora", "svd", "seine")  # The variant has the best means.
     means = {model: {"mawe": 5.0 + rank, "scuts": 1.0 + rank, "clip": 30.0 - rank} for rank, model in enumerate(models)}

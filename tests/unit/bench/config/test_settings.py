@@ -9,10 +9,7 @@ from bench.config import settings
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.resolved_settings import metric_settings
-from bench.config.settings import resolve_settings, score_settings, with_local_weights
-from bench.errors import ConfigError
-from metrics.motion.mawe import Mawe
-from metrics.motion.mawe_fast import MaweFast
+from bench.config.settings import score_settings, with_local_weights
 
 
 @pytest.mark.parametrize(("resolution", "num_reads"), [(-1, 1), (60, 2)], ids=["settled", "just written"])
@@ -51,9 +48,3 @@ def test_a_tilde_in_the_weights_of_a_metric_is_the_home_folder(setting: str) -> 
     local = with_local_weights("mine", {setting: "~/file", "word": "~/file"}, "")
     assert Path(local[setting]) == Path.home() / "file"
     assert local["word"] == "~/file"
-
-
-@pytest.mark.parametrize(("cls", "advice"), [(Mawe, "write `mawe_script`"), (MaweFast, "score `mawe`")])
-def test_a_removed_setting_says_what_to_write(cls, advice):
-    with pytest.raises(ConfigError, match=f"delete the setting 'mode'.*{advice}"):
-        resolve_settings(cls, {"mode": "official"}, {}, "metrics.mawe")

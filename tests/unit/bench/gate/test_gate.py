@@ -516,7 +516,7 @@ def compare_mawe(path, paper, script, **options):
         (30, -4, {}, ["mawe"]),
         (-9, 4, {}, ["mawe_script"]),
         (4, 4, {"margin": "mawe=20%", "fail_if_worse": True}, []),
-        (9, 0, {"margin": "mawe_appendix=20%"}, ["mawe"]),
+        (9, 0, {"margin": "mawe=20%"}, ["mawe"]),
         (4, 4, {"margin": "mawe=20%,mawe_script=20%"}, ["mawe_script"]),
     ],
 )
@@ -528,4 +528,4 @@ def test_the_gate_tests_each_formula_of_mawe_under_its_own_name(tmp_path, paper,
 
 def test_two_margins_for_one_metric_are_refused(tmp_path):
     with pytest.raises(ConfigError, match=r"mawe has two margins.*mawe_script"):
-        compare_mawe(tmp_path, 0, 0, margin="mawe=5%,mawe_appendix=20%")
+        compare_mawe(tmp_path, 0, 0, margin="mawe=5%,MAWE=20%")

@@ -172,7 +172,7 @@ def test_the_flow_is_unavailable_only_without_torch_or_without_its_default_weigh
     assert [feature.is_unavailable() for feature in (*features, dis)] == [True, True, True, False]
 
 
-@pytest.mark.parametrize("names", [["mawe", "mawe_script"], ["mawe_script"], ["mawe_appendix"], ["MAWE (script)"]])
+@pytest.mark.parametrize("names", [["mawe", "mawe_script"], ["mawe_script"], ["MAWE (script)"]])
 def test_every_name_of_a_formula_scores_mawe(names):
     assert list(resolve_metrics(names)) == ["mawe"]
 

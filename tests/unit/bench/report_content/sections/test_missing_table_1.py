@@ -12,7 +12,7 @@ from bench.report_content.sections.missing_table_1 import explain_missing_table_
 from bench.store.store import open_store
 from tests.support.table_1 import build_from_videos, make_scored_videos
 
-PAPER_COLUMNS = "mawe_appendix,scuts,clip"
+PAPER_COLUMNS = "mawe,scuts,clip"
 TOY_CLIP = "metrics.clip.weights=mini:clip_score"
 
 

@@ -1,13 +1,16 @@
 """Scores and settings with the former setting `mode` get today's names of MAWE."""
 
+import json
 from dataclasses import replace
 
 import pytest
 
 from bench import compare, load
 from bench.config.profile import load_profile
+from bench.reporting.saved_options import read_saved_options
 from bench.store.migrations.mawe_formula import rename_mawe_in_run, rename_mawe_scores
 from bench.store.records import StoredScore
+from bench.store.report_list import FILE_LIST
 from bench.store.run_info import UnusedSection
 from bench.store.store import Store
 from metrics.motion.mawe import Mawe
@@ -99,3 +102,28 @@ def test_a_run_gets_todays_descriptions_settings_and_protocol(is_merged):
     old = describe(old_metrics, {**table, "columns": old_columns}, mode="official")
     current = describe((Mawe.info, MaweFast.info), table)
     assert rename_mawe_in_run(old) == rename_mawe_in_run(current) == current
+
+
+@pytest.mark.parametrize(("is_plugin", "name"), [(False, "mawe"), (True, "mawe_appendix")])
+def test_a_run_that_selected_the_former_name_selects_mawe(is_plugin, name):
+    def describe(metric):
+        table = {"columns": {"error": {"title": "Error", "metric": metric}}}
+        plugins = (replace(Mawe.info, name="mawe_appendix", is_plugin=True),) if is_plugin else ()
+        settings = {"run": {"metrics": ["scuts", metric]}, "table": table}
+        return replace(info("run", ["ours"]), metrics=(Mawe.info, *plugins), settings=settings)
+
+    assert rename_mawe_in_run(describe("mawe_appendix")) == describe(name)
+
+
+@pytest.mark.parametrize(
+    ("saved", "current"),
+    [
+        ("mawe_appendix", "mawe"),
+        ("scuts, mawe_appendix=Error,clip", "scuts,mawe=Error,clip"),
+        ("my_mawe_appendix,mawe=mawe_appendix", "my_mawe_appendix,mawe=mawe_appendix"),
+    ],
+)
+def test_the_saved_options_of_a_report_get_todays_name(tmp_path, saved, current):
+    (tmp_path / FILE_LIST).write_text(json.dumps({"metrics": saved, "sort": "mawe_appendix", "title": "mawe_appendix"}))
+    options = read_saved_options(tmp_path)
+    assert (options.metrics, options.sort, options.title) == (current, "mawe", "mawe_appendix")
