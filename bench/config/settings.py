@@ -34,9 +34,9 @@ from bench.config.importing.scopes import use_modules_of
 from bench.config.plugin import DESCRIPTION_KEYS, Plugin, strip_description
 from bench.config.pretrained_weights import find_weight_files, resolve_weights_path
 from bench.config.profile import RunSettings, convert_setting
+from bench.config.profile_sections import Settings
 from bench.config.provenance import installed_version
 from bench.config.relative_paths import describe_relative_paths, with_absolute_paths
-from bench.config.sections import Settings
 from bench.config.typed_values import format_paths, get_defaults, read_section, restore_paths
 from bench.config.value_types import read_annotation
 from bench.errors import ConfigError, PluginError, wrap_errors
@@ -108,9 +108,6 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
         raise ConfigError(f"{where}.{typed.errors[0]}")
     section = typed.values
     unknown = sorted(section.keys() - fields.keys())
-    removed_settings = getattr(cls, "removed_settings", {})
-    if removed := [name for name in unknown if name in removed_settings]:
-        raise ConfigError(f"{where}: delete the setting {removed[0]!r}. {removed_settings[removed[0]]}")
     if unknown:
         valid = ", ".join(sorted(fields)) or "none"
         similar = difflib.get_close_matches(unknown[0], [*fields, *DESCRIPTION_KEYS], 1)

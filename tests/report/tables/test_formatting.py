@@ -6,15 +6,15 @@ from dataclasses import replace
 import pytest
 
 import bench
-from bench.analysis.leaderboard.options import ReportOptions
-from bench.analysis.leaderboard.report import build_full_report
 from bench.analysis.loader import LoadedResults, load_results
 from bench.config.profile import load_profile
-from bench.reporting.tables.comparison import format_comparison_markdown
-from bench.reporting.tables.costs import build_cost_tables
+from bench.gate.output.full_table import format_comparison_markdown
+from bench.gate.output.printout import format_comparison_text
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions
+from bench.reporting.tables.cost_tables import build_cost_tables
 from bench.reporting.tables.paper_table import build_paper_table
-from bench.reporting.terminal.comparison import format_comparison_text
-from bench.reporting.terminal.summary import list_summary_tables
+from bench.reporting.terminal.report_summary import list_summary_tables
 from bench.reporting.write import build_data_tables
 from metrics.api import MetricInfo
 from tests.support.scored_runs import BUILT_IN_METRICS, write_scored_run
@@ -132,9 +132,7 @@ def test_protocol_csv_names_the_formula(metrics, formula, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "options", [{"sort": "mawe_appendix"}, {"sort": "clip"}, {"metrics": "mawe_appendix,scuts,clip"}]
-)
+@pytest.mark.parametrize("options", [{"sort": "mawe"}, {"sort": "clip"}, {"metrics": "mawe,scuts,clip"}])
 def test_sorting_and_the_three_columns_of_the_paper_keep_the_answer(options, tmp_path):
     models = ("streaming_opensora", "svd", "seine")  # The variant has the best means.
     means = {model: {"mawe": 5.0 + rank, "scuts": 1.0 + rank, "clip": 30.0 - rank} for rank, model in enumerate(models)}
