@@ -155,11 +155,11 @@ def test_add_a_method(run_command) -> None:
 def test_a_method_and_its_variants_join_a_table(run_command) -> None:
     page = "docs/guides/add-a-method.md"
     follow(page, skip="bench (report|compare)")
-    table = "run --methods streaming_t2v --prompts 1 --frames 18 --metrics scuts --executor serial --out results/toy"
-    run_command(table, "--set=methods.streaming_t2v.num_inference_steps=1", "--set=first_chunk.num_inference_steps=1")
+    Path("results").mkdir(exist_ok=True)
+    Path("results/published").symlink_to(REPOSITORY / "results/published")
+    trial = " --prompts 1 --metrics scuts --plugin baselines/zoom.py --executor serial"
     for line in re.findall(r"^python .*results/mine.*", (REPOSITORY / page).read_text("utf-8"), re.MULTILINE):
-        run_options = " --plugin baselines/zoom.py --executor serial" if " run " in line else ""
-        run_command(*split_command(line + run_options))
+        run_command(*split_command(line + (trial if " run " in line else " --prompts shared --metrics scuts")))
     rows = re.findall(r"(?m)^(\w[\w ]*?) +&", Path("zoom-ablation/ablation.tex").read_text("utf-8"))
     assert rows[-3:] == ["Zoom", "Short chunks", "Long chunks"]
 
