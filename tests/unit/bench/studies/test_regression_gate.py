@@ -1,4 +1,4 @@
-"""The gate's guide describes the current metrics: their limits, and the power that was measured with them."""
+"""The manual describes the gate's current metrics: their limits, and the power that was measured with them."""
 
 import json
 import re
@@ -11,6 +11,7 @@ from metrics.cards import load_cards
 from tests.conftest import REPOSITORY
 
 GUIDE = REPOSITORY / "docs/guides/regression-gate.md"
+RULES = REPOSITORY / "docs/reference/ranking-rules.md"
 
 
 def read_rows(lines):
@@ -33,9 +34,9 @@ def test_the_power_table_was_measured_with_the_current_metrics():
     assert [row for row in shown if row not in measured] == []
 
 
-def test_the_guide_lists_every_limit():
+def test_the_reference_lists_every_limit():
     documented = {}
-    for names, *limits in read_rows(GUIDE.read_text("utf-8").splitlines()):
+    for names, *limits in read_rows(RULES.read_text("utf-8").splitlines()):
         documented |= dict.fromkeys(re.findall(r"`(\w+)`", names), limits)
     declared = load_cards() | {metric.name: metric for metric in (*DERIVED_METRICS, JUMP)}
     for name, metric in declared.items():
