@@ -60,8 +60,8 @@ def test_every_link_stays_a_link_or_shows_its_path(site: Path) -> None:
 
 
 def test_link_to_a_source_file_opens_its_listing(site: Path) -> None:
-    path = "bench/analysis/records/merging.py"
-    assert f'href="../source/{path}.html"' in read_article(site / "reference/results-folders.html")
+    path = "metrics/api.py"
+    assert f'href="../source/{path}.html"' in read_article(site / "guides/add-a-metric.html")
     listing = strip_tags(read_article(site / f"source/{path}.html"))
     assert path in listing
     assert (REPOSITORY / path).read_text("utf-8") in listing
