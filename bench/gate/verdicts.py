@@ -1,4 +1,4 @@
-"""The rules that give each metric its verdict, in the order of docs/guides/regression-gate.md.
+"""The rules that give each metric its verdict, in the order of docs/reference/ranking-rules.md.
 
 Example: seven of eight videos burn out.
     >>> from metrics.api import MetricInfo

@@ -68,7 +68,7 @@ def test_the_card_states_the_measured_scales():
     scores = score_videos(pd.read_csv(SHIPPED_ORIGINAL_PAIRS), "sha256")
     assert set(scores.index) == set(videos.index)
     means = scores.official.groupby(videos.published_model.str.lower()).mean()
-    sentence = f"It gives StreamingT2V {means['streamingt2v']:.1f} and FreeNoise {means['freenoise']:.1f}"
+    sentence = f"gives StreamingT2V {means['streamingt2v']:.1f} and FreeNoise {means['freenoise']:.1f}"
     assert sentence in load_cards()["mawe"].real
     assert f"each of {len(scores)} original videos" in load_cards()["mawe"].real
 
