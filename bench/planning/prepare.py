@@ -45,7 +45,7 @@ from bench.planning.external import plan_external
 from bench.planning.grid import Grid, first_chunk_class, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.ignored_settings import refuse_ignored_run_settings
 from bench.planning.joining.inputs import choose_profile, take_table_options
-from bench.planning.joining.joined_table import Table, find_table_to_join
+from bench.planning.joining.joined_table import Table, find_table_to_join, join_in_new_folder
 from bench.planning.joining.metrics import check_table_metrics
 from bench.planning.joining.models import check_results_folder, leave_out_table_models
 from bench.planning.native_formats import describe_cropped_files, with_native_formats
@@ -138,12 +138,19 @@ class PreparedWork:
 @gc_disabled()
 def prepare_run(options: RunOptions) -> PreparedWork:
     """Plan a `run` command. Stored videos of the same command are reused, whatever their keys."""
-    out, redo = options.out, options.redo
     shard = parse_shard(options.shard)
+    named_store = open_store(options.out) if options.out else None
+    table = find_table_to_join(options.join, named_store)
+    with join_in_new_folder(table):
+        return _prepare_run(options, shard, named_store, table)
+
+
+def _prepare_run(
+    options: RunOptions, shard: tuple[int, int], named_store: Store | None, table: Table | None
+) -> PreparedWork:
+    out, redo = options.out, options.redo
 
     # 1. Load the plugins and the profile, and list the videos.
-    named_store = open_store(out) if out else None
-    table = find_table_to_join(options.join, named_store)
     profile = options.profile or (choose_profile(table) if table else DEFAULT_RUN_PROFILE)
     options = replace(options, profile=profile, plugins=_absolute_paths(options.plugins))
     plugins = find_plugins(options.plugins)

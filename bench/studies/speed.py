@@ -12,6 +12,7 @@ comparable filters if it is installed. If DINOv2 has been fetched, the gate is a
 `--busy`, `score` is timed alone and beside two busy processes.
 
 The measurements take turns, so that a busy machine slows all of them alike. Compare ratios between machines, not times.
+`OPENBLAS_CORETYPE` can keep NumPy from using AVX-512, which slows MAWE, so unset it for this command.
 
 Example:
     $ python -m bench.studies.speed
@@ -317,7 +318,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--videos", type=Path, nargs="+", help="video files (default: a synthetic video)")
     parser.add_argument("--flow-weights", default="", help="a RAFT checkpoint")
-    parser.add_argument("--frames", type=int, default=3, help="frames on which MAWE is timed (default: 3)")
+    parser.add_argument("--frames", type=int, default=5, help="frames on which MAWE is timed (default: 5)")
     parser.add_argument("--cores", type=int, help="compare MAWE on one core and on this many")
     parser.add_argument("--busy", metavar="A,B", help="metrics to time on --videos beside two busy processes")
     parser.add_argument("--rounds", type=int, default=3, help="repetitions (default: 3)")

@@ -1,7 +1,8 @@
 """Read the table that a command joins, and verify its first chunks."""
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import PureWindowsPath
@@ -12,7 +13,7 @@ from bench.config.catalog import FIRST_CHUNK
 from bench.config.profile import VideoSettings
 from bench.config.profile_sections import Settings, find_table
 from bench.config.prompt import Prompt
-from bench.errors import ConfigError, CorruptFileError, StoreError, TransientStorageError
+from bench.errors import ConfigError, ConflictError, CorruptFileError, Remedies, StoreError, TransientStorageError
 from bench.identity.comparison import without_local_paths
 from bench.store.bundles import open_records
 from bench.store.inspection.hidden_videos import find_foreign_records
@@ -113,6 +114,24 @@ def find_table_to_join(source: str, out: Store | None) -> Table | None:
     joined = [record for record in records if record.joined_from]
     label = escape_text(f"the table {joined[0].joined_from}, which {out} has joined,")
     return _read_table(label, out, joined, is_results_folder=True)
+
+
+@contextmanager
+def join_in_new_folder(table: Table | None) -> Iterator[None]:
+    """Add `--join` to the advice to leave a folder that has joined a table. The folder does not store its path."""
+    try:
+        yield
+    except ConflictError as error:
+        if table is None or not table.is_results_folder:
+            raise
+        name = escape_text(table.records[0].joined_from)
+        remedies: Remedies = {}
+        for purpose, remedy in error.remedies.items():
+            if isinstance(remedy, str) or "--out" not in remedy:
+                remedies[purpose] = remedy
+            else:
+                remedies[f"{purpose} (TABLE is the path of {name})"] = {**remedy, "--join": "TABLE"}
+        raise ConflictError(error.problem, remedies) from None
 
 
 def _read_table(label: str, store: Store, records: Sequence[Record], *, is_results_folder: bool) -> Table:

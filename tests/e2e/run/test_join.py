@@ -348,5 +348,17 @@ def test_the_advice_after_an_edit_works_in_a_joined_folder(run, share):
 
 
 @pytest.mark.slow
+def test_the_advice_to_leave_a_joined_folder_joins_the_table_again(run, share):
+    share()
+    Path("hold.py").write_text(PLUGIN)
+    run("run --plugin hold.py --methods hold --join theirs.zip --executor serial --out mine")
+    Path("hold.py").write_text(PLUGIN + "# edited")
+    error = run("run --plugin hold.py --methods hold --prompts 1 --executor serial --out mine", code=2)
+    command = re.search(r"To use a new folder .*?: python -m bench (.*)", error)[1]
+    run(command.replace("TABLE", "theirs.zip"))
+    assert set(bench.load(re.search(r"--out (\S+)", command)[1]).method) == {"pan", "hold"}
+
+
+@pytest.mark.slow
 def test_a_table_of_external_videos_cannot_be_joined(run):
     assert "first chunk" in refuse(run, f"{JOIN} --join {REPOSITORY / 'results/published/five-models.zip'}")
