@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
-from bench.analysis.exclusions import Exclusion
+from bench.analysis.exclusions import Exclusion, Output
 from bench.analysis.records.common_duration import CommonDuration, keep_common_duration, keep_pair_durations
 from bench.analysis.records.failure_column import add_time_to_failure
 from bench.analysis.records.first_frames import keep_first_frames, keep_first_seconds
@@ -122,9 +122,14 @@ class LoadedResults:
     @cached_property
     def exclusions(self) -> tuple[Exclusion, ...]:
         """The table's exclusions. They are decided once, on the common duration, and hold for all steps."""
+        return self.find_exclusions(only_means=False)
+
+    def find_exclusions(self, *, only_means: bool) -> tuple[Exclusion, ...]:
+        """Return the table's exclusions, or only those that can change a mean."""
         info = self.stored.info
         is_described = info.method_infos.keys() >= set(info.methods)  # Otherwise, this has to import the plugins.
-        return Results(self.common.sources, method_infos={} if is_described else self._method_infos).exclusions
+        results = Results(self.common.sources, method_infos={} if is_described else self._method_infos)
+        return results.find_exclusions(Output.TABLE, only_means=only_means)
 
     @property
     def _method_infos(self) -> dict[str, MethodInfo]:

@@ -287,7 +287,7 @@ def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.Dat
     tables = {
         "table1.csv": add_own_fields(data_files.tabulate_results(report), [row.method for row in report.rows], report),
         "scores.csv": data_files.tabulate_mean_scores(report),
-        "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(loaded), results.videos),
+        "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(loaded, loaded.exclusions), results.videos),
         "comparisons.csv": data_files.tabulate_comparisons(report),
         "drift-tests.csv": data_files.tabulate_drift_tests(report.drift_tests),
         "segments.csv": data_files.tabulate_segments(whole),

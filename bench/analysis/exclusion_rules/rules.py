@@ -80,11 +80,11 @@ RULES = (
 """The rules in the order in which they run. Of several reasons, an output names the first."""
 
 
-def find_exclusions(contest: Contest, output: Output = TABLE) -> tuple[Exclusion, ...]:
-    """Apply the rules of one kind of output."""
+def find_exclusions(contest: Contest, output: Output = TABLE, *, only_means: bool = False) -> tuple[Exclusion, ...]:
+    """Apply the rules of one kind of output. `only_means` skips the costly rules on winning, which change no mean."""
     contest.exclusions.clear()
     for rule in RULES:
-        if output in rule.outputs:
+        if output in rule.outputs and not (only_means and rule.level <= Level.CANNOT_WIN):
             found = [_to_exclusion(rule, match) for match in rule.find(contest)]
             contest.exclusions.extend(exclusion for exclusion in found if exclusion.methods)
     return tuple(contest.exclusions)
