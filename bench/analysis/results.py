@@ -88,7 +88,9 @@ class Results:
             counts = Counter((record.prompt_key, record.seed) for record in records)
             records = tuple(record for record in records if counts[record.prompt_key, record.seed] > 1)
         pending = {method: self.count_pending(method) for method in self.info.methods}
-        return find_exclusions(Contest(records, self.sources, self.method_infos, pending), output, only_means=only_means)
+        return find_exclusions(
+            Contest(records, self.sources, self.method_infos, pending), output, only_means=only_means
+        )
 
     @cached_property
     def videos(self) -> pd.DataFrame:

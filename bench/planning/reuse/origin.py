@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from bench._system.console import escape_text, log_message, muted_messages
 from bench._system.urls import require_local_input
+from bench.errors import ConfigError
 from bench.inputs.folders import discover_videos, expand_folder_globs, find_model_folders
 from bench.inputs.manifest import VideoEntry
 from bench.planning.reuse.earlier_options import find_common_options, inherit_prompt, restore_seams
@@ -37,6 +38,11 @@ def follow_origin(options: ScoreOptions) -> tuple[ScoreOptions, list[VideoEntry]
     origin = _find_origin(options.prompts.removesuffix("run.json"), options)
     if origin is None:
         require_local_input(options.prompts)
+        if Path(options.prompts).with_name("cells").is_dir():  # Otherwise, this is a prompt list with that name.
+            raise ConfigError(
+                f"--prompts {escape_text(options.prompts)} gives prompts only to the files that its folder has scored, "
+                "and only without other options on prompts, names or references. Pass the prompt list instead"
+            )
         return options, []
     log_message(f"note: the videos keep their prompts and options from {escape_text(options.prompts)}")
     common = find_common_options(origin.records)

@@ -54,6 +54,12 @@ def test_a_renamed_folder_replaces_its_model_and_keeps_its_scores():
     assert "all intact" in verify(Store("results/scores")).sentence()
 
 
+def test_a_folder_gives_its_prompts_only_to_the_files_that_it_has_scored():
+    score(write_folder("base"))
+    with pytest.raises(ConfigError, match="only to the files that its folder has scored"):
+        bench.score(write_folder("ours"), prompts="results/scores/run.json", out="other")
+
+
 def test_the_reference_and_saved_imports_follow_a_renamed_folder():
     Path("x.json").write_text('{"color": [0.5, [{"video_path": "0.mp4", "video_results": 0.5}]]}')
     score(write_folder("ours"), write_folder("base"), "--reference", "base", "--import", "base=x.json", metrics="psnr")
