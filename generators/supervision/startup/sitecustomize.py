@@ -1,7 +1,8 @@
 """Turn Python's audit events into accesses to files, and let a method's child process report its own.
 
-A child appends one line per access to the file that `TRACE_VARIABLE` names, where the harness collects them. The child
-may belong to another environment, so this file imports only the standard library, and must run on Python 3.8.
+The text of a script does not show which checkpoint it loads, so this folder is put on the child's `PYTHONPATH`. The
+child appends one line per access to the file that `TRACE_VARIABLE` names, where the harness collects them. It may
+belong to another environment, so this file imports only the standard library, and must run on Python 3.8.
 """
 
 # ruff: noqa: PTH100, PTH116, PTH118, PTH120 - importing pathlib would slow down the start of every child
