@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Literal
 
 if TYPE_CHECKING:
     from fractions import Fraction
@@ -22,8 +22,6 @@ if TYPE_CHECKING:
     from bench.store.store import Store
     from metrics import Metric, VideoScores
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 Names = str | Sequence[str]
 """A list of names or titles, in any letter case, or one string in which commas separate them."""
@@ -48,7 +46,7 @@ def _api_call(*, reads_only: bool = False) -> Iterator[None]:
         yield
 
 
-def _reject_misplaced_urls(function: Callable[P, T]) -> Callable[P, T]:
+def _reject_misplaced_urls[**P, T](function: Callable[P, T]) -> Callable[P, T]:
     """Decorate a function so that it raises ConfigError if an argument that must be a local path is a URL."""
 
     @wraps(function)

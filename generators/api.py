@@ -26,7 +26,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, ClassVar, Protocol, TypeVar
+from typing import Any, ClassVar, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
@@ -221,10 +221,7 @@ class Method(Protocol):
         """
 
 
-M = TypeVar("M")
-
-
-def method(
+def method[M](
     *,
     name: str,
     title: str,
@@ -304,7 +301,7 @@ class MethodClassInfo:
     draws_start: bool
 
 
-def method_class(
+def method_class[M](
     *,
     name: str,
     continues_start: Callable[[Mapping[str, Any]], bool],

@@ -13,14 +13,13 @@ from collections import deque
 from collections.abc import Iterable
 from logging import Logger
 from types import FrameType, FunctionType, ModuleType
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from generators.supervision.video_context import get_video_context
 
 if TYPE_CHECKING:
     from torch import nn
 
-Network = TypeVar("Network", bound="nn.Module")
 
 PLAIN_PROCESSORS = ("AttnProcessor", "AttnProcessor2_0")
 """diffusers' default processors, which compute nothing but attention."""
@@ -29,7 +28,7 @@ SHARED_TYPES = (type, ModuleType, FrameType, Logger)
 """The search for a processor stops at these, because they lead to most objects of the process."""
 
 
-def watch_processors(denoiser: Network) -> Network:
+def watch_processors[Network: nn.Module](denoiser: Network) -> Network:
     """Return the denoiser, and have the current video report any of its processors that the caller replaces."""
     attributes = vars(denoiser)
     if "_processor_watch" not in attributes:

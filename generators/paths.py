@@ -1,8 +1,8 @@
-"""Inspect paths without mistaking an unreadable file for a missing one, on every version of Python.
+"""Inspect paths without mistaking an unreadable file for a missing one.
 
-In Python 3.14, `Path.exists`, `is_file`, `is_dir` and `is_symlink` return False for every error, such as a denied
-permission or a lost network drive. Since 3.12, `Path.glob` skips a folder after any error. These functions raise the
-OSError instead. Use them wherever "missing" leads to replacing, deleting or omitting something.
+`Path.exists`, `is_file`, `is_dir` and `is_symlink` return False for every error, such as a denied permission or a lost
+network drive, and `Path.glob` skips a folder after any error. These functions raise the OSError instead.
+Use them wherever "missing" leads to replacing, deleting or omitting something.
 
 Example:
     >>> exists(Path("missing")), is_dir(Path())

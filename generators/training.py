@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any, ClassVar, Literal, TypeVar
+from typing import Any, ClassVar, Literal
 
 import numpy as np
 import torch
@@ -27,8 +27,6 @@ from diffusers.training_utils import EMAModel
 from torch import Tensor, nn
 
 from generators.paths import is_dir, is_file
-
-T = TypeVar("T")
 
 Schedule = Literal["constant", "cosine"]
 """Learning rate schedule after the warm-up: constant, or cosine decay to zero."""
@@ -136,7 +134,7 @@ def trainable_parameters(network: nn.Module) -> list[nn.Parameter]:
     return [parameter for parameter in network.parameters() if parameter.requires_grad]
 
 
-def train(task: TrainingTask, folder: Path, weights: Path, until: int | None = None) -> Iterator[tuple[int, float]]:
+def train[T](task: TrainingTask, folder: Path, weights: Path, until: int | None = None) -> Iterator[tuple[int, float]]:
     """Train a task's model, yield (step, loss) after each optimizer step, and export the model after the last one.
 
     Args:

@@ -38,7 +38,7 @@ import math
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import ClassVar, Literal, Protocol, TypeGuard, TypeVar, get_args, runtime_checkable
+from typing import ClassVar, Literal, Protocol, TypeGuard, get_args, runtime_checkable
 
 import numpy as np
 from numpy.typing import NDArray
@@ -431,10 +431,7 @@ class SupportsResolvedSettings(Protocol):
         """
 
 
-MetricT = TypeVar("MetricT")
-
-
-def metric(
+def metric[MetricT](
     *,
     name: str,
     title: str,

@@ -90,7 +90,8 @@ def _generate_noise(shape: tuple[int, ...]) -> Frames:
     """Return frames of noise that differ from each other in brightness and color."""
     generator = np.random.default_rng(0)
     gains = generator.uniform(0.1, 1.0, (shape[0], 1, 1, 3)).astype(np.float32)
-    return (gains * generator.integers(0, 256, shape, dtype=np.uint8)).astype(np.uint8)
+    frames: NDArray[np.uint8] = (gains * generator.integers(0, 256, shape, dtype=np.uint8)).astype(np.uint8)
+    return frames
 
 
 def _find_tolerance(values: NDArray[np.float64]) -> float:

@@ -22,7 +22,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -40,8 +40,6 @@ Columns = Mapping[str, NDArray[np.float64]]
 """The series of several videos by name, each of shape [videos, values]. Undefined values are NaN."""
 
 NO_PARTS: Mapping[str, Part] = MappingProxyType({})
-
-MetricT = TypeVar("MetricT", bound="SeriesMean")
 
 
 class WindowedMetric(ABC):
@@ -175,7 +173,7 @@ class PerPair(_DefinedMean):
         return _PerPairAccumulator(self)
 
 
-class BatchAccumulator(ABC, Generic[MetricT]):
+class BatchAccumulator[MetricT: SeriesMean](ABC):
     """An accumulator that measures the frames in batches of a fixed size, however they arrive."""
 
     def __init__(self, metric: MetricT) -> None:

@@ -78,7 +78,7 @@ def find_entry_points(group: str) -> EntryPoints:
     folders = [(folder, _read_modification_time(folder)) for folder in sys.path]
     package_folders = tuple((folder, modified) for folder, modified in folders if _has_packages(folder, modified))
     select_entry_points = _scan_entry_points(package_folders)
-    return EntryPoints(select_entry_points(group))  # A copy, because it is mutable in Python 3.11.
+    return select_entry_points(group)
 
 
 @lru_cache(maxsize=256)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager
 from typing import Any
@@ -59,7 +59,7 @@ class VideoScorer:
         self._accumulators: dict[str, Accumulator] = {}
         self._passes: dict[Feature, FeaturePass] = {}
         self._readers: dict[Feature, list[str]] = defaultdict(list)
-        self._shared: dict[Hashable, Any] = {}
+        self._shared: dict[object, Any] = {}
         for name, metric in metrics.items():
             self.add(name, metric)
 

@@ -55,7 +55,7 @@ hypothesis.settings.load_profile("tests")
 # earlier in the process. It has no setting for this.
 providers.is_local_module_file = lambda path: False
 # Hypothesis registers its random generator on first use, and warns if it finds no object that refers to it. After
-# `gc.freeze()`, it would find none on Python 3.14.
+# `gc.freeze()`, it would find none.
 with deterministic_PRNG():
     pass
 
@@ -209,7 +209,7 @@ def _forget_earlier_fetch(pytestconfig: pytest.Config) -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_teardown() -> Generator[None, None, None]:
+def pytest_runtest_teardown() -> Generator[None]:
     """Fail a test that leaves the Hub client online. Later tests would download weights, and fail in its place."""
     yield
     constants = sys.modules.get("huggingface_hub.constants")
@@ -247,7 +247,7 @@ def shared_imports(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPat
 
 
 @pytest.fixture(scope="module")
-def shared_image_features() -> Generator[None, None, None]:
+def shared_image_features() -> Generator[None]:
     """Measure equal frames only once per test file."""
     from tests.support.memoizing import memoize_image_features
 

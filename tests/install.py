@@ -14,7 +14,9 @@ from pathlib import Path
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-EXTRAS = "cuts,dev,docs,fidelity,ray,remote,xlsx"
+EXTRAS = "cuts,dev,docs,fidelity,remote,xlsx" + (",ray" if sys.version_info < (3, 15) else "")
+"""Ray has no build for Python 3.15, where its tests are skipped."""
+
 PYTHON = ".venv/bin/python"
 PYTORCH = ("torch", "torchvision")
 

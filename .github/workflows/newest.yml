@@ -17,6 +17,6 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.14" # Some packages publish their newest versions only for recent Pythons.
+          python-version-file: .python-version
       - run: pip install -c constraints.txt tox-uv
       - run: tox -e newest

@@ -13,7 +13,7 @@ jobs:
     name: All tests on Linux
     runs-on: ubuntu-latest
     container:
-      image: python:3.11-bookworm # Debian, which the install scripts need
+      image: python:3.14-bookworm # Debian, which the install scripts need
       options: --privileged # The cluster tests create their own namespaces.
     timeout-minutes: 90
     steps:
@@ -34,7 +34,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest]
-        python: ["3.11", "3.14"]
+        python: ["3.14", "3.15"]
     steps:
       - uses: actions/checkout@v6
         with:
@@ -52,13 +52,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest]
-        python: ["3.11", "3.12", "3.13", "3.14"]
-        include:
-          - os: windows-latest
-            python: "3.12"
-          - os: macos-latest
-            python: "3.12"
+        os: [ubuntu-latest, windows-latest, macos-latest]
+        python: ["3.14", "3.15"]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6

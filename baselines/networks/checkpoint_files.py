@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import torch
 from safetensors.torch import save_file
@@ -13,8 +13,6 @@ from torch import Tensor, nn
 
 from generators.checkpoints import load_strict
 from generators.weights import MissingWeightsError
-
-ModuleT = TypeVar("ModuleT", bound=nn.Module)
 
 
 def read_config(folder: Path) -> dict[str, Any]:
@@ -31,7 +29,7 @@ def read_config(folder: Path) -> dict[str, Any]:
     return values
 
 
-def load_pretrained(
+def load_pretrained[ModuleT: nn.Module](
     build: Callable[[Mapping[str, Any]], ModuleT],
     folder: Path,
     tensors: Mapping[str, Tensor],

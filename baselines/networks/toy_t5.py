@@ -89,7 +89,7 @@ class TransformerTask(TrainingTask):
             kind = "chunks"
             count = self.recipe.batch
         rows = random.scenes.integers(len(self.latents[kind]), size=count)
-        return rows, self.latents[kind][torch.as_tensor(rows)].float(), [self.captions[kind][i] for i in rows]
+        return rows, self.latents[kind][torch.as_tensor(rows)].float(), [self.captions[kind][i] for i in rows.tolist()]
 
     def export(self, network: Any, weights: Path) -> None:
         folder = weights / self.folder

@@ -16,13 +16,10 @@ import logging
 import sys
 import unicodedata
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TypeVar
 
 import click
 
 from bench._system.wrapping import wrap_for
-
-T = TypeVar("T")
 
 LOGGER_NAME = "bench"
 
@@ -176,7 +173,7 @@ def print_output(text: str) -> None:
     click.echo(wrap_for(sys.stdout, escape_lines(text)))
 
 
-def track_progress(items: Iterable[T], title: str, total: int) -> Iterator[T]:
+def track_progress[T](items: Iterable[T], title: str, total: int) -> Iterator[T]:
     """Yield `items`, and show a progress bar on standard error."""
     from rich.console import Console
     from rich.markup import escape

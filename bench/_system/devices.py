@@ -198,7 +198,7 @@ def _query_nvidia_smi() -> dict[str, GpuState]:
         output = subprocess.run(  # noqa: S603
             command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=QUERY_TIMEOUT_SECONDS, check=True
         ).stdout
-    except (OSError, subprocess.SubprocessError):  # The caller asks CUDA instead.
+    except OSError, subprocess.SubprocessError:  # The caller asks CUDA instead.
         return {}
     rows = re.findall(r"^(GPU-\S+), (\d+), (.*)$", output, re.MULTILINE)
     return {uuid: GpuState(int(mebibytes) * 2**20, mode.startswith("Exclusive")) for uuid, mebibytes, mode in rows}

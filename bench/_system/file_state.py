@@ -37,7 +37,7 @@ def read_state(path: Path) -> FileState | None:
     """Return the state of a regular file, or None if there is no such file."""
     try:
         status = path.stat()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return FileState.from_stat(status) if stat.S_ISREG(status.st_mode) else None
 

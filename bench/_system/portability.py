@@ -21,11 +21,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from io import TextIOWrapper
 from pathlib import Path, PurePath, PurePosixPath, PureWindowsPath
-from typing import TypeVar
 
 from bench.errors import ConfigError, sanitize
-
-T = TypeVar("T")
 
 OPEN_FILE_DELAYS = (0.01, 0.05, 0.2, 0.5, 1.0, 2.0)
 """The delays in seconds between attempts at a file that is open elsewhere. Readers and virus scanners are brief."""
@@ -68,7 +65,7 @@ def sync_to_disk(path: Path) -> None:
         os.close(descriptor)
 
 
-def retry_while_open(operation: Callable[[], T]) -> T:
+def retry_while_open[T](operation: Callable[[], T]) -> T:
     """Call a file operation, and repeat it for a few seconds while Windows denies access.
 
     Windows neither replaces nor deletes a file that a process has open, and does not open one that is being replaced.
@@ -88,7 +85,7 @@ def delete_locked_file(path: Path) -> None:
 
 
 def get_stem(path: str | PurePath) -> str:
-    """Return a path's name without its extension. A final period stays, although Python 3.14 takes it for one.
+    """Return a path's name without its extension. A final period stays, although `pathlib` takes it for one.
 
     Example:
         >>> get_stem("videos/A fox runs..mp4"), get_stem("frames/A fox runs.")

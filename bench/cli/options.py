@@ -1,15 +1,13 @@
 """Options that several commands share, and the headings under which `--help` lists them."""
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
 from bench._system.console import split_commas
 from bench.cli.help import GroupedOption
 from bench.errors import ConfigError
-
-T = TypeVar("T")
 
 PROFILE_HELP = "A name from `list profiles`, or a .toml file."
 COMMAND_LINE = "command line"
@@ -30,12 +28,12 @@ WORKERS = "Workers"
 OUTPUT = "Output"
 
 
-def grouped_option(heading: str, *names: str, **settings: Any) -> Callable[[Callable[..., T]], Callable[..., T]]:
+def grouped_option[T](heading: str, *names: str, **settings: Any) -> Callable[[Callable[..., T]], Callable[..., T]]:
     """Declare an option like `click.option`, and list it under `heading` in `--help`."""
     return click.option(*names, cls=GroupedOption, heading=heading, **settings)
 
 
-def profile_option(default: str, purpose: str) -> Callable[[Callable[..., T]], Callable[..., T]]:
+def profile_option[T](default: str, purpose: str) -> Callable[[Callable[..., T]], Callable[..., T]]:
     """Declare `--profile`. `purpose` is the start of its help text."""
     return click.option(
         "--profile", default=default, show_default=bool(default), metavar="PROFILE", help=f"{purpose} {PROFILE_HELP}"
@@ -179,7 +177,7 @@ SHARED_OPTIONS = (
 """Options of both `run` and `score`."""
 
 
-def shared_options(command: Callable[..., T]) -> Callable[..., T]:
+def shared_options[T](command: Callable[..., T]) -> Callable[..., T]:
     """Add `SHARED_OPTIONS` to a command."""
     for option in reversed(SHARED_OPTIONS):
         command = option(command)

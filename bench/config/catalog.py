@@ -30,7 +30,7 @@ from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.plugin_import import import_entry_point, import_plugin_file, import_user_module
 from bench.config.importing.scopes import forget_outdated_modules
 from bench.config.inheritance import BUILT_IN_PREFIXES
-from bench.config.plugin import DESCRIPTION_KEYS, Info, Plugin, apply_start_setting, validate_info
+from bench.config.plugin import DESCRIPTION_KEYS, Plugin, apply_start_setting, validate_info
 from bench.config.plugin_trust import trust_plugin
 from bench.config.presets import MODERN_PROFILE, load_presets
 from bench.config.profile import convert_setting
@@ -450,7 +450,7 @@ def _load_entry_points(kind: str, entries: Iterable[EntryPoint], broken: dict[st
     return classes
 
 
-def _load_plugins(
+def _load_plugins[Info: (MethodInfo, MetricInfo)](
     kind: str, entries: Mapping[str, EntryPoint], info_type: type[Info], broken: dict[str, str]
 ) -> dict[str, Plugin[Info]]:
     """Load and validate installed methods or metrics, and return them by name. Record errors in `broken`."""
@@ -467,7 +467,9 @@ def _load_plugins(
     return plugins
 
 
-def _add_plugins(known: dict[str, Plugin[Info]], plugins: Iterable[Plugin[Info]], file: str) -> None:
+def _add_plugins[Info: (MethodInfo, MetricInfo)](
+    known: dict[str, Plugin[Info]], plugins: Iterable[Plugin[Info]], file: str
+) -> None:
     """Add a file's plugins to `known`. A plugin replaces an installed one of the same name, unless that is reserved."""
     for plugin in plugins:
         name = plugin.info.name

@@ -167,7 +167,7 @@ def _declares_method(source: bytes) -> bool:
     try:
         with warnings.catch_warnings(action="ignore"):
             nodes = list(ast.walk(ast.parse(source)))
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return b"generators" in source or b"continues_start" in source  # Importing it only reports the error.
     our_names = {"generators"}
     for node in nodes:

@@ -48,7 +48,7 @@ def parse_text(text: str) -> object:
     try:
         with warnings.catch_warnings(action="ignore"):  # Python warns about some text that is not meant as code.
             return to_plain_value(ast.literal_eval(_TOKEN.sub(_translate_token, text)), "")
-    except (ValueError, TypeError, SyntaxError, RecursionError, MemoryError, ConfigError):
+    except ValueError, TypeError, SyntaxError, RecursionError, MemoryError, ConfigError:
         return text
 
 
@@ -56,7 +56,7 @@ def parse_toml(text: str) -> object:
     """Return the value that some text has in TOML, or None if it has none. A date or a time stays text."""
     try:
         value = tomllib.loads(f"value = {text}")["value"]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return text if isinstance(value, date | time) else value
 

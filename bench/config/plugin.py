@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from bench.config.inheritance import BUILT_IN_PREFIXES, inherit_from_base
 from bench.config.profile import Profile, convert_setting
@@ -15,15 +15,12 @@ from bench.errors import ConfigError, PluginError
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
 
-Info = TypeVar("Info", MethodInfo, MetricInfo)
-
-
 DESCRIPTION_KEYS = ("title", "paper", "licence", "group", "note")
 """The keys in such a section that describe the method and are not settings."""
 
 
 @dataclass(frozen=True)
-class Plugin(Generic[Info]):
+class Plugin[Info: (MethodInfo, MetricInfo)]:
     """A method or metric, and where it was found.
 
     Attributes:
@@ -123,7 +120,7 @@ def strip_file_hash(version: str) -> str:
     return version.partition("+")[0]
 
 
-def validate_info(info: Info, where: str) -> Info:
+def validate_info[Info: (MethodInfo, MetricInfo)](info: Info, where: str) -> Info:
     """Validate and return a plugin's `info`. Names are restricted because they appear in paths and on command lines."""
     try:
         convert_setting(type(info), vars(info), "`info`")

@@ -71,7 +71,7 @@ class Prompt:
             return _hash_prompt(self.score_prompt or self.text)
         first, *later = self._scored_texts
         starts = self.nominal_starts or [change.at for change in self.changes]
-        return _hash_prompt(first, tuple(map(TextChange, starts, later)))
+        return _hash_prompt(first, tuple(map(TextChange, starts, later, strict=False)))
 
     @property
     def identity(self) -> str | list[object]:

@@ -91,7 +91,7 @@ def _has_value(actual: Any, expected: Any) -> bool:
     if isinstance(actual, dict) and isinstance(expected, dict):
         return all(key in actual and _has_value(actual[key], value) for key, value in expected.items())
     if isinstance(actual, list | tuple) and isinstance(expected, list | tuple):
-        return len(actual) == len(expected) and all(map(_has_value, actual, expected))
+        return len(actual) == len(expected) and all(map(_has_value, actual, expected, strict=True))
     return np.array_equal(actual, expected)
 
 

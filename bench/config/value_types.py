@@ -117,7 +117,7 @@ def _evaluate_annotation(cls: type[Any], name: str) -> Any:
     holder = type("Holder", (), {"__annotations__": {name: field.type}})
     try:
         return typing.get_type_hints(holder, names, names)[name]
-    except (NameError, AttributeError, TypeError, SyntaxError):
+    except NameError, AttributeError, TypeError, SyntaxError:
         return Any
 
 

@@ -272,7 +272,7 @@ class CostMeter:
     @property
     def chunks(self) -> tuple[ChunkTime, ...]:
         """The time at which each chunk was ready, counting only the method's own steps."""
-        return tuple(map(ChunkTime, accumulate(self._seconds), self._frames))
+        return tuple(map(ChunkTime, accumulate(self._seconds), self._frames, strict=False))
 
     @property
     def counting(self) -> bool:

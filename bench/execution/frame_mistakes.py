@@ -28,7 +28,7 @@ RANGE_ADVICE = (
 
 _WRONG_RANGE = "its frames are in a wrong value range, as if"
 
-VALUE_MISTAKES: Mapping[str, Callable[[NDArray[np.int32]], NDArray[np.int32]]] = {
+VALUE_MISTAKES: Mapping[str, Callable[[NDArray[np.int32]], NDArray[np.integer]]] = {
     "its frames are inverted. A likely cause is multiplying values from 0 to 255 by 255 again": lambda x: 255 - x,
     f"{_WRONG_RANGE} values from 0 to 1 were read as -1 to 1": lambda x: (x + 255) // 2,
     f"{_WRONG_RANGE} values from -1 to 1 were clipped to 0 to 1": lambda x: np.clip(2 * x - 255, 0, 255),

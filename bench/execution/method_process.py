@@ -210,7 +210,7 @@ def get_input_descriptor() -> int | None:
     """Return the file descriptor from which `sys.stdin` reads, or None if it has none, as in a notebook."""
     try:
         return sys.stdin.fileno()
-    except (AttributeError, OSError, ValueError):
+    except AttributeError, OSError, ValueError:
         return None
 
 

@@ -114,7 +114,7 @@ class PairScorer:
         )
 
 
-def _until_stopped(chunks: Generator[Frames, None, None], stop: threading.Event) -> Generator[Frames, None, None]:
+def _until_stopped(chunks: Generator[Frames], stop: threading.Event) -> Generator[Frames]:
     """Yield chunks of frames, and raise CancelledError once `stop` is set."""
     with closing(chunks):
         for chunk in chunks:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Literal, TypeVar
+from typing import Literal
 
 from bench._system.devices import describe_device_problem, get_device_index
 from bench.config.profile import VideoSettings
@@ -22,8 +22,6 @@ from bench.failures.policy import decide, is_loss, merge_failures
 from bench.planning.estimates.pipeline_memory import SMALLEST_VIDEO
 from bench.planning.hardware import GIGABYTE, describe_tiling_remedy, describe_unfused_attention, estimate_gpu_gb
 from bench.store.records import Failure
-
-T = TypeVar("T")
 
 RunnerState = Literal["new", "loaded", "needs reload"]
 """A runner is "loaded" once it has finished a video. A failure before that, or unloading, makes its loader run again.
@@ -68,7 +66,7 @@ class RetryingMethod:
         self._offload_if_too_large()
         self.runner = create_runner(self._settings)
 
-    def run(self, attempt: Callable[[MethodRunner], T]) -> T:
+    def run[T](self, attempt: Callable[[MethodRunner], T]) -> T:
         """Call `attempt` until it succeeds. If no remedy is left, raise AttemptFailed with the first error."""
         failures: list[Failure] = []
         first_settings, first_memory = self._settings, self.memory
@@ -95,7 +93,7 @@ class RetryingMethod:
         self.runner.unload()
         self._state = "needs reload"
 
-    def _run_once(self, attempt: Callable[[MethodRunner], T]) -> T:
+    def _run_once[T](self, attempt: Callable[[MethodRunner], T]) -> T:
         """Call `attempt`, and keep track of the runner's state and warnings."""
         if self._state == "needs reload" and self._create_retry_runner is not None:
             self._replace_runner(self._settings)

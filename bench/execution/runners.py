@@ -6,7 +6,6 @@ import os
 from collections import defaultdict
 from collections.abc import Callable
 from functools import partial
-from typing import TypeVar
 
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.catalog import FIRST_CHUNK, Catalog
@@ -21,8 +20,6 @@ from generators.supervision.launchers import leave_process_group
 
 IDLE_MEMORY_FRACTION = 0.2
 """The processes of methods that wait for their next video may take this share of the available memory, in total."""
-
-T = TypeVar("T")
 
 
 class Runners:
@@ -61,7 +58,7 @@ class Runners:
             )
         return self._methods[name]
 
-    def run(self, name: str, attempt: Callable[[MethodRunner], T]) -> T:
+    def run[T](self, name: str, attempt: Callable[[MethodRunner], T]) -> T:
         """Call `RetryingMethod.run`, after unloading the previous method unless it may stay."""
         if name != self._active_name:
             if self._active_name and not self._may_stay_loaded(self._active_name):

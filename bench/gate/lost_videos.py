@@ -41,8 +41,10 @@ def compare_with_and_without(
     comparisons = compare_scores(scores, prompts, margins, gains_count=gains_count)
     if not any(lost_pairs):
         return comparisons
-    intact = compare_scores(list(map(_drop_pairs, scores, lost_pairs)), prompts, margins, gains_count=gains_count)
-    return list(map(_keep_stricter, comparisons, intact))
+    intact = compare_scores(
+        list(map(_drop_pairs, scores, lost_pairs, strict=True)), prompts, margins, gains_count=gains_count
+    )
+    return list(map(_keep_stricter, comparisons, intact, strict=True))
 
 
 def _drop_pairs(scores: PairedScores, pairs: list[int]) -> PairedScores:

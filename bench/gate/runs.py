@@ -106,7 +106,7 @@ def open_versions(
     selection = Selection(all_runs=all_runs, wanted=wanted)
     opened = {location: load_results([open_run(location)], selection).stored for location in dict.fromkeys(locations)}
     runs = [opened[location] for location in locations]
-    methods = list(map(_resolve_method, runs, models, locations))
+    methods = list(map(_resolve_method, runs, models, locations, strict=True))
     if locations[0] != locations[-1]:
         methods = [methods[0] or methods[1], methods[1] or methods[0]]
     for run, method, argument, location in zip(runs, methods, arguments, locations, strict=True):
@@ -116,7 +116,7 @@ def open_versions(
             raise ConfigError(
                 f"{argument}: choose one of the models {list_models(run)}, such as {location}:{run.info.methods[0]}"
             )
-    name_notes = check_ambiguous_names(list(map(ChosenModel, runs, locations, models, methods)))
+    name_notes = check_ambiguous_names(list(map(ChosenModel, runs, locations, models, methods, strict=True)))
     sides = list(zip(runs, methods, arguments, strict=True))
     versions = combine_versions(*sides)
     setting_notes = [

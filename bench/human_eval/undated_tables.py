@@ -5,7 +5,7 @@ Their order is unknown, so two of them that differ in a shared answer both count
 
 import re
 from collections.abc import Hashable, Sequence, Set
-from typing import Protocol, Self, TypeVar
+from typing import Protocol, Self
 
 STATUS_COLUMN = re.compile("export|status|updated|modified|approv|reject", re.IGNORECASE)
 """The columns that are ignored, because a tool may change them between two exports of the same answer."""
@@ -35,10 +35,7 @@ class Table(Protocol):
     def has_changed_repeats(self, other: Self) -> bool: ...
 
 
-TableType = TypeVar("TableType", bound=Table)
-
-
-def are_unordered_versions(first: TableType, second: TableType) -> bool:
+def are_unordered_versions[TableType: Table](first: TableType, second: TableType) -> bool:
     """Return whether two tables differ in a shared answer, and neither is known to be newer. Both then count."""
     are_undated = first.is_undated_table and second.is_undated_table
     return are_undated and first.has_changed_repeats(second) and _have_separate_ids(first, second)

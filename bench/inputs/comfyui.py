@@ -136,7 +136,7 @@ def _load_json(value: object) -> object:
         return value
     try:
         return json.loads(value) if len(value) <= MAX_GRAPH_LENGTH else None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 

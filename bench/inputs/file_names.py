@@ -270,7 +270,7 @@ class _PromptIndex:
         word_end = prefix_end + len(_WORD_END.split(prompt[prefix_end:], maxsplit=1)[0])
         extended_length = max(len(prefix) + 1, len(extract_alphanumerics(prompt[:word_end], self._dropped)))
         extended = self._measure_prefix(prompt, extended_length)
-        return len(prefix.encode()) >= MIN_TRUNCATED_BYTES and any(map(gt, extended, longest))
+        return len(prefix.encode()) >= MIN_TRUNCATED_BYTES and any(map(gt, extended, longest, strict=True))
 
     def _measure_prefix(self, prompt: str, num_alphanumerics: int) -> _PrefixSize:
         """Measure the shortest prefix of a prompt that has this many letters and digits."""

@@ -133,7 +133,7 @@ def read_manifest(path: Path, has_interval: bool = False) -> list[VideoEntry]:
     rows = read_video_rows(_read_table(path), name, has_interval)
     if not rows:
         raise ConfigError(f"{name} lists no videos. Add one row per video")
-    videos = list(map(_parse_row, rows, mask_secrets(map(_read_other_columns, rows), name)))
+    videos = list(map(_parse_row, rows, mask_secrets(map(_read_other_columns, rows), name), strict=True))
     files = _resolve_paths(videos, path.parent, name)
     return [replace(video, path=file, paired_by=path.name) for video, file in zip(videos, files, strict=True)]
 

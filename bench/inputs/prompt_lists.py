@@ -15,7 +15,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from importlib import resources
 from pathlib import Path
-from typing import TypeVar
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
 from bench._system.grouping import group_by
@@ -133,9 +132,6 @@ class ListedPrompt:
         return tuple(part for segment in self.texts for part in (segment.at, normalize_prompt(segment.text)))
 
 
-EntryT = TypeVar("EntryT", ListedPrompt, VideoEntry)
-
-
 def list_packaged_sets() -> tuple[str, ...]:
     """Return the sorted names of the packaged prompt sets."""
     files = (entry.name for entry in resources.files("prompts").iterdir())
@@ -235,7 +231,9 @@ def list_lines_with_comments(label: str) -> list[str]:
     return lines if any(map(starts_with_hash, lines)) else []
 
 
-def attach_score_prompts(source: str | Sequence[str], entries: Sequence[EntryT], noun: str) -> list[EntryT]:
+def attach_score_prompts[EntryT: (ListedPrompt, VideoEntry)](
+    source: str | Sequence[str], entries: Sequence[EntryT], noun: str
+) -> list[EntryT]:
     """Give each entry the score prompt, tags, style and further columns from the same line of a second list.
 
     The texts of a schedule in that list are joined with bars. Its times are not used.
@@ -360,7 +358,7 @@ def _parse_rows(rows: Sequence[Row], source: str) -> list[ListedPrompt]:
 
     Benchmarks repeat a prompt under several categories, so duplicates share their tags and their style.
     """
-    entries = list(map(_parse_row, rows, mask_secrets(map(read_extra_columns, rows), escape_text(source))))
+    entries = list(map(_parse_row, rows, mask_secrets(map(read_extra_columns, rows), escape_text(source)), strict=True))
     if any(entry.texts[0].generator is Generator.INFINITY_ROPE for entry in entries):
         entries = [_remove_duration(entry) for entry in entries]
     if not entries:

@@ -348,7 +348,7 @@ def parse_frame_rate(text: str, where: str) -> float:
     numerator, slash, denominator = text.strip().replace(",", ".").partition("/")
     try:
         fps = float(numerator) / float(denominator if slash else 1) if numerator else 0.0
-    except (ValueError, ZeroDivisionError):
+    except ValueError, ZeroDivisionError:
         fps = -1.0
     if fps and not 0.01 <= fps <= 1000:
         raise ConfigError(

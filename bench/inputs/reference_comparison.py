@@ -26,7 +26,7 @@ class DecodedVideo(NamedTuple):
     """A video's record, and its frames in chunks."""
 
     record: Record
-    chunks: Generator[Frames, None, None]
+    chunks: Generator[Frames]
 
 
 def reference_identity(reference: Record) -> str:
@@ -35,9 +35,7 @@ def reference_identity(reference: Record) -> str:
     return f"{reference.key} {reference.video_sha256}{revision}"
 
 
-def read_aligned(
-    record: Record, reference: Record, read: Callable[[Record], Generator[Frames, None, None]]
-) -> Generator[Frames, None, None]:
+def read_aligned(record: Record, reference: Record, read: Callable[[Record], Generator[Frames]]) -> Generator[Frames]:
     """Yield a video's frames so that their pixels match those of its reference. `read` decodes either video.
 
     `--size` crops two videos of different aspect ratios differently. That is right if one is a crop of the other,

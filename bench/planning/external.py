@@ -318,7 +318,7 @@ def _read_format(cell: Cell, store: Store) -> tuple[VideoSpec, bool] | None:
     assert video is not None
     try:
         header = read_header(video.path)
-    except (VideoError, OSError):  # Scoring reports this error for the video.
+    except VideoError, OSError:  # Scoring reports this error for the video.
         return None
     frame_format = video.wanted or FrameFormat()
     source = VideoSpec(header.width, header.height, video.fps or header.fps, header.num_frames)

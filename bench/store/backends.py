@@ -25,7 +25,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from bench.errors import ConfigError, StoreError, TransientStorageError, describe_exception, wrap_errors
 from bench.store.file_locks import hold_lock, remove_unlocked
@@ -53,8 +53,6 @@ DOWNLOAD_THREADS = 16
 
 MAX_CONFLICTS = 100
 """How often a read or an update starts over, because other writers have changed the object in the meantime."""
-
-T = TypeVar("T")
 
 
 class FileStamp(NamedTuple):
@@ -129,7 +127,7 @@ class Folder:
     def upload(self, name: str, *, keep: bool = True) -> None:
         """Store a file that was written under `path`, if it exists. Unless `keep` is set, drop the local copy."""
 
-    def update(self, name: str, rewrite: Callable[[], T]) -> T:
+    def update[T](self, name: str, rewrite: Callable[[], T]) -> T:
         """Let `rewrite` read a small file under `path` and write it again, without losing another writer's update.
 
         `rewrite` may be called several times. If locks do not reach the other writer, an update can still be lost
@@ -354,7 +352,7 @@ class ObjectStorage(Folder):
             self.remove_copy(name)
             self.refresh(name)
 
-    def update(self, name: str, rewrite: Callable[[], T]) -> T:
+    def update[T](self, name: str, rewrite: Callable[[], T]) -> T:
         """Let `rewrite` change the local copy of an object, and start over if another writer stores its own first."""
         for _ in range(MAX_CONFLICTS):
             self.fetch_latest(name)

@@ -210,7 +210,7 @@ def list_visible(folder: Path, pattern: str = "*") -> list[Path]:
     """Return the sorted visible entries of a folder that match a pattern, or [] if the folder does not exist."""
     try:
         return sorted(path for path in folder.iterdir() if is_visible(path.name) and path.match(pattern))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []
     except OSError as cause:
         raise read_error(folder, cause) from cause

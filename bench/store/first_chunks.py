@@ -170,7 +170,7 @@ class FirstChunks:
         self._files.fetch_latest(name)
         try:
             return msgspec.msgpack.decode(read_bytes(self._files.path / name), type=_PendingChunk)
-        except (CorruptFileError, msgspec.DecodeError):
+        except CorruptFileError, msgspec.DecodeError:
             return None
 
     def _unpack(self, key: str, pending: _PendingChunk) -> None:

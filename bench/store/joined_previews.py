@@ -26,7 +26,7 @@ class JoinedPreviews:
         """Return the local path of a preview, or None if the table had none."""
         return self._fetch(f"{JOINED_FOLDER}/{name}")
 
-    def copy_from(self, table: "JoinedPreviews", video_hashes: Collection[str]) -> None:
+    def copy_from(self, table: JoinedPreviews, video_hashes: Collection[str]) -> None:
         """Copy the previews of some videos from another folder's report, or from the table that it has joined."""
         prefixes = {digest[:HASH_DIGITS] for digest in video_hashes}
         for folder in ("report", JOINED_FOLDER):

@@ -15,15 +15,13 @@ import os
 import threading
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 from bench.config.provenance import current_release
 from bench.errors import CorruptFileError, StoreError
 from bench.store.file_operations import encode_text, read_bytes, write_bytes
-
-T = TypeVar("T")
 
 _REPAIR_HINT = "repeating the command that wrote it, such as `score` or `run`, regenerates it"
 
@@ -57,7 +55,7 @@ def _parse_finite_float(text: str) -> float:
     return value
 
 
-def parse_as(raw: Mapping[str, Any], kind: type[T], path: Path) -> T:
+def parse_as[T](raw: Mapping[str, Any], kind: type[T], path: Path) -> T:
     """Convert parsed JSON to an instance of `kind`. Raise CorruptFileError if a field has the wrong type."""
     try:
         with _CONVERSION_LOCKS.setdefault(os.getpid(), threading.RLock()):

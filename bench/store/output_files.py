@@ -117,6 +117,6 @@ def _find_conflict(path: Path, kind: OutputKind, made: Path, inputs: Iterable[st
         return "this command reads the file, and would overwrite it"
     try:
         is_replaceable = _is_empty(path) or kind.recognize(path)
-    except (ValueError, zipfile.BadZipFile):
+    except ValueError, zipfile.BadZipFile:
         is_replaceable = False
     return "" if is_replaceable else f"this file exists, and is not an output of `{kind.command} {kind.option}`"

@@ -141,7 +141,7 @@ def _read_outputs(path: Path) -> dict[str, list[str]] | None:
         return None
     try:
         return msgspec.json.decode(read_bytes(path), type=dict[str, list[str]])
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return None
 
 

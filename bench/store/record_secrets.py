@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 from bench.store.records import Failure, Record, StoredScore
 from generators.supervision.redaction import KEY_SHAPE, PREFIXED_KEY, Secrets, map_texts, redact, redact_settings
-
-Result = TypeVar("Result", Record, StoredScore, Failure)
 
 
 class RecordRedactor:
@@ -42,7 +40,7 @@ class RecordRedactor:
         parts = map_texts(score.parts, self._redact_data)
         return replace(self._redact_messages(score), settings=self._settings[key], parts=parts)
 
-    def _redact_messages(self, result: Result) -> Result:
+    def _redact_messages[Result: (Record, StoredScore, Failure)](self, result: Result) -> Result:
         if not result.reason and not result.traceback:
             return result
         reason, traceback = (redact(text, self._secrets) for text in (result.reason, result.traceback))

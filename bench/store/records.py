@@ -418,7 +418,7 @@ def _decode_fast(text: bytes, series: bool) -> Record | None:
         return None
     try:
         return msgspec.json.decode(text if series else SERIES_LINE.sub(b"", text), type=Record)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return None
 
 

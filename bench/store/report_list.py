@@ -54,7 +54,7 @@ def read_list(path: Path) -> FileList | None:
     try:
         content = json.loads(read_bytes(path))
         listed = msgspec.convert(content, FileList)
-    except (ValueError, RecursionError, msgspec.ValidationError):
+    except ValueError, RecursionError, msgspec.ValidationError:
         return None
     if content and listed.sha256 is None and "index.html" not in listed.files:
         return None

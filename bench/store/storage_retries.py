@@ -5,13 +5,9 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from functools import wraps
-from typing import ParamSpec, TypeVar
 
 from bench._system.console import log_message
 from bench.errors import TRANSIENT_ERRNOS, StoreError, TransientStorageError
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 RETRY_DELAYS = (0.1, 0.5, 2.0, 5.0, 20.0, 60.0)
 """The delays in seconds between the attempts at one request. They outlast an outage of a minute."""
@@ -20,7 +16,7 @@ MIN_ANNOUNCED_DELAY = 5.0
 """The shortest retry delay in seconds that is reported to the user."""
 
 
-def retry_transient(request: Callable[P, T]) -> Callable[P, T]:
+def retry_transient[**P, T](request: Callable[P, T]) -> Callable[P, T]:
     """Decorate a function so that it is retried after each of `RETRY_DELAYS` while it raises TransientStorageError.
 
     The last failure is raised as a plain StoreError, so that callers do not retry it again.

@@ -540,7 +540,7 @@ class Store:
                 return True
             needs_hash = not trusts_size or may_be_uncompressed(record.source, record)
             return needs_hash and self.hash_video(path, None).sha256 != record.video_sha256
-        except (VideoError, OSError):  # `verified_video` reports a missing or unreadable video.
+        except VideoError, OSError:  # `verified_video` reports a missing or unreadable video.
             return False
 
     @cached_property
@@ -548,7 +548,7 @@ class Store:
         """The external videos that had scores when this property was first read."""
         return ScoredFiles(self.records_without_series(), self.relocation)
 
-    def frames(self, record: Record, color_conversion: ColorConversion = "exact") -> Generator[Frames, None, None]:
+    def frames(self, record: Record, color_conversion: ColorConversion = "exact") -> Generator[Frames]:
         """Verify a finished video, and yield its frames [t, H, W, 3] as they were scored."""
         if not record.source:
             with self.temporary_video(record):

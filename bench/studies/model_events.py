@@ -75,7 +75,8 @@ def _cross_fade(clip: Clip, num_frames: float) -> Clip:
 def _raise_contrast(clip: Clip, percent: float) -> Clip:
     gains = ((1 + percent / 100) ** JOINS_PASSED).astype(np.float32)[:, None, None, None]
     gray = np.float32(clip[0].mean())
-    return (clip[TIMES] - gray) * gains + gray
+    raised: Clip = (clip[TIMES] - gray) * gains + gray
+    return raised
 
 
 def _add_steps(clip: Clip, color: tuple[float, float, float]) -> Clip:

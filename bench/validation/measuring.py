@@ -12,7 +12,6 @@ import multiprocessing
 import operator
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
-from typing import TypeVar
 
 import cv2
 import pandas as pd
@@ -24,8 +23,6 @@ from bench._system.resources import count_usable_cores
 Rows = list[dict[str, object]]
 """Table rows, each a mapping from column name to value."""
 
-Result = TypeVar("Result")
-
 
 def collect_rows(title: str, tasks: Sequence[Callable[[], Rows]], workers: int = 0) -> pd.DataFrame:
     """Run the tasks with `run_in_parallel`, show a progress bar, and return their rows in order."""
@@ -33,7 +30,7 @@ def collect_rows(title: str, tasks: Sequence[Callable[[], Rows]], workers: int =
     return pd.DataFrame([row for rows in results for row in rows])
 
 
-def run_in_parallel(tasks: Sequence[Callable[[], Result]], workers: int = 0) -> Iterator[Result]:
+def run_in_parallel[Result](tasks: Sequence[Callable[[], Result]], workers: int = 0) -> Iterator[Result]:
     """Yield the result of each task, in order.
 
     Args:

@@ -12,7 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import torch
 from safetensors import safe_open
@@ -67,10 +67,7 @@ class DerivedNetwork(nn.Module, ABC):
         (folder / CONFIG_FILE).write_text(json.dumps(asdict(self.config), indent=2) + "\n", encoding="utf-8")
 
 
-N = TypeVar("N", bound=DerivedNetwork)
-
-
-def load_derived_network(
+def load_derived_network[N: DerivedNetwork](
     folder: Path,
     build: Callable[[Path], N],
     remedy: str,

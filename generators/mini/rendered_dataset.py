@@ -15,7 +15,6 @@ from functools import partial
 from multiprocessing import get_context
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TypeVar
 
 import numpy as np
 import torch
@@ -23,9 +22,6 @@ from torch import Tensor
 
 from generators.mini.renderer import SIZE, Clip, random_clip
 from generators.training import StepRandom
-
-S = TypeVar("S")
-T = TypeVar("T")
 
 NUM_CLIPS, CLIP_FRAMES, NUM_STILLS = 8000, 51, 40000
 """Number of clips, frames per clip (the longest chunk of any toy model), and number of additional single frames."""
@@ -83,13 +79,13 @@ def load_captions(cache: Path, kind: str, count: int) -> list[str]:
     return captions
 
 
-def parallel_map_ranges(work: Callable[[Sequence[int]], T], count: int) -> list[T]:
+def parallel_map_ranges[T](work: Callable[[Sequence[int]], T], count: int) -> list[T]:
     """Split `range(count)` into short ranges, apply `work` to each in parallel, and return the results in order."""
     ranges = [range(begin, min(begin + _CLIPS_PER_JOB, count)) for begin in range(0, count, _CLIPS_PER_JOB)]
     return list(parallel_map(work, ranges))
 
 
-def parallel_map(work: Callable[[S], T], items: Iterable[S]) -> Iterator[T]:
+def parallel_map[S, T](work: Callable[[S], T], items: Iterable[S]) -> Iterator[T]:
     """Yield `work(item)` for each item in order, using one process per CPU core and a bounded queue."""
     cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
     pending: deque[Future[T]] = deque()

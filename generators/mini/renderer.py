@@ -98,11 +98,11 @@ class Clip:
                 output pixel.
             hide_objects: render only the background.
         """
-        times = np.asarray(times, dtype=np.float32)
+        frame_times = np.asarray(times, dtype=np.float32)
         sx, sy = _pixel_grid(size)
-        image = self._background.paint(*self._camera.background_pose(times).to_texture(sx, sy))
+        image = self._background.paint(*self._camera.background_pose(frame_times).to_texture(sx, sy))
         for scene_object in () if hide_objects else self._objects:
-            pose = self._camera.apply(scene_object.pose(times), times)
+            pose = self._camera.apply(scene_object.pose(frame_times), frame_times)
             u, v = pose.to_texture(sx, sy)
             pixels = pose.scale[:, None, None] * np.float32(size / SIZE)  # output pixels per texture pixel
             coverage = np.clip(0.5 - scene_object.distance(u, v) * pixels, 0, 1)[..., None]

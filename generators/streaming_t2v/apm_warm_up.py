@@ -56,7 +56,8 @@ class RecordedLayer:
     def draw_queries(self, count: int, random: StepRandom) -> Tensor:
         """Return random recorded hidden states [count, QUERIES_PER_SAMPLE, C]."""
         passes = [self.inputs[index] for index in random.scenes.integers(len(self.inputs), size=count)]
-        return torch.stack([states[random.scenes.integers(len(states), size=QUERIES_PER_SAMPLE)] for states in passes])
+        rows = [random.scenes.integers(len(states), size=QUERIES_PER_SAMPLE).tolist() for states in passes]
+        return torch.stack([states[chosen] for states, chosen in zip(passes, rows, strict=True)])
 
 
 @dataclass(frozen=True)

@@ -144,7 +144,7 @@ def are_equal_as_stored(first: object, second: object) -> bool:
     """Return whether two tables of settings are equal. A placeholder equals the value that it hides."""
     stored = [redact_settings(first), redact_settings(second)]
     first, second = restore_hidden(stored, known=stored)
-    return first == second
+    return bool(first == second)
 
 
 def map_texts(value: Any, convert: Callable[[str, str], object], name: str = "") -> Any:

@@ -424,7 +424,7 @@ def _find_rejected_proxies() -> list[str]:
         if name.upper() in PROXY_VARIABLES and address:
             try:
                 library.HTTPTransport(proxy=address if "://" in address else f"http://{address}").close()
-            except (ValueError, ImportError, library.InvalidURL):
+            except ValueError, ImportError, library.InvalidURL:
                 rejected.append(name)
     return rejected
 

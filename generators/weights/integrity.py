@@ -141,7 +141,7 @@ def _parse_json(text: bytes) -> Any:
     """Return the value of a JSON text, or None if the text is invalid."""
     try:
         return json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 
@@ -154,7 +154,7 @@ def read_safetensors_header(file: Path) -> dict[str, Any] | None:
         return None
     try:
         ends = [int(tensor["data_offsets"][1]) for name, tensor in header.items() if name != "__metadata__"]
-    except (LookupError, TypeError, ValueError):
+    except LookupError, TypeError, ValueError:
         return None
     return header if file.stat().st_size == 8 + header_size + max(ends, default=0) else None
 
@@ -166,7 +166,7 @@ def _is_complete_legacy_checkpoint(file: Path) -> bool:
         try:
             for _ in range(5):
                 _StorageSizeReader(stream, storage_bytes).load()
-        except (EOFError, pickle.UnpicklingError, ValueError, TypeError, AttributeError, LookupError):
+        except EOFError, pickle.UnpicklingError, ValueError, TypeError, AttributeError, LookupError:
             return False
         return file.stat().st_size >= stream.tell() + sum(8 + size for size in storage_bytes.values())
 

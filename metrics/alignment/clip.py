@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,8 +20,6 @@ from metrics.api import Part, Score, has_several_texts, mean_or_none, metric
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, VideoInputs, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.per_frame import SeriesMean
-
-FloatT = TypeVar("FloatT", bound=np.floating[Any])
 
 ZERO_NORM_REASON = "cosine similarity is undefined because some feature vectors have zero length"
 """The reason reported when a cosine similarity is undefined."""
@@ -124,7 +122,9 @@ def _compute_cosines(features: Arrays, prompt: str) -> tuple[NDArray[Any], dict[
     return cosine, {"texts": len(text), SWITCH_RESPONSE: mean_or_none(to_json_list(gains))}
 
 
-def compute_switch_gains(cosines: NDArray[FloatT], active: Sequence[int]) -> NDArray[np.float64]:
+def compute_switch_gains[FloatT: np.floating[Any]](
+    cosines: NDArray[FloatT], active: Sequence[int]
+) -> NDArray[np.float64]:
     """Return how much the preference for the new prompt over the old one rises at each switch, in CLIP points.
 
     With S(i, j) as the mean similarity of segment i to prompt j, the gain of the switch from a to b is
@@ -144,7 +144,7 @@ def compute_switch_gains(cosines: NDArray[FloatT], active: Sequence[int]) -> NDA
     return 100 * np.array(gains, dtype=np.float64)
 
 
-def l2_normalize(features: NDArray[FloatT]) -> NDArray[FloatT]:
+def l2_normalize[FloatT: np.floating[Any]](features: NDArray[FloatT]) -> NDArray[FloatT]:
     """Scale vectors along the last axis to unit length. Zero vectors become NaN.
 
     Example:

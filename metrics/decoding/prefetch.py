@@ -4,12 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar
-
-Chunk = TypeVar("Chunk")
 
 
-def read_ahead(chunks: Iterator[Chunk]) -> Generator[Chunk, None, None]:
+def read_ahead[Chunk](chunks: Iterator[Chunk]) -> Generator[Chunk]:
     """Yield the items of `chunks` in order, while a background thread reads the next one.
 
     Only that thread touches the iterator. Its exceptions are raised after all earlier chunks have been yielded. If the

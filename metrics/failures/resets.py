@@ -162,7 +162,8 @@ def _measure_speed(difference: Array, fps: float) -> Array:
     # repeats, pairs 0 to 4 get the indices 0, 1, 1, 1 and 4.
     pairs = np.arange(len(difference))
     source_pairs = np.maximum.accumulate(np.where(is_repeated, 0, pairs))
-    by_frame = np.concatenate([difference[:1], difference[source_pairs]])  # Frame 0 gets the speed of frame 1.
+    # Frame 0 gets the speed of frame 1.
+    by_frame: Array = np.concatenate([difference[:1], difference[source_pairs]])
     return by_frame + NOISE_FLOOR
 
 
@@ -227,7 +228,7 @@ class _ResetSearch:
         """
         distance_before_jump = self.distance[jump - 1]
         close_frames = np.flatnonzero(self.distance[:jump] <= distance_before_jump / 2)
-        return int(max(jump - self.away_frames, close_frames.max(initial=0)))
+        return max(jump - self.away_frames, int(close_frames.max(initial=0)))
 
     def _measure_distance_while_away(self) -> Array:
         """Return, for each frame, the smallest distance in the `AWAY_SECONDS` before a return that ends at this frame.

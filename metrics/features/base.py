@@ -46,7 +46,7 @@ Example: a metric that reads one feature. This feature has no network, so it is 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, runtime_checkable
@@ -141,7 +141,7 @@ class VideoFacts:
     fps: float
     num_frames: int
     seams: tuple[int, ...] = ()
-    shared: dict[Hashable, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
+    shared: dict[object, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     @property
     def inputs(self) -> VideoInputs:
@@ -304,7 +304,7 @@ class FramePass(PreparingPass):
 class SharesWork(Protocol):
     """A pass or accumulator with expensive intermediate results that other metrics of the same video can reuse."""
 
-    def share(self, shared: dict[Hashable, Any]) -> None:
+    def share(self, shared: dict[object, Any]) -> None:
         """Look up or register the intermediate results in a dictionary. Called before the first frame."""
 
 

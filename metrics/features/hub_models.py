@@ -71,7 +71,7 @@ def read_config(path: Path) -> Mapping[str, object]:
     """Return a JSON configuration, which is empty if it is unreadable. Loading the model reports that error."""
     try:
         config = json.loads(path.read_text("utf-8"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
     return config if isinstance(config, dict) else {}
 

@@ -10,10 +10,6 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
-from typing import TypeVar
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
 MAX_PARALLEL_CALLS = 8
 """The most calls that a `SingleThreadedPool` runs at once. Each needs its own memory."""
@@ -56,7 +52,7 @@ class SingleThreadedPool:
         self.size = min(torch.get_num_threads(), count_cores(), MAX_PARALLEL_CALLS)
         self._executor = ThreadPoolExecutor(max(self.size - 1, 1))  # It starts no thread until it gets a task.
 
-    def map(self, function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
+    def map[Item, Result](self, function: Callable[[Item], Result], items: Sequence[Item]) -> list[Result]:
         """Return the results in order. Settings that torch keeps per thread belong inside the function."""
         import torch
 

@@ -15,7 +15,7 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 from types import MappingProxyType
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from metrics.api import Part, Score, Series
 from metrics.errors import SettingError
@@ -44,8 +44,6 @@ CHECKPOINT_SHA256 = MappingProxyType(
 
 SHARED_KEYS = ("variant", "frame", "fps", "version", "length_seconds", "notes")
 """Keys of `Score.parts` and `Score.series` that are the same for all variants, and are stored only once."""
-
-Value = TypeVar("Value")
 
 
 class ScoreLike(Protocol):
@@ -128,12 +126,12 @@ def view_variant(score: ScoreLike, variant: str) -> Score:
     return attach_variants(view, simpler)
 
 
-def _add_prefix(items: Mapping[str, Value], prefix: str) -> dict[str, Value]:
+def _add_prefix[Value](items: Mapping[str, Value], prefix: str) -> dict[str, Value]:
     """Return a variant's own items under prefixed keys, and leave out the shared items."""
     return {prefix + key: value for key, value in items.items() if key not in SHARED_KEYS}
 
 
-def _remove_prefix(items: Mapping[str, Value], prefix: str) -> dict[str, Value]:
+def _remove_prefix[Value](items: Mapping[str, Value], prefix: str) -> dict[str, Value]:
     """Return the shared items, and a variant's own items under their original keys."""
     return {
         key.removeprefix(prefix): value for key, value in items.items() if key in SHARED_KEYS or key.startswith(prefix)

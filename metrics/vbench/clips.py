@@ -18,19 +18,17 @@ from __future__ import annotations
 
 import io
 from collections import deque
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from types import MappingProxyType
-from typing import Any, Literal, TypeVar, get_args
+from typing import Any, Literal, get_args
 
 import numpy as np
 
 from metrics.api import Frames
 from metrics.errors import SettingError
 from metrics.features.base import iter_batches
-
-Choice = TypeVar("Choice", bound=str)
 
 ClipEncoding = Literal["crf23", "1024k"]
 
@@ -77,7 +75,7 @@ def read_encoding(metric: EncodingSettings) -> ClipEncoding:
     return read_choice(metric, "clip_encoding", ENCODINGS)
 
 
-def read_choice(metric: object, name: str, choices: Sequence[Choice]) -> Choice:
+def read_choice[Choice: str](metric: object, name: str, choices: Sequence[Choice]) -> Choice:
     """Return the value of a metric's setting, and raise SettingError unless it is one of `choices`."""
     value: Choice = getattr(metric, name)
     if value not in choices:
@@ -251,7 +249,7 @@ class ClipStream:
         self._cutter = ClipCutter(clip_format)
         self._num_frames = 0
 
-    def share(self, shared: dict[Hashable, Any]) -> None:
+    def share(self, shared: dict[object, Any]) -> None:
         """Use one cutter for all metrics of a video, so that each clip is buffered, encoded and decoded only once."""
         self._cutter = shared.setdefault(self._format, self._cutter)
 

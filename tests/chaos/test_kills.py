@@ -112,7 +112,7 @@ def _kill(parent: subprocess.Popen[bytes], kill: Kill, rng: random.Random) -> bo
                 if not children:
                     return False
                 rng.choice(children).send_signal(number)
-    except (psutil.Error, ProcessLookupError):
+    except psutil.Error, ProcessLookupError:
         return False
     return True
 

@@ -166,5 +166,5 @@ def _resolve(name):
     """Return the object that a dotted name stands for, or None."""
     try:
         return resolve_name(name)
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         return None

@@ -171,7 +171,7 @@ def _serve(connection):
     while True:
         try:
             request = connection.recv()
-        except (EOFError, ConnectionError):
+        except EOFError, ConnectionError:
             os._exit(0)
         received = {number: _receive_above(connection, max(request.descriptors)) for number in request.descriptors}
         first_parent = os.fork()

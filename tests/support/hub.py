@@ -249,5 +249,5 @@ class HubRequestHandler(BaseHTTPRequestHandler):
                 self.hub.stalled.set()
                 self.hub.resume.wait()
                 self.wfile.write(content[half:])
-        except (BrokenPipeError, ConnectionResetError):
+        except BrokenPipeError, ConnectionResetError:
             self.close_connection = True  # the test killed the client on purpose

@@ -99,7 +99,8 @@ def _average(values: Matrix, width: int) -> Matrix:
         return values
     sums = np.zeros((len(values), values.shape[1] + 1), np.float32)
     np.cumsum(values, axis=1, out=sums[:, 1:])
-    return (shift(sums, width) - sums)[:, :-1] / np.float32(width)
+    means: NDArray[np.float32] = (shift(sums, width) - sums)[:, :-1] / np.float32(width)
+    return means
 
 
 def _find_maximum(values: Matrix, width: int) -> Matrix:

@@ -29,7 +29,6 @@ NUMBER = re.compile(
 )
 
 COMMAND = re.compile(
-    # An atomic group, because Python before 3.11.5 matches possessive quantifiers on groups wrongly.
     r"\\(?>([A-Za-z]+)\*?\s*(?:\([lr]+\))?((?:\[[^\]]*\]|\{[^{}]*\})*))(?!\{)"
     r"|(?<![\w}\]*])\{([^{}]*)\}"
 )

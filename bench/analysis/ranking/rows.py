@@ -114,7 +114,7 @@ class TableRow:
         """Return whether one of some rules applies to the model, in any column."""
         return any(exclusion.cause in causes for exclusion in self.exclusions)
 
-    def without_exclusions(self, *causes: Cause) -> "TableRow":
+    def without_exclusions(self, *causes: Cause) -> TableRow:
         """Return the row as if some rules did not apply."""
         return replace(self, exclusions=tuple(own for own in self.exclusions if own.cause not in causes))
 

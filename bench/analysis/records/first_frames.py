@@ -131,7 +131,9 @@ def _shorten_with_notes(
     shortened = shorten_sources(sources, limits, classes, errors)
     if errors:
         raise errors[0]
-    shortened = replace(shortened, records=tuple(map(_restore_imports, sources.records, shortened.records)))
+    shortened = replace(
+        shortened, records=tuple(map(_restore_imports, sources.records, shortened.records, strict=True))
+    )
     lost_metrics: set[str] = set()
     for record in shortened.records:
         reason = NOT_DERIVABLE.format(record.num_frames)

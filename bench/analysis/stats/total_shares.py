@@ -42,7 +42,7 @@ def split_total(total: WeightedSum, values: Array) -> Array:
     means = np.mean(values, axis=(0, 2), where=is_shared)
     distances = np.where(is_shared, values - means[:, None], 0.0)
     weights = total.weights * has_share.sum() / videos_per_column
-    shares = total.offset + total.weights @ means + np.einsum("c,mcv->mv", weights, distances)
+    shares: Array = total.offset + total.weights @ means + np.einsum("c,mcv->mv", weights, distances)
     return np.where(has_share, shares, np.nan)
 
 

@@ -97,7 +97,7 @@ def _exists(name: str) -> bool:
     try:
         with warnings.catch_warnings(action="ignore"):
             pkgutil.resolve_name(name.removesuffix(".*"))
-    except (AttributeError, ImportError, ValueError):
+    except AttributeError, ImportError, ValueError:
         return False
     return True
 

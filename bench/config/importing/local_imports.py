@@ -78,7 +78,7 @@ def list_imports(file: Path) -> tuple[tuple[str, int], ...]:
     """
     try:
         return _parse_imports(file.read_bytes())
-    except (OSError, SyntaxError, ValueError):  # The plugin reports this error if it uses the file.
+    except OSError, SyntaxError, ValueError:  # The plugin reports this error if it uses the file.
         return ()
 
 
@@ -92,7 +92,7 @@ def parse_file(file: Path) -> ast.Module:
     """Return the syntax tree of a Python file, or an empty one if the file is unreadable or invalid."""
     try:
         return _parse(file.read_bytes())
-    except (OSError, SyntaxError, ValueError):  # The plugin reports this error if it uses the file.
+    except OSError, SyntaxError, ValueError:  # The plugin reports this error if it uses the file.
         return _parse(b"")
 
 

@@ -10,7 +10,7 @@ from importlib.metadata import EntryPoint
 from importlib.util import find_spec
 from pathlib import Path
 from types import ModuleType
-from typing import Any, TypeVar
+from typing import Any
 
 from bench._system.global_settings import default_settings, plugin_step
 from bench.config.discovery import UserModule
@@ -24,8 +24,6 @@ from bench.config.importing.scopes import ImportScope, note_program_modules
 from bench.config.importing.spawning import write_stubs
 from bench.errors import PluginError, wrap_errors
 from generators.paths import is_dir, is_file
-
-T = TypeVar("T")
 
 
 def import_plugin_file(file: str, source: bytes, digest: str) -> list[type[Any]]:
@@ -121,7 +119,7 @@ def import_entry_point(entry: EntryPoint) -> Any:
     return cls
 
 
-def _import_in_scope(load: Callable[[], T], scope: ImportScope, sources: Sequence[Path], subject: str) -> T:
+def _import_in_scope[T](load: Callable[[], T], scope: ImportScope, sources: Sequence[Path], subject: str) -> T:
     """Call `load` inside a scope, and keep the global settings that it changes for the plugin alone.
 
     Args:

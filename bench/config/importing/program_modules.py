@@ -87,7 +87,7 @@ def _has_other_code(module: ModuleType, file: Path) -> bool:
         return False
     try:
         current = compile(file.read_bytes(), str(file), "exec", dont_inherit=True)
-    except (OSError, SyntaxError, ValueError):  # Importing the file again reports the error.
+    except OSError, SyntaxError, ValueError:  # Importing the file again reports the error.
         return True
     cache = Path(cache_from_source(str(file)))
     bytecode = cache.read_bytes() if cache.is_file() and not sys.dont_write_bytecode else b""

@@ -129,7 +129,7 @@ class Video(Input):
             return ""
         try:
             return "" if video_digest(path) == self.sha256 else "has another version of"
-        except (VideoError, OSError):
+        except VideoError, OSError:
             return "lacks"
 
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
-from typing import Any, Generic, Protocol, Self, TypeVar
+from typing import Any, Protocol, Self
 
 from bench._system.time_limits import TimeLimitExceeded, format_longer_limit, time_limit
 from bench.errors import BenchError, StoreError, TransientStorageError
@@ -97,10 +97,7 @@ class InProcessWorker:
             self._worker.unload_methods()
 
 
-Handle = TypeVar("Handle", bound=WorkerHandle)
-
-
-class Pool(Generic[Handle]):
+class Pool[Handle: WorkerHandle]:
     """A context manager that starts workers as tasks need them and stops them on exit.
 
     A subclass may extend `start_workers`, `check_start`, `count_failed_start` and `handle_outcome`, which `run` calls.

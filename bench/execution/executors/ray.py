@@ -280,7 +280,7 @@ def _without_outside_contact() -> Iterator[None]:
         for target, replacement in replacements.items():
             try:
                 patches.enter_context(mock.patch(target, replacement))
-            except (AttributeError, ImportError):
+            except AttributeError, ImportError:
                 log_message(f"warning: this version of Ray has no {target}, so it may contact other hosts at startup")
         yield
 

@@ -86,7 +86,7 @@ class Node:
     failed_starts: int = 0
 
 
-Startup = Generator[Any, Any, None]
+Startup = Generator[Any, Any]
 """Yields Ray's reference to each call that starts an actor, and receives the call's result."""
 
 

@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import combinations, pairwise
-from typing import Literal, TypeVar
+from typing import Literal
 
 from bench.inputs.file_names import extract_alphanumerics, tokenize_name
 from bench.inputs.pairing.types import BY_LIST, Pairing, PromptList, VideoNames
@@ -13,8 +13,6 @@ from bench.inputs.prompt_schedules import normalize_integer
 from bench.inputs.tables.columns import INPUT_COLUMN_WORDS
 from bench.inputs.tables.text_prompts import is_file_name
 from metrics.decoding.images import IMAGE_EXTENSIONS
-
-Key = TypeVar("Key")
 
 ColumnKind = Literal["own", "other", "input"]
 """The kind of file that a column names: the videos being paired, videos in another folder, or conditioning inputs."""
@@ -157,7 +155,7 @@ def _make_template(name: _SplitName) -> tuple[str, ...]:
     return tuple("#" if token.isdecimal() else token for token in (*name.before, "", *after))
 
 
-def _map_unique_prompts(pairs: Iterable[tuple[Key, str]]) -> dict[Key, str]:
+def _map_unique_prompts[Key](pairs: Iterable[tuple[Key, str]]) -> dict[Key, str]:
     """Return the prompt of each key. A key with several prompts gets an empty one."""
     prompts: dict[Key, str] = {}
     for key, text in pairs:

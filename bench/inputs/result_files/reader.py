@@ -12,7 +12,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePosixPath
 from statistics import fmean, stdev
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from bench._system.console import escape_surrogates, to_one_line
 from bench._system.grouping import group_by
@@ -36,8 +36,6 @@ from bench.store.file_operations import read_bytes
 from bench.store.records import Number
 from generators.paths import is_file
 from metrics.vbench.dimensions import QUALITY
-
-Value = TypeVar("Value")
 
 Parts = Mapping[str, Number]
 """The details of one video's value, which become the `parts` of its score. Bundles store their names."""
@@ -160,13 +158,13 @@ class ResultsFile:
         last_frames = {path: self.get_parts(dimension, path).get(LAST_FRAME) for path in values}
         return {path: values[path] if last is None else float(last) for path, last in last_frames.items()}
 
-    def select_videos(self, paths: Collection[str]) -> "ResultsFile":
+    def select_videos(self, paths: Collection[str]) -> ResultsFile:
         """Return the results of some videos. A dimension that has other videos too gets the mean of these ones.
 
         A dimension without values per video is left out, unless it has no other videos.
         """
 
-        def select(by_path: Mapping[str, Value]) -> dict[str, Value]:
+        def select[Value](by_path: Mapping[str, Value]) -> dict[str, Value]:
             return {path: by_path[path] for path in paths if path in by_path}
 
         selected = replace(

@@ -186,7 +186,7 @@ def _read_numbers(model: str, names: Sequence[str]) -> dict[str, NameReading]:
     prompts = list(map(str, number.values))
     trailing = [field for field in fields if field.position > number.position]
     seeds = read_seeds(fields, trailing, prompts) or [""] * len(names)
-    return dict(zip(names, map(NameReading, prompts, seeds), strict=True))
+    return dict(zip(names, map(NameReading, prompts, seeds, strict=True), strict=True))
 
 
 def _choose_prompt_number(model: str, names: Sequence[str], candidates: Sequence[NumberField]) -> NumberField | None:

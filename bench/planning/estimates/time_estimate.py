@@ -274,7 +274,7 @@ def _construct_predictable_metrics(grid: Grid, catalog: Catalog, skipped: set[st
         try:
             local_settings = with_local_weights(name, settings, grid.profile.run.weights_dir)
             metrics[name] = construct(plugin.cls, local_settings, name)
-        except (ConfigError, MissingWeightsError):  # Scoring reports these errors for the metric.
+        except ConfigError, MissingWeightsError:  # Scoring reports these errors for the metric.
             continue
     return metrics
 

@@ -49,7 +49,7 @@ def sample_shapes(videos: Sequence[ExternalVideo], most: int) -> list[VideoShape
     for index in range(count):
         try:
             shapes.append(_read_shape(videos[index * len(videos) // count]))
-        except (VideoError, OSError):  # Scoring reports this error for the video.
+        except VideoError, OSError:  # Scoring reports this error for the video.
             continue
     return shapes
 

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 import numpy as np
+from numpy.typing import NDArray
 
 from bench.analysis.dataframes.comparisons import as_tested
 from bench.analysis.metric_names import is_survival_time
@@ -47,7 +48,7 @@ def _get_baseline_scores(column: AblationColumn, rows: Sequence[TableRow]) -> Ar
     return next((paired.old for paired in tested if paired.num_pairs), None)
 
 
-def _find_sample(columns: Sequence[AblationColumn], rows: Sequence[TableRow], size: int) -> Array:
+def _find_sample(columns: Sequence[AblationColumn], rows: Sequence[TableRow], size: int) -> NDArray[np.bool]:
     """Return for each pair of videos whether some rows are tested on it, in any column."""
     sample = np.zeros(size, dtype=bool)
     for column in columns:
@@ -95,7 +96,7 @@ def _with_count(row: TableRow, count: int) -> TableRow:
 
 
 def _select_values(
-    column: AblationColumn, method: str, baseline: TableRow, variants: Sequence[TableRow], sample: Array
+    column: AblationColumn, method: str, baseline: TableRow, variants: Sequence[TableRow], sample: NDArray[np.bool]
 ) -> Array | None:
     """Return a model's tested scores or else its scores on a block's videos. None if only its mean is known."""
     if method == baseline.method:

@@ -7,7 +7,6 @@ Example:
 
 from collections import Counter
 from collections.abc import Collection, Sequence
-from typing import TypeVar
 
 from bench._system.console import join_words
 from bench.analysis.inline_code import without_backticks
@@ -29,8 +28,6 @@ SHARED_PROMPTS = 5
 
 PREVIEW_PIXELS = 5 * 10**9
 """The pixels that a report decodes for previews: 13 minutes of 832×480 video at 16 fps."""
-
-T = TypeVar("T")
 
 
 def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str], str]:
@@ -124,7 +121,7 @@ def _sort_best_first(report: Report, records: Sequence[Record], column: MetricIn
     return [key for _, key in scored]
 
 
-def pick_best_middle_worst(ordered: Sequence[T], each: int) -> list[T]:
+def pick_best_middle_worst[T](ordered: Sequence[T], each: int) -> list[T]:
     """Return `each` items from the start, the middle and the end of a sequence. The three groups may overlap."""
     middle = max(0, (len(ordered) - each) // 2)
     return [*ordered[:each], *ordered[middle : middle + each], *ordered[-each:]]

@@ -3,7 +3,6 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TypeVar
 
 import numpy as np
 
@@ -15,8 +14,6 @@ from bench.analysis.titles import display_title, list_column_titles
 from bench.errors import ConfigError
 from metrics.api import MetricInfo
 from metrics.names import find_name
-
-Length = TypeVar("Length", int, float)
 
 SHARED_PROMPTS = "shared"
 """The value of `--prompts` that selects the prompts that all models have."""
@@ -65,7 +62,7 @@ class ReportOptions:
             accepts_changes=self.accept_changes,
         )
 
-    def with_lengths(self, frames: Sequence[int], seconds: Sequence[float]) -> "ReportOptions":
+    def with_lengths(self, frames: Sequence[int], seconds: Sequence[float]) -> ReportOptions:
         """Return these options with any number of lengths, in any order."""
         shorter = sorted({*(frames or seconds)})[:-1]
         return replace(
@@ -73,7 +70,7 @@ class ReportOptions:
         )
 
 
-def list_lengths(lengths: Length | Iterable[Length] | None, kind: type[Length]) -> list[Length]:
+def list_lengths[Length: (int, float)](lengths: Length | Iterable[Length] | None, kind: type[Length]) -> list[Length]:
     """Return the lengths that `bench.report` was given: none, a number, several numbers, or a text such as "30,60"."""
     if isinstance(lengths, str):
         try:

@@ -31,7 +31,7 @@ class ModelVideos:
         }
         self._run = run
 
-    def is_identical_to(self, other: "ModelVideos") -> bool:
+    def is_identical_to(self, other: ModelVideos) -> bool:
         """Return whether two models have a pair of videos, and the same frames in every pair."""
         if self.frames.keys().isdisjoint(other.frames):
             return False

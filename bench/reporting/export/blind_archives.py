@@ -154,7 +154,7 @@ def _read_page(archive: Path) -> bytes | None:
     try:
         with zipfile.ZipFile(archive) as content:
             return content.read(PAGE)
-    except (zipfile.BadZipFile, KeyError):
+    except zipfile.BadZipFile, KeyError:
         return None
 
 

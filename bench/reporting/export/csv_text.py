@@ -62,5 +62,4 @@ def escape_csv_cell(cell: object) -> object:
 
 def strip_control_characters(text: str) -> str:
     """Remove escape sequences and control characters, and normalize line endings to line feeds."""
-    # Python 3.11 does not quote a lone carriage return, and CSV readers treat it as the end of the row.
     return CONTROL_PATTERN.sub("", text.replace("\r\n", "\n").replace("\r", "\n"))

@@ -48,7 +48,7 @@ def _mask_identical(report: Report, rows: pd.DataFrame) -> pd.DataFrame:
     row_units = [units.get(metric, "") for metric in rows["metric"].tolist()]
     masked = {}
     for name in ("mean", "low", "high"):
-        is_placeholder = np.fromiter(map(is_identical, rows[name], row_units), bool)
+        is_placeholder = np.fromiter(map(is_identical, rows[name], row_units, strict=True), bool)
         masked[name] = rows[name].mask(is_placeholder)
     return rows.assign(**masked)
 

@@ -135,7 +135,7 @@ class SmallMultiples:
 
     def _sample_models(self, lines: Sequence[Line2D]) -> list[Line2D]:
         """Return the lines of `GRAY_SAMPLE_SIZE` models, evenly spaced from the first panel with values to the last."""
-        with_values = {line.axes for line in lines if np.isfinite(line.get_ydata(orig=False)).any()}
+        with_values = {line.axes for line in lines if np.isfinite(np.asarray(line.get_ydata(orig=False))).any()}
         panels = [axes for axes in self.panels.values() if axes in with_values]
         positions = np.linspace(0, len(panels) - 1, min(GRAY_SAMPLE_SIZE, len(panels)))
         sampled = {panels[round(position)] for position in positions}

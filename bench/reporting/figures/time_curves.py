@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import product
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -101,7 +101,7 @@ def _draw_lines(report: Report, metric: MetricInfo, curves: ModelCurves) -> Mode
         plot.draw_line(method, seconds, complete_means)
         plot.draw_band(method, seconds, windows["low"], windows["high"])
         if complete_means.count() < windows["mean"].count():
-            faint = plot.styles[method] | {"alpha": 0.4, "marker": "none"}
+            faint: dict[str, Any] = plot.styles[method] | {"alpha": 0.4, "marker": "none"}
             plot.panels[method].plot(seconds, windows["mean"], **faint)
     _mark_switches(plot.figure.axes, report)
     axes = plot.axes

@@ -65,7 +65,7 @@ def _typeset(text: str) -> str:
 
 
 def _list_lines(row: Row, columns: Sequence[Column]) -> Iterator[TexRow]:
-    yield list(map(_format_cell, row.cells, columns))
+    yield list(map(_format_cell, row.cells, columns, strict=True))
 
     details = zip_longest(*(cell.details for cell in row.cells), fillvalue="")
     for texts in ([cell.interval for cell in row.cells], *details):

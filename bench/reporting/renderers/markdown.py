@@ -54,7 +54,7 @@ def _list_lines(table: Table) -> Iterable[str]:
         if heading:
             yield f"| *{escape_markdown(heading)}* |" + " |" * (len(table.columns) - 1)
         for row in rows:
-            yield _join(map(_format_cell, row.cells, table.columns))
+            yield _join(map(_format_cell, row.cells, table.columns, strict=True))
 
 
 def _join(cells: Iterable[str]) -> str:

@@ -153,7 +153,7 @@ class Table:
         sentences = [self.signs.get(sign) or sentence for sign, sentence in LEGEND.items() if sign in used]
         return list(dict.fromkeys(filter(None, [*sentences, *(column.legend for column in self.columns)])))
 
-    def add_column(self, column: Column, cells: Mapping[str, Cell]) -> "Table":
+    def add_column(self, column: Column, cells: Mapping[str, Cell]) -> Table:
         """Return the table with a further column, given its cells by the rows' keys. One without any is left out."""
         if not cells:
             return self

@@ -95,7 +95,7 @@ def get_modification_time(path: str | Path) -> float:
     """Return when a file was last written, or 0."""
     try:
         return Path(path).stat().st_mtime
-    except (OSError, UnicodeEncodeError):  # A missing or inaccessible video has not changed.
+    except OSError, UnicodeEncodeError:  # A missing or inaccessible video has not changed.
         return 0.0
 
 

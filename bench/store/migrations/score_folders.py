@@ -127,7 +127,7 @@ def _probe_video(path: Path) -> dict[str, Any]:
     """Return the record fields that describe a video file. If it cannot be read, return only its path."""
     try:
         properties, size = VideoReader(path).probe(), size_on_disk(path)
-    except (OSError, VideoError):
+    except OSError, VideoError:
         return {"source": str(path)}
     return {
         "source": str(path),

@@ -73,7 +73,8 @@ def measure_marked_losses(factor: float, version_std: float, num_prompts: int, r
     shared_std = math.sqrt(LOG_MAWE_STD**2 - version_std**2)
     marked = 0
     for _ in range(runs):
-        old, new = rng.lognormal(0, shared_std, num_prompts) * rng.lognormal(0, version_std, (2, num_prompts))
+        shared = rng.lognormal(0, shared_std, num_prompts)
+        old, new = (shared * rng.lognormal(0, version_std, num_prompts) for _ in range(2))
         (row,) = compare_scores([PairedScores(Mawe.info, old, factor * new)], range(num_prompts))
         marked += row.verdict == "worse" or row.inconclusive
     return marked / runs

@@ -102,7 +102,7 @@ def _describe(value: Any) -> Hashable:
         return value.shape, value.stride(), value.dtype
     if isinstance(value, tuple | list):
         return tuple(map(_describe, value))
-    return type(value), value
+    return value.__class__, value
 
 
 class FusedAttention(TorchFunctionMode):

@@ -48,7 +48,8 @@ def _summarize_agreement(scores: pd.Series[float], ratings: pd.Series[float]) ->
         return np.array([spearman_correlation(score_table[i].ravel(), rating_table[i].ravel()) for i in selections])
 
     def compute_fractions(samples: Array) -> Array:
-        return (samples @ num_agreeing) / (samples @ num_pairs)
+        fractions: Array = (samples @ num_agreeing) / (samples @ num_pairs)
+        return fractions
 
     statistics = {"Spearman's correlation": compute_correlations, "Pairs in the rated order": compute_fractions}
     row = {"Clips": f"{len(scores):,}"}

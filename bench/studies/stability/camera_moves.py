@@ -59,7 +59,7 @@ def render_camera_move(frame: Image, seed: int) -> Frames:
     width, height = photograph.size
     size = (min(SAMPLE_SIZE, int(side * width)), min(SAMPLE_SIZE, int(side * height)))
     samples = []
-    for x, y, extent in np.linspace(first, last, SECONDS * SAMPLES_PER_SECOND):
+    for x, y, extent in np.linspace(np.array(first), np.array(last), SECONDS * SAMPLES_PER_SECOND):
         box = (x * width, y * height, min(x + extent, 1) * width, min(y + extent, 1) * height)
         view = photograph.resize(size, PillowImage.Resampling.LANCZOS, box=box)
         samples.append(resize_square(np.asarray(view), SAMPLE_SIZE))

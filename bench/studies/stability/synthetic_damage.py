@@ -23,7 +23,7 @@ FloatImage = NDArray[Any]
 
 def _smooth_noise(shape: tuple[int, ...], rows: int, columns: int, channels: int, generator: Generator) -> FloatImage:
     noise = generator.standard_normal((max(rows, 1), max(columns, 1), channels), np.float32)
-    return np.atleast_3d(cv2.resize(noise, (shape[1], shape[0]), interpolation=cv2.INTER_CUBIC))
+    return np.atleast_3d(np.asarray(cv2.resize(noise, (shape[1], shape[0]), interpolation=cv2.INTER_CUBIC)))
 
 
 def blur(image: FloatImage, strength: float, generator: Generator) -> FloatImage:
@@ -47,7 +47,8 @@ def add_stripes(image: FloatImage, strength: float, generator: Generator) -> Flo
     cells = (len(image) // int(generator.integers(1, 6)), int(generator.integers(1, 6)))
     rows, columns = cells if generator.random() < 0.6 else cells[::-1]
     streaks = _smooth_noise(image.shape, rows, columns, 4, generator)
-    return image + 0.13 * strength * (streaks[..., :3] * generator.random() + streaks[..., 3:] * generator.random())
+    mixed = streaks[..., :3] * generator.random() + streaks[..., 3:] * generator.random()
+    return np.asarray(image + 0.13 * strength * mixed)
 
 
 def add_noise(image: FloatImage, strength: float, generator: Generator) -> FloatImage:
@@ -57,7 +58,7 @@ def add_noise(image: FloatImage, strength: float, generator: Generator) -> Float
     if generator.random() < 0.4:
         repeated = np.arange(len(image)) % generator.integers(3, 12)
         noise = noise[repeated][:, repeated]
-    return image + 0.18 * strength * noise
+    return np.asarray(image + 0.18 * strength * noise)
 
 
 def add_blotches(image: FloatImage, strength: float, generator: Generator) -> FloatImage:
@@ -76,7 +77,7 @@ def burn(image: FloatImage, strength: float, generator: Generator) -> FloatImage
     gray = _to_gray(image)
     vivid = gray + (image - gray) * (1 + 2.5 * strength * generator.uniform(0.3, 1))
     middle = float(gray.mean())
-    return middle + (vivid - middle) * (1 + 1.5 * strength * generator.random())
+    return np.asarray(middle + (vivid - middle) * (1 + 1.5 * strength * generator.random()))
 
 
 def add_halos(image: FloatImage, strength: float, generator: Generator) -> FloatImage:
@@ -130,4 +131,4 @@ def vary_harmlessly(image: FloatImage, generator: Generator) -> FloatImage:
 
 
 def _to_gray(image: FloatImage) -> FloatImage:
-    return np.atleast_3d(cv2.cvtColor(image, cv2.COLOR_RGB2GRAY))
+    return np.asarray(cv2.cvtColor(image, cv2.COLOR_RGB2GRAY))[..., None]

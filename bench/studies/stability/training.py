@@ -89,8 +89,10 @@ def train_network(videos: Sequence[TrainingVideo], steps: int) -> Network:
     schedule = torch.optim.lr_scheduler.OneCycleLR(optimizer, LEARNING_RATE, total_steps=steps, pct_start=0.1)
     losses = []
     for step in range(1, steps + 1):
-        real = [_draw_real(videos[i], targets[i], generator) for i in generator.choice(len(videos), REAL_BATCH)]
-        damaged = [_draw_damaged(videos[i], generator) for i in generator.choice(len(videos), DAMAGED_BATCH)]
+        real = [
+            _draw_real(videos[i], targets[i], generator) for i in generator.choice(len(videos), REAL_BATCH).tolist()
+        ]
+        damaged = [_draw_damaged(videos[i], generator) for i in generator.choice(len(videos), DAMAGED_BATCH).tolist()]
         activations = network(_stack([image for image, _ in real + damaged]))
         imitation = functional.mse_loss(network.imitation(activations[:REAL_BATCH]), _stack([t for _, t in real]))
         logits = network.damage(activations[REAL_BATCH:])

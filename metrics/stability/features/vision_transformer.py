@@ -96,7 +96,7 @@ class VisionTransformer:
         return self._project(heads.swapaxes(0, 1).reshape(tokens.shape), f"{name}.output.dense")
 
     def _project(self, tokens: Array, name: str) -> Array:
-        projected = tokens @ self.weights[f"{name}.weight"].T
+        projected: Array = tokens @ self.weights[f"{name}.weight"].T
         projected += self.weights[f"{name}.bias"]
         return projected
 

@@ -214,7 +214,7 @@ def test_video_shorter_than_a_second_can_diverge(tmp_path: Path, blank_figures: 
 def test_videos_that_cannot_be_compared_are_not_read_to_the_end() -> None:
     read = []
 
-    def frames(side: int) -> Generator[np.ndarray, None, None]:
+    def frames(side: int) -> Generator[np.ndarray]:
         for number in range(200):
             read.append(number)
             yield np.zeros((1, side, side, 3), np.uint8)

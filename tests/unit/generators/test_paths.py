@@ -1,4 +1,4 @@
-"""A file that cannot be inspected is not taken for a missing one. `pathlib` behaves as in Python 3.14 here."""
+"""A file that cannot be inspected is not taken for a missing one."""
 
 import errno
 import os
@@ -21,9 +21,6 @@ from generators.weights.publishing import _seal_draft
 @pytest.fixture
 def make_unreadable(workdir, monkeypatch):
     """Return a function after which inspecting or listing a path fails, as on a lost network drive."""
-    functions = {"exists": os.path.exists, "is_file": os.path.isfile, "is_dir": os.path.isdir}
-    for name, function in (functions | {"is_symlink": os.path.islink}).items():
-        monkeypatch.setattr(Path, name, lambda path, function=function, **options: function(path))
 
     def make(name):
         def wrap(original):

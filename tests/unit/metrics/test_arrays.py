@@ -23,7 +23,7 @@ from metrics.api import AssumedFps, PromptSchedule
 from metrics.features.base import Feature
 from metrics.features.networks import DinoFeatures, MusiqScores
 from metrics.motion.mawe import Mawe
-from metrics.registry import find_entry_points, metric_entry_points
+from metrics.registry import metric_entry_points
 from metrics.vbench.dynamic_degree import DynamicDegree
 from tests.conftest import shared_data
 
@@ -99,13 +99,6 @@ def test_package_installed_at_runtime_is_found(tmp_path: Path, monkeypatch: pyte
     before = metric_entry_points()
     install_plugin(tmp_path)
     assert metric_entry_points().keys() - before == {"length", "misnamed", "absent", "homeless"}
-
-
-@pytest.mark.skipif(sys.version_info >= (3, 12), reason="entry points are immutable")
-def test_a_caller_may_modify_the_entry_points_that_it_gets() -> None:
-    with pytest.deprecated_call():
-        removed = find_entry_points("bench.methods").pop()
-    assert removed in find_entry_points("bench.methods")
 
 
 def test_writing_results_does_not_read_the_packages_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -182,7 +182,7 @@ def try_read_lora_files(locations: object, weights_dir: str) -> list[LoraFile | 
     for location in locations if isinstance(locations, list | tuple) else [locations]:
         try:
             files.append(read_lora_file(find_lora_file(str(location), weights_dir)))
-        except (MissingWeightsError, OSError, ValueError):  # Loading the LoRA reports this error.
+        except MissingWeightsError, OSError, ValueError:  # Loading the LoRA reports this error.
             files.append(None)
     return files
 

@@ -82,6 +82,6 @@ def _applies_differences(settings: Settings) -> bool:
         return False
     try:
         loras = check_local_loras(settings)
-    except (MissingWeightsError, ImportError, ValueError):  # The plan reports these.
+    except MissingWeightsError, ImportError, ValueError:  # The plan reports these.
         return True
     return any(lora.differences and lora.scale for lora in loras)

@@ -211,7 +211,7 @@ def _read_dynamic_flags(results: Results, column: Column, videos: Sequence[int])
     return flags
 
 
-def _read_scores(results: Results, column: Column, videos: Sequence[int]) -> "pd.Series[float]":
+def _read_scores(results: Results, column: Column, videos: Sequence[int]) -> pd.Series[float]:
     """Return the scores of some videos in the metric's unit, indexed by record. Broken videos are penalized."""
     table = results.scores_with([column.reading])
     table = table[(table["reading"] == column.reading) & (table["metric"] == column.metric)]

@@ -147,7 +147,7 @@ def test_frame_rate_with_a_huge_exponent_is_rejected_quickly() -> None:
 
 
 def test_deeply_nested_cell_is_rejected_with_its_row_number(tmp_path: Path) -> None:
-    (tmp_path / "m.csv").write_text(f"path,prompts\na.mp4,{'[' * 5000}\n")
+    (tmp_path / "m.csv").write_text(f"path,prompts\na.mp4,{'[' * 100_000}\n")
     with pytest.raises(ConfigError, match=r"m\.csv, row 2: `prompts`.* \(nested too deeply\)"):
         read_manifest(tmp_path / "m.csv")
 
