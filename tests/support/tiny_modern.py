@@ -20,6 +20,8 @@ from unittest import mock
 import torch
 from accelerate.hooks import ModelHook, add_hook_to_module
 
+from baselines.adapters.diffusers_pipeline.helios_schedulers import patch_helios_schedulers
+
 LETTERS = "abcdefghijklmnopqrstuvwxyz0123456789.,:;!?'()-"
 CHAT_TEMPLATE = (
     "{% for m in messages %}{% if m['content'] is string %}{{ m['content'] }}{% else %}{{ m['content'][0]['text'] }}"
@@ -117,6 +119,7 @@ def byte_level_alphabet() -> list[str]:
     return [chr(byte) if byte in printable else chr(next(substitutes)) for byte in range(256)]
 
 
+@patch_helios_schedulers()
 def build_component(spec: dict[str, Any] | None) -> Any:
     if spec is None:
         return None

@@ -35,6 +35,7 @@ from baselines.adapters.diffusers_pipeline.checks import (
     resolve_spec,
 )
 from baselines.adapters.diffusers_pipeline.context import conditioning_arguments, select_context
+from baselines.adapters.diffusers_pipeline.helios_schedulers import patch_helios_schedulers
 from baselines.adapters.diffusers_pipeline.lora.file import has_nonzero_differences, try_read_lora_files
 from baselines.adapters.diffusers_pipeline.lora.lora_specs import parse_loras
 from baselines.adapters.diffusers_pipeline.lora.scales import read_config_scales
@@ -361,6 +362,7 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
 
     @cached_property
     @loading_weights()
+    @patch_helios_schedulers()
     def _pipeline(self) -> Any:
         cls = find_pipeline_class(self.pipeline)
         folder = resolve_weights(self.weights, self.weights_dir, self.revision, replaced=self.parts)
