@@ -13,7 +13,6 @@ import tempfile
 import time
 import weakref
 from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
 from threading import Thread
 from typing import NamedTuple
@@ -22,6 +21,7 @@ from bench._system.file_state import read_state
 from bench.config.importing.file_versions import UNKNOWN, FileVersion
 from bench.config.importing.hub_cache import BranchFile, find_branch, get_cache_part
 from bench.config.importing.local_imports import is_local
+from generators.paths import exists
 from generators.supervision.startup.sitecustomize import LIST, READ, RESOLVE, RUN, WRITE
 
 LOG_EXTENSIONS = frozenset({".err", ".log", ".out"})
@@ -148,10 +148,11 @@ class FileLog:
 
     def read_trace(self, folders: Sequence[Path]) -> None:
         """Record the accesses that other threads and processes have reported."""
-        lines = []
-        with suppress(FileNotFoundError):
-            lines = Path(self.trace).read_text("ascii").split("\n")[:-1]  # A running child may be writing the last.
-            Path(self.trace).unlink()
+        trace = Path(self.trace)
+        if not exists(trace):  # Unlike opening it, this works after a method has used up the file descriptors.
+            return
+        lines = trace.read_bytes().decode().split("\n")[:-1]  # A running child may be writing the last.
+        trace.unlink(missing_ok=True)
         for line in dict.fromkeys(lines):
             kind, changed_ns, name = line.split()
             self.add_access(kind, Path(os.fsdecode(bytes.fromhex(name))), folders, int(changed_ns))
