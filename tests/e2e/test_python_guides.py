@@ -74,6 +74,7 @@ def test_command_for_a_paper(blank_figures):
     (command,) = (code for code in read_blocks("guides/read-the-report.md", "bash") if "--highlight" in code)
     result = CliRunner().invoke(cli, shlex.split(command.replace("\\\n", " "))[3:], catch_exceptions=False)
     named = re.findall(r"[\w/-]+\.(?:tex|pdf)", result.stdout.splitlines()[-1])
-    assert len(named) == 4  # The curves of SCuts are all zero.
+    # There is no curves.pdf, because the curves of SCuts are all zero.
+    assert named == ["paper-table.tex", "survival.pdf", "over-time.pdf", "filmstrip.pdf", "scores.tex"]
     assert all(Path("table-scorecard", name).is_file() for name in named)
     assert "& Cuts" in Path("table-scorecard/paper-table.tex").read_text()

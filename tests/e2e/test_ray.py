@@ -12,6 +12,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
+from inspect import signature
 from pathlib import Path
 from typing import Any
 
@@ -126,7 +127,9 @@ def cluster() -> Iterator[Any]:
         patch.setenv("RAY_worker_niceness", "0")  # otherwise workers run at low priority and can starve
         from ray.cluster_utils import Cluster
 
-        one = Cluster(initialize_head=True, head_node_args={"num_cpus": 1, "include_dashboard": False})
+        # Since Ray 2.61, this argument overrides the variable.
+        options = {"enable_token_auth": False} if "enable_token_auth" in signature(Cluster).parameters else {}
+        one = Cluster(initialize_head=True, head_node_args={"num_cpus": 1, "include_dashboard": False}, **options)
         yield one
         one.shutdown()
 

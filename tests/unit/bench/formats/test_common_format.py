@@ -66,7 +66,7 @@ def test_records_store_the_converted_format(tmp_path: Path, capsys: pytest.Captu
     shown = np.concatenate([*Store(str(out)).frames(records[0])])[11]
     assert (shown.shape, shown[16, 16, 0]) == ((32, 32, 3), 50 + 100 * 11 // 8)
     plain = bench.score(words, metrics="scuts", out=tmp_path / "plain", cache=False)
-    assert "match, pass --size 32x25 --rate 10\n  (the frame rates have no usable" in capsys.readouterr().err
+    assert "match, pass --size 32x25\n  (no usable --rate divides all frame rates" in capsys.readouterr().err
     same = bench.score(words, metrics="scuts", out=tmp_path / "same", cache=False, size=(32, 32), rate=8, frames=12)
     assert {*same.record.map(lambda path: Path(path).name)} == {f"{record.key}.json" for record in records}
     assert not {*same.record.map(lambda path: Path(path).name)} & {*plain.record.map(lambda path: Path(path).name)}

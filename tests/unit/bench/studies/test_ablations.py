@@ -57,8 +57,8 @@ def test_attribute_check_accepts_only_the_rendered_attributes() -> None:
 def in_this_process(monkeypatch: pytest.MonkeyPatch) -> None:
     """Run the study's commands without a subprocess, which would import PyTorch again."""
 
-    def run(command: Sequence[str], *, check: bool) -> None:
-        assert call(*command[3:], "--quiet") == 0
+    def run(command: Sequence[str], *, check: bool) -> SimpleNamespace:
+        return SimpleNamespace(returncode=call(*command[3:], "--quiet"))
 
     monkeypatch.setattr(ablations, "subprocess", SimpleNamespace(run=run))
 

@@ -335,13 +335,15 @@ def test_canonical_column_name_wins_over_a_synonym(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "name", "words"),
     [
-        ("[" * 10_000 + "]" * 10_000, "m.json", "line 1: invalid JSON"),
+        ("[" * 10_000 + "]" * 10_000, "m.json", "entry 1: expected an object"),
+        ("[" * 1_000_000 + "]" * 1_000_000, "m.json", "line 1: invalid JSON"),
         ('{"path": "a.mp4", "seed": ' + "7" * 5000 + "}", "m.json", ""),
         ("path,note\na.mp4," + "x" * 300_000, "m.csv", ""),
         ("path\na.mp4" + "," * 1_000_000, "m.csv", ""),
         ("path\n" + "a.mp4," * 100_000, "m.csv", "row 2: 100001 cells for 1 columns"),
         ("," * 100_000, "m.jsonl", ""),
     ],
+    ids=lambda text: text[:30],
 )
 def test_oversized_input_is_parsed_or_clearly_rejected(tmp_path: Path, text: str, name: str, words: str) -> None:
     file = save(tmp_path, text, name)
