@@ -37,10 +37,13 @@ from metrics.vbench.fixed_width import ResizedFeature, resized_height
 RAFT_COSTS = {"raft_large": (380, 95), "raft_small": (70, 33)}
 """Per megapixel of a frame pair: the cost of RAFT's encoders, and of each refinement iteration."""
 
-CPU_RAFT_SPEEDUP = 1.7
-"""The factor by which `metrics.flow.cpu_raft` lowers the cost of the large RAFT, in float32 on a CPU."""
+CPU_RAFT_SPEEDUP = 2.5
+"""The factor by which `metrics.flow.cpu_raft` lowers the cost of the large RAFT, in float32 on a CPU.
 
-DIS_COST, AMT_COST, LPIPS_COST = 18, 440, 60
+It lies between the factors that were measured with AVX2 (1.9) and with AVX-512 (3.2).
+"""
+
+DIS_COST, AMT_COST, LPIPS_COST = 18, 370, 52
 """Per megapixel: the cost of DIS flow for a frame pair, of AMT-S for a predicted frame, and of LPIPS for two frames."""
 
 MUSIQ_COST, TRANSNET_COST, TEXTURE_COST = 36, 2, 2
