@@ -21,7 +21,7 @@ from bench.config.importing.file_versions import HASH_DIGITS
 from bench.config.importing.local_imports import list_imports
 from bench.config.importing.modules import is_shared_name
 from bench.config.importing.scopes import ImportScope, note_program_modules
-from bench.config.importing.spawning import write_stubs
+from bench.config.importing.spawning import execute_plugin, write_stubs
 from bench.errors import PluginError, wrap_errors
 from generators.paths import is_dir, is_file
 
@@ -38,12 +38,9 @@ def import_plugin_file(file: str, source: bytes, digest: str) -> list[type[Any]]
     if version.fingerprint and path.read_bytes() != source:  # The file is a stale copy, or was edited after planning.
         version.fingerprint = digest[:HASH_DIGITS]
     module = ModuleType(f"bench_plugin_{digest[:16]}")
-    module.__file__ = str(path)
 
     def execute() -> None:
-        module.__package__ = _add_package(path.resolve(), scope)
-        sys.modules[module.__name__] = module  # dataclasses and pickle look up a class's module there.
-        exec(compile(source, str(path), "exec"), vars(module))  # noqa: S102 - cached bytecode can be stale
+        execute_plugin(module, str(path), _add_package(path.resolve(), scope), source)
 
     _import_in_scope(execute, scope, [path], f"plugin {file}")
     scope.stub_folders = write_stubs(module, source, scope.packages)

@@ -48,10 +48,17 @@ def _write_once(file: Path, text: str) -> None:
 
 def run_plugin(name: str, file: str, package: str, source: bytes) -> None:
     """Replace the stub that is being imported with the plugin's module."""
-    module = sys.modules[name] = ModuleType(name)
-    module.__file__ = file
-    module.__package__ = package
-    exec(compile(source, file, "exec"), vars(module))  # noqa: S102 - the user has passed this file as a plugin
+    execute_plugin(ModuleType(name), file, package, source)
+
+
+def execute_plugin(module: ModuleType, file: str, package: str, source: bytes) -> None:
+    """Run a plugin's source in an empty module, which belongs to `package` unless that is empty."""
+    # Relative imports and tracebacks read the spec, whose name determines the package.
+    full_name = f"{package}.{module.__name__}".lstrip(".")
+    module.__spec__ = ModuleSpec(full_name, SourceFileLoader(full_name, file), origin=file)
+    module.__file__, module.__package__ = file, package
+    sys.modules[module.__name__] = module  # dataclasses and pickle look up a class's module there.
+    exec(compile(source, file, "exec"), vars(module))  # noqa: S102 - cached bytecode can be stale
 
 
 def run_package(name: str, folder: str) -> None:
