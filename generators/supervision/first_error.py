@@ -86,7 +86,7 @@ LOST_PEER = re.compile(
 )
 """These two match errors that only say that another process has failed."""
 
-COMMAND_ARGUMENTS = re.compile(r"(Command '\['[^']*'), .*(?=\]' )")
+COMMAND_ARGUMENTS = re.compile(r"(Command '?\['[^']*'), .*(?=\]'? (?:returned|died|timed))")
 """The arguments that a `CalledProcessError` repeats. They hold the prompt, which says nothing about the failure."""
 
 LAUNCHER_SUMMARY = re.compile(r"failed \(exitcode: (-?\d+)\) local_rank")
