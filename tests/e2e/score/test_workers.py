@@ -128,12 +128,12 @@ def test_scores_that_still_lack_weights_start_no_process(worthwhile, capsys):
 
 
 def test_a_network_makes_few_small_videos_worth_a_worker_per_core(monkeypatch, capsys):
-    monkeypatch.setattr(time_estimate, "measure_cpu_speed", lambda: 80.0)
+    monkeypatch.setattr(time_estimate, "measure_cpu_speed", lambda: 54.4)
     Path("raft.pth").touch()
     main(["score", "clips", "--dry-run", "--metrics", "mawe_fast", "--flow-weights", "raft.pth"])
     output = capsys.readouterr()
     assert "by up to 2 processes" in output.out
-    assert "expected: 0:26 on 2 workers" in output.out  # 44 frame pairs of 57 GFLOP, and loading
+    assert "expected: 0:26 on 2 workers" in output.out  # 44 frame pairs of 39 GFLOP, and loading
     assert "scoring will take about 25 seconds if this machine is otherwise idle, mainly for mawe_fast" in output.err
 
 
