@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from itertools import takewhile
 
 
 def group_by[Item, Key: Hashable](items: Iterable[Item], key: Callable[[Item], Key]) -> dict[Key, list[Item]]:
@@ -11,6 +12,16 @@ def group_by[Item, Key: Hashable](items: Iterable[Item], key: Callable[[Item], K
     for item in items:
         groups.setdefault(key(item), []).append(item)
     return groups
+
+
+def count_common_prefix(sequences: Iterable[Sequence[Hashable]]) -> int:
+    """Return the number of leading items that all sequences have in common.
+
+    Example:
+        >>> count_common_prefix(["fox_10", "fox_2", "fox_"]), count_common_prefix([])
+        (4, 0)
+    """
+    return len(list(takewhile(lambda items: len(set(items)) == 1, zip(*sequences, strict=False))))
 
 
 def list_strings(value: object) -> Iterator[str]:

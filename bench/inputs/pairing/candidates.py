@@ -8,13 +8,13 @@ Example:
 """
 
 import glob
-import os
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import PurePath
 
+from bench._system.grouping import count_common_prefix
 from bench.inputs.file_names import PROMPT_LABELS, find_prompts_in_names, tokenize_name
 from bench.inputs.pairing.by_list import pair_by_list
 from bench.inputs.pairing.numbers import JOB_LABELS, MODEL_LABELS, MODEL_NUMBER, NON_PROMPT_LABELS, SAMPLE_LABELS
@@ -145,8 +145,9 @@ def list_globs(files: Sequence[str]) -> list[str]:
         >>> list_globs(["fox_10_hd.mp4", "owl_20_hd.mp4"])
         ['*_hd.mp4', '*[0-9]_hd.mp4']
     """
-    common_end = os.path.commonprefix([file[::-1] for file in files])[::-1]  # noqa: RUF071 - these are not paths
-    common_start = os.path.commonprefix(list(files))  # noqa: RUF071
+    first = next(iter(files), "")
+    common_end = first[len(first) - count_common_prefix(file[::-1] for file in files) :]
+    common_start = first[: count_common_prefix(files)]
     end = re.sub(r"\A[^\W_]+", "", common_end)  # Part of a word or a number is common only by chance.
     start = re.sub(r"[^\W_]+\Z", "", common_start)
     globs = [f"*{glob.escape(end)}"]

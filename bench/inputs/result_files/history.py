@@ -18,7 +18,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, S
 from typing import NamedTuple
 
 from bench._system.console import escape_text, join_words
-from bench._system.grouping import group_by
+from bench._system.grouping import count_common_prefix, group_by
 from bench.errors import ConfigError
 from bench.inputs.result_files.reader import ResultsFile, omits_videos
 from bench.inputs.result_files.samples_in_names import LABELED_SAMPLE
@@ -260,11 +260,9 @@ def _read_seeds(folder: str, stated_seed: int | None) -> tuple[int, ...]:
 
 def _join_folders(scores: Iterable[_Score], competing: Collection[str]) -> str:
     """Name those competing folders that have some scores, without the parents that all have in common."""
-    parents = posixpath.commonprefix([folder.split("/")[:-1] for folder in competing])
+    num_parents = count_common_prefix(folder.split("/")[:-1] for folder in competing)
     folders = dict.fromkeys(score.folder for score in scores if score.folder in competing)
-    return join_words(
-        ["/".join(folder.split("/")[len(parents) :]) or "." for folder in folders], most=MAX_LISTED_FOLDERS
-    )
+    return join_words(["/".join(folder.split("/")[num_parents:]) or "." for folder in folders], most=MAX_LISTED_FOLDERS)
 
 
 def _find_repeated_samples(scores: Iterable[_Score]) -> list[_Score]:
