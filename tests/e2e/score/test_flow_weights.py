@@ -84,7 +84,7 @@ def test_a_dry_run_counts_a_shared_pass_once(
         read_expected_seconds(dry_run(capsys, "--metrics", names, "--flow-weights", checkpoints[0]).out)
         for names in ("mawe", "mawe,stillness")
     )
-    assert 5 * pairs < mawe < 20 * pairs
+    assert 3 * pairs < mawe < 6 * pairs  # A pair takes about 4 s on such a core.
     assert shared == mawe
 
 
