@@ -41,7 +41,7 @@ Source: VBench 45e79ec, `vbench/dynamic_degree.py`.
 
 PTLFLOW_INSTALL_HINT = (
     "needs the ptlflow extra, and ptlflow itself without its conflicting OpenCV dependency: "
-    "pip install 'longvideo-bench[ptlflow]' && pip install --no-deps ptlflow"
+    "pip install 'longvideo-bench[ptlflow]' && pip install --no-deps --ignore-requires-python ptlflow"
 )
 
 PairFlow = Callable[["Tensor", "Tensor"], "Tensor"]

@@ -194,7 +194,11 @@ def test_weights_that_do_not_match_the_config_are_rejected(tmp_path):
         ("mini", "", "needs `flow_weights`"),
         ("mini", "no-such-folder", r"no config\.json in no-such-folder"),
         ("raft_large", "no-such-file.pth", r"no-such-file.*raft_large_C_T_SKHT_V2-ff5fadd5\.pth \(20\.1 MB"),
-        ("ptlflow:rapidflow", "", "'ptlflow:rapidflow' needs the ptlflow extra.* pip install --no-deps ptlflow"),
+        (
+            "ptlflow:rapidflow",
+            "",
+            "'ptlflow:rapidflow' needs the ptlflow extra.* pip install --no-deps --ignore-requires-python ptlflow",
+        ),
     ],
 )
 def test_missing_weights_say_what_to_do(monkeypatch, flow, weights, message):
