@@ -231,7 +231,7 @@ def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[N
     try:
         import ray
     except ImportError as cause:
-        raise ConfigError("--executor ray needs Ray: pip install 'longvideo-bench[ray]'") from cause
+        raise ConfigError("--executor ray needs Python 3.14 and Ray: pip install 'longvideo-bench[ray]'") from cause
     if address not in ("local", "auto"):
         _check_reachable(address)
     with ExitStack() as stack:
