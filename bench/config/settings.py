@@ -112,6 +112,8 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
         valid = ", ".join(sorted(fields)) or "none"
         similar = difflib.get_close_matches(unknown[0], [*fields, *DESCRIPTION_KEYS], 1)
         suggestion = f". Did you mean {similar[0]}?" if similar else ""
+        if unknown[0] in DESCRIPTION_KEYS:
+            suggestion = f". Only a section that defines a new method with `class` can set `{unknown[0]}`"
         raise ConfigError(f"{where}: unknown setting {unknown[0]!r}. Available: {valid}{suggestion}")
     settings: dict[str, Any] = {}
     defaults = get_defaults(cls)

@@ -82,6 +82,11 @@ def test_invalid_section_is_rejected_before_the_run(tmp_path: Path, section: str
         planned(tmp_path, section)
 
 
+def test_a_title_for_an_existing_method_is_refused_with_the_way_to_set_one() -> None:
+    with pytest.raises(ConfigError, match="new method with `class` can set `title`"):
+        plan(find_plugins(), load_profile("mini", {"methods.pan.title": "Mine"}), methods="pan")
+
+
 @pytest.mark.parametrize(("name", "error"), [("still", ConfigError), ("Mine", PluginError), ("ablations", PluginError)])
 def test_taken_or_invalid_names_are_rejected(name: str, error: type[Exception]) -> None:
     other = {"class": "command", "argv": ["x"], "group": "modern"}
