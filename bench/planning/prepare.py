@@ -159,7 +159,7 @@ def _prepare_run(
     given = options
     repair = None
     if table is not None:
-        options, plugins = take_table_options(table, options, plugins)
+        options, plugins = take_table_options(table, options, plugins, named_store)
     elif redo == "mixed":
         options = replace(options, out=out or _find_default_folder(options))
         repair = Repair(options, plugins, open_store(options.out))

@@ -35,7 +35,9 @@ def add_derived_metrics(versions: Sources) -> Sources:
             versions = replace(versions, info=info, records=records)
         else:
             lacking += [metric.title for metric in metrics]
-    note = f"Neither version has the scores for {join_words(lacking)}. Score both with `--profile gate` to add them."
+    note = f"Neither version has the scores for {join_words(lacking)}."
+    if not any(record.joined_from for record in versions.records):  # A joined row has no videos to score.
+        note += " Score both with `--profile gate` to add them."
     return replace(versions, notes=(*versions.notes, note)) if lacking else versions
 
 

@@ -15,11 +15,14 @@ from bench.config.profile_sections import CLASS_KEY
 from bench.config.prompt import PromptSet
 from bench.config.settings import OFFLOAD
 from bench.errors import ConfigError
-from bench.planning.joining.joined_table import Table
+from bench.inputs.prompt_lists import replace_score_prompts
+from bench.inputs.prompt_schedules import convert_to_frame
+from bench.planning.joining.joined_table import TABLE_ID, StoredChunk, Table, list_table_ids
 from bench.planning.joining.metrics import take_table_metrics
 from bench.planning.prompt_selection import choose_prompts, is_prompt_count, take_first_prompts
 from bench.planning.run_options import DEFAULT_RUN_PROFILE, RunOptions
 from bench.store.run_info import settings_of_runs
+from bench.store.store import Store
 from generators.api import Request, method_class
 from generators.weights import MissingWeightsError
 
@@ -35,7 +38,7 @@ class JoinedChunks:
     """Stands in for the first-chunk model, so that the real one is never checked, downloaded or loaded.
 
     Attributes:
-        table: The hash of the table's very first chunk. It keeps the videos of different tables under different keys.
+        table: The hash of one of the table's first chunks. It gives the videos of different tables different keys.
         num_frames: The length of a first chunk.
     """
 
@@ -61,7 +64,9 @@ def choose_profile(table: Table) -> str:
     )
 
 
-def take_table_options(table: Table, options: RunOptions, catalog: Catalog) -> tuple[RunOptions, Catalog]:
+def take_table_options(
+    table: Table, options: RunOptions, catalog: Catalog, out: Store | None
+) -> tuple[RunOptions, Catalog]:
     """Return the options and the catalog with which a command continues the table's first chunks."""
     given = merge_overrides(options.overrides)
     if options.redo == "mixed":
@@ -75,14 +80,21 @@ def take_table_options(table: Table, options: RunOptions, catalog: Catalog) -> t
         option = "--seeds" if options.seeds else "--set run.seeds"
         _refuse(option, table, f"has only the seeds {','.join(map(str, table.seeds))}")
 
-    first_chunk = next(iter(table.chunks.values()))
+    first_chunk = _choose_identifying_chunk(table, out)
     from_table = {
         **{f"video.{name}": value for name, value in video.items()},
-        FIRST_CHUNK: {CLASS_KEY: JOINED_CLASS, "table": first_chunk.digest, "num_frames": first_chunk.num_frames},
+        FIRST_CHUNK: {CLASS_KEY: JOINED_CLASS, TABLE_ID: first_chunk.digest, "num_frames": first_chunk.num_frames},
     }
     overrides = merge_overrides(take_table_metrics(table, options, catalog), given, from_table)
     joined = replace(options, prompts=_select_prompts(table, options), seeds=seeds, overrides=overrides)
     return joined, replace(catalog, classes={**catalog.classes, JOINED_CLASS: JoinedChunks})
+
+
+def _choose_identifying_chunk(table: Table, out: Store | None) -> StoredChunk:
+    """Return the first chunk that stands for the table in keys. A folder keeps its choice if the table has grown."""
+    stored_ids = list_table_ids(out) if out is not None else []
+    chunks = list(table.chunks.values())
+    return next((chunk for chunk in chunks if chunk.digest in stored_ids), chunks[0])
 
 
 def _check_settings(table: Table, given: MergedOverrides) -> None:
@@ -102,9 +114,7 @@ def _select_prompts(table: Table, options: RunOptions) -> PromptSet:
     whole = PromptSet(table.info.prompt_set, table.prompts, _list_extra_columns(table))
     selection = options.prompts or given.get("run.prompts", "")
     if isinstance(selection, str) and is_prompt_count(selection):
-        for option, value in (("--switch-every", options.switch_every), ("--score-prompt", options.score_prompt)):
-            if value:
-                _refuse(option, table, "states how its prompts switch and are scored")
+        _check_prompt_options(table, options)
         return take_first_prompts(whole, selection, given.get("run.num_prompts", 0))
     if not isinstance(selection, PromptSet):
         profile = msgspec.structs.replace(load_profile(options.profile), video=table.video)
@@ -119,6 +129,18 @@ def _select_prompts(table: Table, options: RunOptions) -> PromptSet:
     if len(prompts) == len(whole.prompts):
         return whole
     return replace(whole, label=f"{count_noun(len(prompts), 'prompt')} of {whole.label}", prompts=tuple(prompts))
+
+
+def _check_prompt_options(table: Table, options: RunOptions) -> None:
+    """Refuse a `--switch-every` or `--score-prompt` that differs from the table's prompts."""
+    if options.switch_every:
+        interval = convert_to_frame(options.switch_every, table.video.fps, "--switch-every")
+        intervals = {change.at / number for prompt in table.prompts for number, change in enumerate(prompt.changes, 1)}
+        if intervals != {interval}:
+            _refuse("--switch-every", table, f"does not switch its prompts every {interval} frames")
+    replaced = replace_score_prompts(options.score_prompt, table.prompts)
+    if [prompt.text_hash for prompt in replaced] != [prompt.text_hash for prompt in table.prompts]:
+        _refuse("--score-prompt", table, "was scored against other texts")
 
 
 def _list_extra_columns(table: Table) -> dict[str, dict[str, str]]:

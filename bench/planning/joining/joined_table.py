@@ -16,14 +16,17 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError, ConflictError, CorruptFileError, Remedies, StoreError, TransientStorageError
 from bench.identity.comparison import without_local_paths
 from bench.store.bundles import open_records
-from bench.store.inspection.hidden_videos import find_foreign_records
+from bench.store.inspection.hidden_videos import find_foreign_records, list_shown_records
 from bench.store.records import Record
-from bench.store.run_info import RunInfo, settings_of_runs
+from bench.store.run_info import RunInfo, list_video_sets, settings_of_runs
 from bench.store.store import Store
 from generators.native_format import NativeFormat
 
 Sample = tuple[str, int]
 """The text of a prompt, and a seed. All models continue the same first chunk of a sample."""
+
+TABLE_ID = "table"
+"""The first-chunk setting that identifies the joined table in a video's key."""
 
 
 @dataclass(frozen=True)
@@ -94,6 +97,8 @@ class Table:
 def find_table_to_join(source: str, out: Store | None) -> Table | None:
     """Return the table that `--join` names. Without that option, a results folder keeps the table that it has joined.
 
+    A folder with videos from its own first-chunk model has only added the table's rows, and keeps its own inputs.
+
     Raises:
         ConfigError: The table cannot be opened, has no generated video, or lacks an intact first chunk.
         StoreError: One of its records is corrupt.
@@ -110,10 +115,26 @@ def find_table_to_join(source: str, out: Store | None) -> Table | None:
         return _read_table(escape_text(source), store, store.records(), is_results_folder=False)
     if out is None or not any(record.joined_from for record in out.records_without_series()):
         return None
+    if None in list_table_ids(out):
+        return None
     records, _ = out.load_records()
     joined = [record for record in records if record.joined_from]
     label = escape_text(f"the table {joined[0].joined_from}, which {out} has joined,")
     return _read_table(label, out, joined, is_results_folder=True)
+
+
+def list_table_ids(store: Store) -> list[str | None]:
+    """Return the `TABLE_ID` of each set of videos that a folder has generated, or None if the set joined no table."""
+    info = store.info_or_none()
+    if info is None:
+        return []
+    shown = list_shown_records(store)
+    own_keys = {record.key for record in shown if record.status == "ok" and record.start and not record.joined_from}
+    return [
+        video_set.settings.get(FIRST_CHUNK, {}).get(TABLE_ID)
+        for video_set in list_video_sets(info)
+        if not own_keys.isdisjoint(video_set.keys)
+    ]
 
 
 @contextmanager
@@ -127,7 +148,7 @@ def join_in_new_folder(table: Table | None) -> Iterator[None]:
         name = escape_text(table.records[0].joined_from)
         remedies: Remedies = {}
         for purpose, remedy in error.remedies.items():
-            if isinstance(remedy, str) or "--out" not in remedy:
+            if isinstance(remedy, str) or remedy.get("--out", str(table.store)) == str(table.store):
                 remedies[purpose] = remedy
             else:
                 remedies[f"{purpose} (TABLE is the path of {name})"] = {**remedy, "--join": "TABLE"}

@@ -137,6 +137,44 @@ def test_a_trial_and_shards_add_up_and_the_folder_stays_joined(run, share):
 
 
 @pytest.mark.slow
+def test_joining_a_table_that_has_grown_generates_only_the_new_videos(run, share):
+    share()
+    shutil.copytree("theirs", "unfinished")
+    first = min(Store("unfinished").records(), key=lambda record: record.prompt.id)
+    Path(f"unfinished/cells/{first.cell_name}.json").unlink()
+    run(f"{JOIN} --join unfinished")
+    assert run.generated == [3]
+    run(JOIN)
+    assert run.generated == [3]
+    run("run --methods still --executor serial --quiet --out mine")
+    assert run.generated == []
+    assert describe_row("mine", "still") == describe_row("theirs", "pan")
+
+
+@pytest.mark.slow
+def test_authors_who_add_a_contributed_row_keep_their_videos_and_can_extend_their_table(run):
+    command = f"{TABLE} --methods still --seeds 3 --metrics scuts"
+    run(f"{command} --prompts 2")
+    run(f"{JOIN} --methods pan --join theirs")
+    run("run --methods pan --join mine --executor serial --quiet --out theirs")
+    run(f"{command} --prompts 3")
+    assert run.generated == [3]
+    assert describe_row("theirs", "pan") == describe_row("mine", "pan") < describe_row("theirs", "still")
+
+
+@pytest.mark.slow
+def test_the_tables_own_switches_and_scoring_prompts_may_be_repeated(run, share):
+    Path("prompts.txt").write_text("a red circle | a blue circle | a green circle\n")
+    for name, text in (("scored.txt", "a circle"), ("other.txt", "a square")):
+        Path(name).write_text(text)
+    share("--prompts prompts.txt --switch-every 8 --score-prompt scored.txt")
+    assert "--switch-every" in refuse(run, f"{JOIN} --switch-every 9")
+    assert "--score-prompt" in refuse(run, f"{JOIN} --score-prompt other.txt")
+    run(f"{JOIN} --switch-every 0.8s --score-prompt scored.txt")
+    assert describe_row("mine", "still") == describe_row("theirs", "pan")
+
+
+@pytest.mark.slow
 def test_a_joined_folder_is_an_ordinary_one_and_can_be_joined_in_turn(run, share):
     share()
     run(JOIN)
@@ -357,8 +395,19 @@ def test_the_advice_to_leave_a_joined_folder_joins_the_table_again(run, share):
     command = re.search(r"To use a new folder .*?: python -m bench (.*)", error)[1]
     run(command.replace("TABLE", "theirs.zip"))
     assert set(bench.load(re.search(r"--out (\S+)", command)[1]).method) == {"pan", "hold"}
+    run(re.search(r"To replace them: python -m bench (.*)", error)[1])
+    assert describe_row("mine", "hold") == describe_row("theirs", "pan")
 
 
 @pytest.mark.slow
 def test_a_table_of_external_videos_cannot_be_joined(run):
     assert "first chunk" in refuse(run, f"{JOIN} --join {REPOSITORY / 'results/published/five-models.zip'}")
+
+
+@pytest.mark.slow
+def test_compare_does_not_advise_scoring_a_joined_row(run, share):
+    share("--metrics scuts,exposure")
+    run(JOIN)
+    output = " ".join(run("compare mine:pan mine:still --details").split())
+    assert "Neither version has the scores" in output
+    assert "--profile gate" not in output
