@@ -94,7 +94,7 @@ def find_leads_by_cuts(contest: Contest) -> Iterator[Match]:
             if is_tested and _leads_by_cuts(printed[[*pair]], corrected[[*pair]]):
                 beaten.setdefault(model, []).append(rival)
         for model, rivals in beaten.items():
-            yield Match([model], "owes its lead to its cuts", [metric.name], rivals=rivals)
+            yield Match([model], "owes its lead to its cuts or jumps", [metric.name], rivals=rivals)
 
 
 def _read_values(contest: Contest, records: list[Record], metric: MetricInfo) -> Array:

@@ -31,9 +31,9 @@ def add_shorter_lengths(report: Report, loaded: LoadedResults, options: ReportOp
         block_options.append(alone)
     shorter = tuple(_build_block(loaded, alone) for alone in block_options)
     longest = _name_length(report, options)
-    tables = "The protocol's table and paper-table.tex have" if report.protocol else "paper-table.tex has"
+    table = "The protocol's table" if report.protocol else "paper-table.tex"
     note = f"Scores and figures without a stated length describe the longest one, {longest}."
-    warning = f"{tables} a block per length. {note} So do all CSV files."
+    warning = f"{table} has a block per length. {note} So do all CSV files."
     report = replace(
         report, length=longest, shorter=shorter, length_note=note, notes=(*report.notes, *make_warnings(warning))
     )
