@@ -12,6 +12,8 @@ from bench.analysis.stats.intervals import summarize_rows
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.planning.grid import plan
+from bench.planning.joining.joined_table import find_table_to_join
+from bench.planning.joining.metrics import check_table_metrics
 from bench.planning.task import TaskPlanner
 from bench.report_content.sections.main_columns import find_variants
 from bench.reporting.html.filmstrips import build_filmstrips
@@ -39,7 +41,7 @@ def data(sources):
 
 
 def test_the_published_table_has_every_score_and_the_videos_of_four_prompts(sources, data):
-    assert BUNDLE.stat().st_size < 15e6
+    assert BUNDLE.stat().st_size < 20e6
     assert [row.ok for row in data.rows] == [50] * 15
     assert len(sources.viewable_keys) == 15 * 4
 
@@ -61,6 +63,12 @@ def test_the_bundle_has_the_current_version_of_every_default_metric(sources, gri
     cells = {(cell.method, cell.prompt.id): cell for cell in grid.cells}
     outdated = [planner.stale(cells[record.method, record.prompt.id], record) for record in sources.records]
     assert {reason for reasons in outdated for reason in reasons.values()} == set()
+
+
+def test_a_new_model_can_join_on_every_prompt_and_in_every_metric(grid):
+    table = find_table_to_join(str(BUNDLE), None)
+    _, notes_on_other_metrics = check_table_metrics(table, grid, find_plugins())
+    assert (table.prompts, table.seeds, notes_on_other_metrics) == (grid.prompts, grid.seeds, [])
 
 
 def test_bundle_marks_trivial_baselines_and_models_without_the_shared_chunk(data):

@@ -155,7 +155,8 @@ def test_add_a_method(run_command) -> None:
 def test_a_method_and_its_variants_join_a_table(run_command) -> None:
     page = "docs/guides/add-a-method.md"
     follow(page, skip="bench (report|compare)")
-    run_command("run --methods streaming_t2v --prompts 1 --frames 48 --metrics scuts --out results/toy")
+    Path("results").mkdir(exist_ok=True)
+    Path("results/published").symlink_to(REPOSITORY / "results/published")
     trial = " --prompts 1 --metrics scuts --plugin baselines/zoom.py --executor serial"
     for line in re.findall(r"^python .*results/mine.*", (REPOSITORY / page).read_text("utf-8"), re.MULTILINE):
         run_command(*split_command(line + (trial if " run " in line else " --prompts shared --metrics scuts")))
