@@ -24,6 +24,7 @@ from metrics.features.base import (
     VideoFacts,
     VideoInputs,
 )
+from metrics.runtime.precision import torch_defaults
 from metrics.runtime.threads import count_cores
 
 PreparedInputs = Mapping[Feature, Future[Any]]
@@ -103,7 +104,7 @@ class VideoScorer:
 
     def read(self, chunks: Iterator[Frames]) -> int:
         """Process a whole video and return its frame count. Other threads decode and preprocess one chunk ahead."""
-        with closing(read_ahead(self._prepare_ahead(chunks))) as ready:
+        with torch_defaults(), closing(read_ahead(self._prepare_ahead(chunks))) as ready:
             for frames, prepared in ready:
                 self.update(frames, prepared)
         return self._num_frames
@@ -162,7 +163,8 @@ class VideoScorer:
         """
         start = time.perf_counter()
         try:
-            yield
+            with torch_defaults():
+                yield
         finally:
             self.seconds[names[0]] += time.perf_counter() - start
 

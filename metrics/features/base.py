@@ -56,6 +56,7 @@ from numpy.typing import NDArray
 
 from metrics.api import Frames, MetricInfo, Score, Series
 from metrics.features.buffers import DeviceRows
+from metrics.runtime.precision import torch_defaults
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -202,6 +203,7 @@ class FeatureReader(ABC):
 class _StandaloneAccumulator:
     """The accumulator of a metric that is used alone. `metrics.scoring.VideoScorer` shares the passes instead."""
 
+    @torch_defaults()
     def __init__(self, metric: FeatureReader, prompt: str, fps: float) -> None:
         self._metric = metric
         self._prompt = prompt
@@ -210,6 +212,7 @@ class _StandaloneAccumulator:
         features = dict.fromkeys(metric.select_features(VideoInputs(prompt, fps)))
         self._passes = {feature: metric.open(feature, prompt) for feature in features}
 
+    @torch_defaults()
     def update(self, frames: Frames) -> None:
         if not len(frames):
             return
@@ -217,6 +220,7 @@ class _StandaloneAccumulator:
         for feature_pass in self._passes.values():
             feature_pass.update(frames)
 
+    @torch_defaults()
     def compute(self, seams: Sequence[int] = ()) -> Score:
         tables = {feature: feature_pass.arrays() for feature, feature_pass in self._passes.items()}
         return self._metric.read(tables, VideoFacts(self._prompt, self._fps, self._num_frames, tuple(seams)))

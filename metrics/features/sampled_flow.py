@@ -16,7 +16,7 @@ from metrics.flow.dis import Flow, Image, measure_motion, measure_warp_error
 from metrics.flow.pair_sampling import PairSampler, Segment
 from metrics.flow.resizing import resize_frame_array, resize_frames
 from metrics.runtime.opencv import cv2
-from metrics.runtime.precision import full_float32
+from metrics.runtime.precision import inference
 from metrics.runtime.threads import SingleThreadedPool, at_most_one_thread_per_core
 
 if TYPE_CHECKING:
@@ -107,7 +107,7 @@ class SampledFlowPass:
     def arrays(self) -> Arrays:
         segments = self._sampler.segments
         if self._network.uses_cpu_path:
-            with full_float32():  # It is global, so parallel calls must not set and restore it.
+            with inference():  # Parallel calls must not set and restore the process's settings.
                 rows = SingleThreadedPool().map(self._measure, segments)
         else:
             with at_most_one_thread_per_core():

@@ -19,7 +19,7 @@ from metrics.errors import WeightsError
 from metrics.features.base import Arrays, Loaded
 from metrics.features.buffers import DeviceRows
 from metrics.features.preprocessing import to_device
-from metrics.runtime.precision import full_float32
+from metrics.runtime.precision import inference
 from metrics.runtime.weights import read_tensors
 
 HEIGHT, WIDTH = 27, 48
@@ -89,7 +89,7 @@ class ShotBoundariesPass:
         """Run the network on every complete window, and keep the predictions for its central frames."""
         while len(self._held) >= WINDOW:
             window = to_device(torch.from_numpy(np.stack(self._held[:WINDOW]))[None], self._device)
-            with torch.inference_mode(), full_float32():
+            with inference():
                 single, many = self._network(window)
                 probabilities = torch.sigmoid(torch.cat([single, many["many_hot"]], dim=2))
             self._rows.append(probabilities[0, MARGIN : MARGIN + STEP])

@@ -16,7 +16,7 @@ from metrics.flow.api import FlowEstimator, FlowPairs, FlowStream
 from metrics.flow.dis import DenseInverseSearch
 from metrics.flow.raft import MODEL_FILES, RELEASES, load_pretrained_raft, load_raft
 from metrics.runtime.library_logging import mute_logging
-from metrics.runtime.precision import full_float32
+from metrics.runtime.precision import inference
 from metrics.runtime.weights import fingerprint_files, reject_legacy_format
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ def load_estimator(flow: str, weights: str = "", device: str = "cpu", precision:
         flow: one of `ESTIMATORS`.
         weights: a RAFT or ptlflow checkpoint file, or the model folder for "mini".
         device: a torch device; "dis" always runs on the CPU.
-        precision: see `metrics.flow.raft_streaming.PRECISIONS`; only RAFT supports values other than "float32".
+        precision: see `metrics.runtime.precision.PRECISIONS`; only RAFT supports values other than "float32".
     """
     if flow == "dis":
         return PairwiseFlow(_create_dis, "cpu")
@@ -183,7 +183,7 @@ def _load_ptlflow(name: str, checkpoint: str, device: str) -> PairFlow:
     def flow(left: Tensor, right: Tensor) -> Tensor:
         # ptlflow expects BGR images in 0..1, with both frames stacked into one sample.
         images = torch.stack([left, right]).flip(1).float().div(255)[None].to(device)
-        with torch.inference_mode(), full_float32():
+        with inference():
             prediction: Tensor = model({"images": images})["flows"][0, 0]
         return prediction.float()
 

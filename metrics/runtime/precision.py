@@ -13,12 +13,58 @@ Example: a process that allows TF32 uses full float32 inside the block, and gets
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     import torch
+
+PRECISIONS = MappingProxyType({"float32": None, "tf32": None, "bfloat16": "bfloat16", "float16": "float16"})
+"""The autocast dtype of each precision. "float32" matches the reference; the others are faster but differ."""
+
+AUTOCAST_DEVICES = ("cpu", "cuda", "mps", "xpu")
+
+
+@contextmanager
+def inference(precision: str = "float32", device_type: str = "cpu") -> Iterator[None]:
+    """Run a network without gradients in one of the `PRECISIONS`, whatever the caller has set.
+
+    Some of the settings belong to the thread, and others to the process. If several threads run networks at once, each
+    must enter this context, and so must the thread that waits for them.
+
+    Args:
+        device_type: The type of the network's device. Only half precision needs it.
+    """
+    import torch
+
+    with ExitStack() as stack:
+        stack.enter_context(torch_defaults())
+        stack.enter_context(torch.inference_mode())
+        stack.enter_context(full_float32(allow_tf32=precision == "tf32"))
+        if dtype := PRECISIONS[precision]:
+            stack.enter_context(torch.autocast(device_type, getattr(torch, dtype)))
+        yield
+
+
+@contextmanager
+def torch_defaults() -> Iterator[None]:
+    """Suspend the caller's autocast, default dtype and default device. This does not import torch."""
+    with ExitStack() as stack:
+        if sys.modules.get("torch") is not None:
+            import torch
+
+            for device_type in filter(torch.is_autocast_enabled, AUTOCAST_DEVICES):
+                stack.callback(torch.set_autocast_enabled, device_type, True)
+                torch.set_autocast_enabled(device_type, False)
+            if (dtype := torch.get_default_dtype()) != torch.float32:
+                stack.callback(torch.set_default_dtype, dtype)
+                torch.set_default_dtype(torch.float32)
+            if torch._C._len_torch_function_stack():  # A default device is such a mode. Asking for it would start CUDA.
+                stack.enter_context(torch.device("cpu"))
+        yield
 
 
 @contextmanager

@@ -12,7 +12,7 @@ from pathlib import Path
 import numpy as np
 
 from metrics.features.base import Arrays
-from metrics.runtime.precision import full_float32
+from metrics.runtime.precision import inference
 from metrics.runtime.weights import load_pretrained
 from metrics.stability.features.sampling import SAMPLE_SIZE, Image, normalize_exposure
 from metrics.stability.features.vision_transformer import Array, VisionTransformer, standardize
@@ -81,7 +81,7 @@ def load_dinov2_with_torch(folder: Path, device: str) -> Dinov2:
 
     def run(image: Image) -> Activations:
         pixels = torch.from_numpy(normalize_exposure(image)).to(device).permute(2, 0, 1)[None]  # [1, 3, H, W]
-        with torch.inference_mode(), full_float32():
+        with inference():
             output = network(pixel_values=pixels, output_hidden_states=True)
             states = torch.cat(output.hidden_states).cpu().numpy()
             return Activations(list(states), output.pooler_output[0].cpu().numpy())

@@ -27,7 +27,7 @@ from baselines.opensora_plan.transformer import InpaintTransformer
 from baselines.opensora_plan.vae import CausalVAE
 from generators.streaming_t2v import unet
 from generators.streaming_t2v.network import StreamingNetwork
-from metrics.flow.raft_streaming import RaftFlow
+from metrics.flow.raft_network import RaftNetwork
 from tests.support.fake_cuda import FakeCudaTensor, unwrap
 
 PIXELS, LATENTS = 64, 8
@@ -68,13 +68,13 @@ def patch_networks(patch: pytest.MonkeyPatch) -> None:
     patch.setattr("generators.streaming_t2v.refiner.encode", denoise_small)
     patch.setattr("generators.streaming_t2v.refiner.decode", lambda network, prediction, text: prediction)
 
-    encode, estimate = RaftFlow.encode, RaftFlow.flow
+    encode, estimate = RaftNetwork.encode, RaftNetwork.flow
 
-    def estimate_small(self: RaftFlow, frames: Tensor, *features: Tensor) -> Tensor:
+    def estimate_small(self: RaftNetwork, frames: Tensor, *features: Tensor) -> Tensor:
         return resize(estimate(self, resize(frames, (PIXELS, PIXELS)), *features), frames.shape[-2:])
 
-    patch.setattr(RaftFlow, "encode", lambda self, frames: encode(self, resize(frames, (PIXELS, PIXELS))))
-    patch.setattr(RaftFlow, "flow", estimate_small)
+    patch.setattr(RaftNetwork, "encode", lambda self, frames: encode(self, resize(frames, (PIXELS, PIXELS))))
+    patch.setattr(RaftNetwork, "flow", estimate_small)
 
 
 def downscale(method: Callable[..., Any], input_side: int, output_side: int) -> Callable[..., Any]:

@@ -4,8 +4,9 @@ import pytest
 import torch
 from torch.nn import functional
 
-from metrics.runtime import cpu_linear
-from metrics.runtime.cpu_linear import FastLinear, is_onednn_faster, linear, onednn_linear
+from metrics.ops.backends import FastLayers
+from metrics.ops.cpu import linear as cpu_linear
+from metrics.ops.cpu.linear import is_onednn_faster, linear, onednn_linear
 
 needs_onednn = pytest.mark.skipif(
     not (torch.cpu.get_capabilities().get("avx2") and torch.backends.mkldnn.is_available()), reason="needs x86"
@@ -40,7 +41,7 @@ def test_the_operator_matches_functional_linear(shape, strided, has_bias):
 def test_the_context_redirects_large_layers_only_inside(calls):
     layer, inputs = torch.nn.Linear(256, 512), draw(2, 8, 256)
     with torch.inference_mode():
-        with FastLinear():
+        with FastLayers("cpu"):
             outputs = layer(inputs).relu()
             functional.linear(input=inputs, weight=layer.weight)
         assert torch.equal(outputs, layer(inputs).relu())

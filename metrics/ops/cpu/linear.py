@@ -6,13 +6,9 @@ slightly faster with AVX2 alone. MKL is tuned for Intel's CPUs, so they keep it,
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
 import torch
 from torch import Tensor
 from torch.nn import functional
-from torch.overrides import TorchFunctionMode
 
 MIN_WEIGHTS, MIN_ROWS = 2**17, 16
 """The smallest layer and the fewest input vectors for which oneDNN's gain clearly exceeds its cost per call."""
@@ -44,10 +40,3 @@ def onednn_linear(inputs: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor
     dense_bias = None if bias is None else bias.contiguous()  # The operator ignores the stride of the bias.
     outputs: Tensor = torch.ops.mkldnn._linear_pointwise(inputs, weight, dense_bias, "none", [], "")
     return outputs
-
-
-class FastLinear(TorchFunctionMode):
-    """A context in which the calling thread uses `linear`. It cannot reach the layers of `nn.MultiheadAttention`."""
-
-    def __torch_function__(self, func: Callable[..., Any], types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        return (linear if func is functional.linear else func)(*args, **(kwargs or {}))

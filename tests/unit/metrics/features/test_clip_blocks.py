@@ -4,8 +4,8 @@ import pytest
 import torch
 from open_clip.transformer import QuickGELU, VisionTransformer
 
-from metrics.features import cpu_clip
-from metrics.features.cpu_clip import FastBlock, speed_up_image_encoder
+from metrics.features import clip_blocks
+from metrics.features.clip_blocks import FastBlock, speed_up_image_encoder
 
 
 def build_encoder(**options):
@@ -33,7 +33,7 @@ def count_fast_blocks(encoder):
     ],
 )
 def test_the_embeddings_are_unchanged(monkeypatch, options, replaced):
-    monkeypatch.setattr(cpu_clip, "gains_from_onednn", lambda weight: True)
+    monkeypatch.setattr(clip_blocks, "_has_faster_operator", lambda weight: True)
     encoder = build_encoder(**options)
     images = torch.randn(3, 3, 32, 32)
     with torch.inference_mode():

@@ -4,11 +4,13 @@ import pytest
 import torch
 from torchvision.models.optical_flow.raft import CorrBlock
 
-from metrics.flow import cpu_correlation, cpu_stream
-from metrics.flow.cpu_correlation import CorrelationPyramid
-from metrics.flow.cpu_raft import CpuRaft
+from metrics.flow import cpu_stream
 from metrics.flow.raft import RAFT_MINI, build_raft
-from metrics.flow.raft_streaming import RaftFlow, make_coordinate_grid
+from metrics.flow.raft_network import RaftNetwork
+from metrics.flow.raft_streaming import RaftFlow
+from metrics.ops.cpu import correlation as cpu_correlation
+from metrics.ops.cpu.correlation import CorrelationPyramid
+from metrics.ops.reference import make_coordinate_grid
 
 
 @pytest.fixture(scope="module")
@@ -21,13 +23,13 @@ def model():
 def estimated_pairs(monkeypatch):
     """A list that receives the number of frame pairs in each call of the network."""
     counts = []
-    flow = CpuRaft.flow
+    flow = RaftNetwork.flow
 
     def count_pairs(self, frames, *features):
         counts.append(len(frames))
         return flow(self, frames, *features)
 
-    monkeypatch.setattr(CpuRaft, "flow", count_pairs)
+    monkeypatch.setattr(RaftNetwork, "flow", count_pairs)
     return counts
 
 

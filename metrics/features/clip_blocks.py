@@ -1,4 +1,4 @@
-"""open_clip's transformer blocks, rewritten to use `metrics.runtime.cpu_linear`. Results differ only by rounding."""
+"""open_clip's transformer blocks, rewritten so that `FastLayers` reaches all their layers. Only rounding differs."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from open_clip.transformer import QuickGELU, ResidualAttentionBlock, Transformer
 from torch import Tensor, nn
 from torch.nn import functional
 
-from metrics.runtime.cpu_linear import gains_from_onednn, linear
+from metrics.ops.backends import select_backend
 
 QUICK_GELU_SLOPE = 1.702
 """QuickGELU is `x * sigmoid(1.702 * x)`. Source: openai/CLIP, `clip/model.py`."""
@@ -22,7 +22,7 @@ def speed_up_image_encoder(encoder: Any) -> None:
 
 
 def speed_up_blocks(transformer: Transformer, *, only_class_token: bool) -> None:
-    """Replace the standard blocks of a transformer without an attention mask, if oneDNN is faster for them.
+    """Replace the standard blocks of a transformer without an attention mask, if their device has faster layers.
 
     Call this after the weights are loaded and on their device, because it changes their names. The batch must be the
     first axis, as in every `VisionTransformer`.
@@ -32,12 +32,16 @@ def speed_up_blocks(transformer: Transformer, *, only_class_token: bool) -> None
     """
     blocks = transformer.resblocks
     for index, block in enumerate(blocks):
-        if type(block) is ResidualAttentionBlock and gains_from_onednn(block.attn.in_proj_weight):
+        if type(block) is ResidualAttentionBlock and _has_faster_operator(block.attn.in_proj_weight):
             blocks[index] = FastBlock(block, only_class_token=only_class_token and index == len(blocks) - 1)
 
 
+def _has_faster_operator(weight: Tensor) -> bool:
+    return select_backend(weight.device).replaces_linear(weight)
+
+
 class FastBlock(nn.Module):
-    """A residual block for inference. It computes attention itself, since `nn.MultiheadAttention` bypasses `linear`."""
+    """A residual block for inference. It computes attention itself, as `nn.MultiheadAttention` hides its layers."""
 
     def __init__(self, block: ResidualAttentionBlock, *, only_class_token: bool) -> None:
         super().__init__()
@@ -52,16 +56,16 @@ class FastBlock(nn.Module):
 
     def _attend(self, tokens: Tensor) -> Tensor:
         attention = self.block.attn
-        projected = linear(tokens, attention.in_proj_weight, attention.in_proj_bias)
+        projected = functional.linear(tokens, attention.in_proj_weight, attention.in_proj_bias)
         query, key, value = projected.view(*tokens.shape[:2], 3, attention.num_heads, -1).permute(2, 0, 3, 1, 4)
         heads = functional.scaled_dot_product_attention(query[:, :, self._outputs], key, value)  # [N, heads, L, D]
-        return linear(heads.transpose(1, 2).flatten(2), attention.out_proj.weight, attention.out_proj.bias)
+        return functional.linear(heads.transpose(1, 2).flatten(2), attention.out_proj.weight, attention.out_proj.bias)
 
     def _apply_mlp(self, tokens: Tensor) -> Tensor:
         mlp = self.block.mlp
-        hidden = linear(tokens, mlp.c_fc.weight, mlp.c_fc.bias)
+        hidden = functional.linear(tokens, mlp.c_fc.weight, mlp.c_fc.bias)
         if isinstance(mlp.gelu, QuickGELU):  # In place, which saves three allocations of the block's largest tensor.
             hidden = functional.silu(hidden.mul_(QUICK_GELU_SLOPE), inplace=True).div_(QUICK_GELU_SLOPE)
         else:
             hidden = mlp.gelu(hidden)
-        return linear(hidden, mlp.c_proj.weight, mlp.c_proj.bias)
+        return functional.linear(hidden, mlp.c_proj.weight, mlp.c_proj.bias)

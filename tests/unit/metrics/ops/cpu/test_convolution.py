@@ -4,8 +4,8 @@ import pytest
 import torch
 from torch import nn
 
-from metrics.runtime.convolution.layers import Convolution, FastConv2d, speed_up_convolutions
-from metrics.runtime.convolution.winograd import WinogradConvolution
+from metrics.ops.cpu.convolution import Convolution, FastConv2d, speed_up_convolutions
+from metrics.ops.cpu.winograd import WinogradConvolution
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import pytest
 import torch
 from torch.nn import functional
 
-from metrics.runtime.convolution.direct import GroupedLinear, convolve, runs_on_onednn
+from metrics.ops.cpu.direct_convolution import GroupedLinear, convolve, runs_on_onednn
 
 
 @pytest.mark.usefixtures("backend")

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from torch.nn import functional
 
-from metrics.runtime.convolution.winograd import WinogradConvolution
+from metrics.ops.cpu.winograd import WinogradConvolution
 
 SIDES = st.one_of(st.integers(1, 26), st.sampled_from([6, 12, 24]))
 TAPS = st.sampled_from([1, 3, 5])
