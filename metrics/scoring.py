@@ -24,6 +24,7 @@ from metrics.features.base import (
     VideoFacts,
     VideoInputs,
 )
+from metrics.features.preprocessing import Chunk, get_frames_device
 from metrics.runtime.precision import torch_defaults
 from metrics.runtime.threads import count_cores
 
@@ -111,7 +112,11 @@ class VideoScorer:
 
     def _prepare_ahead(self, chunks: Iterator[Frames]) -> Iterator[tuple[Frames, PreparedInputs]]:
         """Yield each chunk with its pending preprocessing, which starts once the previous chunk's has finished."""
-        passes = {feature: pass_ for feature, pass_ in self._passes.items() if isinstance(pass_, PreparingPass)}
+        passes = {
+            feature: pass_
+            for feature, pass_ in self._passes.items()
+            if isinstance(pass_, PreparingPass) and not get_frames_device(pass_)
+        }
         pending: PreparedInputs = {}
         threads = max(1, min(PREPROCESSING_THREADS, count_cores() - 1))  # One core decodes.
         with ThreadPoolExecutor(threads) as executor:
@@ -125,18 +130,20 @@ class VideoScorer:
         if not len(frames):
             return
         self._num_frames += len(frames)
-        frames = np.ascontiguousarray(frames)
+        chunk = Chunk(np.ascontiguousarray(frames))
         for feature, pass_ in self._active_passes():
             with self.step(*self._readers[feature]):
-                if prepared and isinstance(pass_, PreparingPass):
+                if prepared and feature in prepared and isinstance(pass_, PreparingPass):
                     pass_.take(prepared[feature].result())
                 else:
-                    pass_.update(frames)
+                    chunk.feed(pass_)
         for name, accumulator in self._accumulators.items():
             if name not in self.failed:
                 with self.step(name):
-                    # Other metrics read the same frames, so an accumulator that might modify them gets a copy.
-                    accumulator.update(frames if getattr(accumulator, "preserves_frames", False) else frames.copy())
+                    if getattr(accumulator, "preserves_frames", False):
+                        chunk.feed(accumulator)
+                    else:  # Other metrics read the same frames.
+                        accumulator.update(frames.copy())
 
     def compute(self, seams: Sequence[int] = ()) -> dict[str, Score]:
         """Return the score of every metric. Call this once. See `metrics.api.Accumulator.compute`."""

@@ -337,12 +337,9 @@ class Worker:
             return replace(record, machine=self._machine)
         video = self._scorer.begin(metrics, cell.prompt.scored_text, record.fps, may_have_seams=bool(record.seams))
         check = ContentCheck(record.fps, record.first_generated_frame)
-        if is_new:
-            for frames in check.watch(read_verified_video(self.store.video_path(record), record.num_frames)):
-                video.update(frames)
-            record = record.with_findings(check.compute())
-        elif video.active:
-            video.read(check.watch(read_verified_video(self.store.verified_video(record), record.num_frames)))
+        if is_new or video.active:
+            path = self.store.video_path(record) if is_new else self.store.verified_video(record)
+            video.read(check.watch(read_verified_video(path, record.num_frames)))
             record = record.with_findings(check.compute())
         record = record.with_scores(video.scores(record.seams))
         if cell.method in self.grid.placement.own_process:

@@ -56,6 +56,7 @@ from numpy.typing import NDArray
 
 from metrics.api import Frames, MetricInfo, Score, Series
 from metrics.features.buffers import DeviceRows
+from metrics.features.preprocessing import AnyFrames, Chunk, choose_frames_device, upload
 from metrics.runtime.precision import torch_defaults
 
 if TYPE_CHECKING:
@@ -70,6 +71,9 @@ SERIES_REVISION = "series_revision"
 Scores of an earlier revision are computed again when a command is repeated. Unlike scores of an earlier version, they
 remain comparable until then.
 """
+
+MIN_GPU_BATCH = 16
+"""The smallest batch of a `FramePass` on a GPU."""
 
 
 # The three stages of a feature
@@ -217,8 +221,9 @@ class _StandaloneAccumulator:
         if not len(frames):
             return
         self._num_frames += len(frames)
+        chunk = Chunk(frames)
         for feature_pass in self._passes.values():
-            feature_pass.update(frames)
+            chunk.feed(feature_pass)
 
     @torch_defaults()
     def compute(self, seams: Sequence[int] = ()) -> Score:
@@ -275,6 +280,7 @@ class FramePass(PreparingPass):
         batch: The batch size. The last batch may be smaller.
         empty: The shape of the output for a video without frames.
         prepared: Preprocesses a batch of frames for `run`. It may be called from another thread.
+        device: The device of the network. If it can prepare its own input, `prepared` receives tensors there.
     """
 
     def __init__(
@@ -283,25 +289,38 @@ class FramePass(PreparingPass):
         run: Callable[[Any], Tensor],
         batch: int,
         empty: tuple[int, ...] = (0,),
-        prepared: Callable[[Frames], Any] = np.asarray,
+        prepared: Callable[[AnyFrames], Any] = lambda frames: frames,
+        device: str = "",
     ) -> None:
+        self.frames_device = choose_frames_device(device) if device else ""
         self._name = name
         self._run = run
         self._empty_shape = empty
         self._preprocess = prepared
-        self._buffer = FrameBuffer(batch)
+        self._buffer = FrameBuffer(max(batch, MIN_GPU_BATCH) if self.frames_device else batch)
         self._rows = DeviceRows()
 
-    def prepare(self, frames: Frames) -> list[Any]:
-        return [self._preprocess(batch) for batch in self._buffer.push(frames)]
+    def prepare(self, frames: AnyFrames) -> list[Any]:
+        return [self._preprocess(batch) for batch in self._buffer.push(upload(frames, self.frames_device))]
 
     def take(self, prepared: Iterable[Any]) -> None:
         for batch in prepared:
             self._rows.append(self._run(batch))
 
-    def arrays(self) -> Arrays:
+    def finish(self) -> DeviceRows:
         self.take(self._preprocess(batch) for batch in self._buffer.rest())
-        return {self._name: self._rows.array(self._empty_shape)}
+        return self._rows
+
+    def arrays(self) -> Arrays:
+        return {self._name: self.finish().array(self._empty_shape)}
+
+
+@runtime_checkable
+class DefersFetching(Protocol):
+    """A pass that can end without waiting for its GPU, so that the passes of many clips need only one transfer."""
+
+    def finish(self) -> DeviceRows:
+        """Process and release the buffered frames, and return the results. `arrays` may follow at any later time."""
 
 
 @runtime_checkable
@@ -317,10 +336,10 @@ class FrameBuffer:
 
     def __init__(self, size: int) -> None:
         self._size = size
-        self._held: list[Frames] = []
+        self._held: list[Any] = []
         self._count = 0
 
-    def push(self, frames: Frames) -> list[Frames]:
+    def push(self, frames: AnyFrames) -> list[Any]:
         """Add frames and return the completed batches [size, H, W, 3]. Leftover frames are copied and buffered."""
         batches = []
         while len(frames):
@@ -330,19 +349,23 @@ class FrameBuffer:
             frames = frames[len(taken) :]
             if self._count == self._size:
                 batches.append(self._join())
-        if self._held:
+        if self._held and isinstance(self._held[-1], np.ndarray):
             self._held[-1] = self._held[-1].copy()  # The caller may reuse its array.
         return batches
 
-    def rest(self) -> list[Frames]:
+    def rest(self) -> list[Any]:
         """Return the last, shorter batch, if there is one."""
         return [self._join()] if self._held else []
 
-    def _join(self) -> Frames:
-        batch = self._held[0] if len(self._held) == 1 else np.concatenate(self._held)
-        self._held = []
-        self._count = 0
-        return batch
+    def _join(self) -> Any:
+        held, self._held, self._count = self._held, [], 0
+        if len(held) == 1:
+            return held[0]
+        if isinstance(held[0], np.ndarray):
+            return np.concatenate(held)
+        import torch
+
+        return torch.cat(held)
 
 
 def iter_batches(chunks: Iterable[Frames], size: int) -> Iterator[Frames]:

@@ -6,6 +6,7 @@ many times the size of its data. These buffers copy all rows into one contiguous
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -53,9 +54,19 @@ class DeviceRows:
 
     def array(self, empty: tuple[int, ...]) -> NDArray[Any]:
         """Return all rows; see `FrameRows.array`."""
+        self.fetch_together([self])
+        return self._rows.array(empty)
+
+    @staticmethod
+    def fetch_together(buffers: Iterable[DeviceRows]) -> None:
+        """Copy the rows of several buffers from their GPU in one transfer. All rows must have the same shape."""
+        pending = [buffer for buffer in buffers if buffer._pending]
+        if not pending:
+            return
         import torch
 
-        if self._pending:
-            self._rows.append(torch.cat(self._pending).cpu().numpy())
-            self._pending.clear()
-        return self._rows.array(empty)
+        fetched = torch.cat([rows for buffer in pending for rows in buffer._pending]).cpu()
+        counts = [sum(map(len, buffer._pending)) for buffer in pending]
+        for buffer, rows in zip(pending, fetched.split(counts), strict=True):
+            buffer._rows.append(rows.numpy())
+            buffer._pending.clear()

@@ -14,7 +14,7 @@ from metrics.api import Frames
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, FrameBuffer, Loaded, PreparingPass
 from metrics.features.buffers import DeviceRows, FrameRows
-from metrics.features.preprocessing import to_device
+from metrics.features.preprocessing import AnyFrames, choose_frames_device, to_device, upload
 from metrics.flow import get_library_versions
 from metrics.flow.dis import DenseInverseSearch, Flow, Image, measure_motion, measure_warp_error
 from metrics.flow.raft import RELEASES, identify_custom_weights
@@ -112,6 +112,7 @@ class FlowStatisticsPass(PreparingPass):
     """
 
     def __init__(self, estimator: FlowEstimator, size: int) -> None:
+        self.frames_device = choose_frames_device(estimator.device)
         self._device = estimator.device
         self._stream = estimator.stream()
         self._size = size
@@ -120,16 +121,23 @@ class FlowStatisticsPass(PreparingPass):
         self._last_flow: Tensor | None = None
         self._cells = 0
 
-    def prepare(self, frames: Frames) -> list[Tensor]:
-        return [resize_frames(batch, self._size) for batch in self._buffer.push(frames)]
+    def prepare(self, frames: AnyFrames) -> list[Tensor]:
+        return [self._resize(batch) for batch in self._buffer.push(upload(frames, self.frames_device))]
+
+    def _resize(self, frames: AnyFrames) -> Tensor:
+        if isinstance(frames, np.ndarray):
+            return resize_frames(frames, self._size)
+        from metrics.features.gpu_resizing import resize_for_flow
+
+        return resize_for_flow(frames.permute(0, 3, 1, 2), self._size)
 
     def take(self, prepared: Iterable[Tensor]) -> None:
         for batch in prepared:  # Only this thread may use the device: Apple's GPUs crash otherwise.
-            on_device = to_device(batch, self._device)
+            on_device = to_device(batch, self._device) if not self.frames_device else batch
             self._measure(self._stream.push(batch if on_device is batch else on_device.contiguous()))
 
     def arrays(self) -> Arrays:
-        self.take(resize_frames(batch, self._size) for batch in self._buffer.rest())
+        self.take(map(self._resize, self._buffer.rest()))
         self._measure(self._stream.flush())
         return _name_columns(self._rows.array((0, 5)), self._cells)
 

@@ -99,12 +99,12 @@ def interpolate_exactly(
 @lru_cache(maxsize=32)
 def _find_neighbors(before: tuple[int, int], after: tuple[int, int]) -> tuple[Neighbors, Neighbors]:
     """Return the vertical and the horizontal interpolation neighbors, with indices into a flattened RGB frame."""
-    (down, rows), (across, columns) = map(_find_axis_neighbors, before, after, strict=True)
+    (down, rows), (across, columns) = map(find_axis_neighbors, before, after, strict=True)
     channels = 3 * columns.repeat(3, axis=1) + np.tile(np.arange(3), after[1])
     return (down, 3 * before[1] * rows), (across.repeat(3, axis=1), channels)
 
 
-def _find_axis_neighbors(before: int, after: int) -> Neighbors:
+def find_axis_neighbors(before: int, after: int) -> Neighbors:
     """Return the interpolation weights and indices for an axis that is resized from `before` to `after`."""
     scale = np.float64(np.float32(before) / np.float32(after))
     position = np.maximum((scale * (np.arange(after) + 0.5) - 0.5).astype(np.float32), 0)

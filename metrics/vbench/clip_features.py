@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.features.base import Arrays, FeaturePass
+from metrics.features.base import Arrays, DefersFetching, FeaturePass
+from metrics.features.buffers import DeviceRows
+from metrics.features.preprocessing import get_frames_device
 from metrics.features.wrapped import PassFactory, WrappedFeature
 from metrics.vbench.clips import DEFAULT_ENCODING, Clip, ClipFormat, ClipStream, EncodedVideo
 
@@ -74,23 +77,31 @@ class _PerClipPass(ClipStream):
     """
 
     def __init__(self, clip_format: ClipFormat, new_pass: PassFactory) -> None:
-        super().__init__(clip_format, self._add_clip)
         self._new_pass = new_pass
         self._next_pass = new_pass()  # Missing weights are reported before any frame is decoded.
+        super().__init__(clip_format, self._add_clip, on_gpu=bool(get_frames_device(self._next_pass)))
         self._spans: list[tuple[int, int]] = []
-        self._arrays: dict[str, NDArray[Any]] = {}
+        self._results: list[Callable[[], Arrays]] = []
+        self._unfetched: list[DeviceRows] = []
 
     def _add_clip(self, clip: Clip) -> None:
-        for frames in clip.read():
-            self._next_pass.update(frames)
-        index = len(self._spans)
-        self._arrays |= {f"{index}/{name}": array for name, array in self._next_pass.arrays().items()}
+        clip_pass, self._next_pass = self._next_pass, self._new_pass()
+        clip.feed(clip_pass)
         self._spans.append((clip.start, clip.stop))
-        self._next_pass = self._new_pass()
+        if isinstance(clip_pass, DefersFetching):
+            self._unfetched.append(clip_pass.finish())
+            self._results.append(clip_pass.arrays)
+        else:
+            arrays = clip_pass.arrays()
+            self._results.append(lambda: arrays)
 
     def arrays(self) -> Arrays:
-        self.finish()
-        return {"spans": np.array(self._spans, np.int64).reshape(-1, 2), **self._arrays}
+        self.flush()
+        DeviceRows.fetch_together(self._unfetched)
+        arrays = {"spans": np.array(self._spans, np.int64).reshape(-1, 2)}
+        for index, read_arrays in enumerate(self._results):
+            arrays |= {f"{index}/{name}": array for name, array in read_arrays().items()}
+        return arrays
 
 
 class _FirstFramesPass(ClipStream):
@@ -103,7 +114,7 @@ class _FirstFramesPass(ClipStream):
         self._video.write(next(clip.read())[0])
 
     def arrays(self) -> Arrays:
-        self.finish()
+        self.flush()
         for frames in self._video.read():
             self._pass.update(frames)
         return self._pass.arrays()
@@ -115,7 +126,7 @@ class _OriginalFirstFramesPass(ClipStream):
         self._pass = feature_pass
 
     def arrays(self) -> Arrays:
-        self.finish()
+        self.flush()
         return self._pass.arrays()
 
 

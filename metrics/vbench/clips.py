@@ -7,7 +7,7 @@ Example: a video of 5 frames at 1 fps. The last clip overlaps the previous one.
     >>> spans = []
     >>> stream = ClipStream(ClipFormat(seconds=2, fps=1), lambda clip: spans.append((clip.start, clip.stop)))
     >>> stream.update(np.zeros((5, 16, 16, 3), np.uint8))
-    >>> stream.finish()
+    >>> stream.flush()
     >>> spans
     [(0, 2), (2, 4), (3, 5)]
 
@@ -17,8 +17,10 @@ Source: VBench 45e79ec, `vbench2_beta_long/utils.py:146-188`.
 from __future__ import annotations
 
 import io
+import math
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import cached_property
 from types import MappingProxyType
@@ -29,6 +31,7 @@ import numpy as np
 from metrics.api import Frames
 from metrics.errors import SettingError
 from metrics.features.base import iter_batches
+from metrics.features.preprocessing import Chunk
 
 ClipEncoding = Literal["crf23", "1024k"]
 
@@ -56,6 +59,9 @@ A fixed number makes the scores independent of the number of cores. It matches V
 
 FRAMES_PER_CHUNK = 16
 """The number of frames that are decoded at a time."""
+
+MAX_CLIPS_AHEAD, MAX_BYTES_AHEAD = 4, 2**29
+"""The most clips that threads encode while a GPU scores an earlier one, and the most memory for their frames."""
 
 
 @dataclass
@@ -189,32 +195,52 @@ class Clip:
         self._frames = frames
         self._fps = fps
         self._encoding = encoding
+        self._pending: Future[list[Chunk]] | None = None
+
+    def encode_in(self, executor: ThreadPoolExecutor) -> None:
+        """Start to encode the clip in another thread."""
+        self._pending = executor.submit(self._reencode)
 
     def read(self) -> Iterator[Frames]:
         """Yield the re-encoded frames in chunks. All readers share them, and must not modify them."""
-        return iter(self._chunks)
+        return (chunk.frames for chunk in self._chunks)
+
+    def feed(self, consumer: object) -> None:
+        """Pass the re-encoded frames to a pass or an accumulator. All consumers share one upload."""
+        for chunk in self._chunks:
+            chunk.feed(consumer)
 
     @cached_property
-    def _chunks(self) -> list[Frames]:
+    def _chunks(self) -> list[Chunk]:
+        return self._reencode() if self._pending is None else self._pending.result()
+
+    def _reencode(self) -> list[Chunk]:
         video = EncodedVideo(self._fps, self._encoding)
         for frame in self._frames:
             video.write(frame)
         self._frames = ()
-        return list(video.read())
+        return list(map(Chunk, video.read()))
 
 
 class ClipCutter:
-    """Cuts one video into clips. Several streams can share a cutter if they receive each chunk in turn."""
+    """Cuts one video into clips. Several streams can share a cutter if they receive each chunk in turn.
+
+    Attributes:
+        encodes_ahead: Whether threads encode the clips. Each clip is then returned only once a few more have been cut.
+    """
 
     def __init__(self, clip_format: ClipFormat) -> None:
         self._format = clip_format
         self._length = clip_format.num_frames
         self._recent: deque[Frames] = deque(maxlen=self._length)
         self._num_frames = 0
+        self.encodes_ahead = False
+        self._executor = ThreadPoolExecutor(MAX_CLIPS_AHEAD)  # Its threads start on demand, and end with the cutter.
+        self._ahead: deque[Clip] = deque()
         self._completed: list[Clip] = []
 
     def push(self, frames: Frames, position: int) -> list[Clip]:
-        """Return the clips that end in a chunk whose first frame has the index `position`.
+        """Return the clips that are due after a chunk whose first frame has the index `position`.
 
         Only the clips of the latest chunk are kept, so every stream must push a chunk before any pushes the next.
         """
@@ -226,32 +252,49 @@ class ClipCutter:
             self._recent.append(frame.copy())
             self._num_frames += 1
             if self._num_frames % self._length == 0:
-                self._completed.append(self._cut())
+                self._cut()
+                if len(self._ahead) > self._count_ahead():
+                    self._completed.append(self._ahead.popleft())
         return self._completed
 
     @cached_property
-    def last_clip(self) -> Clip | None:
-        """The clip that ends with the leftover frames, if there are any. Read it after the last `push`."""
-        return self._cut() if self._num_frames % self._length else None
+    def last_clips(self) -> list[Clip]:
+        """The clips that `push` has not returned, including one for any leftover frames. Read it after the last."""
+        if self._num_frames % self._length:
+            self._cut()
+        return list(self._ahead)
 
-    def _cut(self) -> Clip:
-        return Clip(self._num_frames - len(self._recent), tuple(self._recent), self._format.fps, self._format.encoding)
+    def _cut(self) -> None:
+        clip = Clip(self._num_frames - len(self._recent), tuple(self._recent), self._format.fps, self._format.encoding)
+        if self._count_ahead():
+            clip.encode_in(self._executor)
+        self._ahead.append(clip)
+
+    def _count_ahead(self) -> int:
+        clip_bytes = self._length * math.prod(self._recent[0].shape)
+        return max(1, min(MAX_CLIPS_AHEAD, MAX_BYTES_AHEAD // clip_bytes)) if self.encodes_ahead else 0
 
 
 class ClipStream:
-    """Base class of passes and accumulators that process a video clip by clip. `consume` receives each clip."""
+    """Base class of passes and accumulators that process a video clip by clip. `consume` receives each clip.
+
+    `on_gpu` says that a GPU scores the clips. The host then encodes the next ones in the meantime.
+    """
 
     preserves_frames = True
 
-    def __init__(self, clip_format: ClipFormat, consume: Callable[[Clip], None]) -> None:
+    def __init__(self, clip_format: ClipFormat, consume: Callable[[Clip], None], *, on_gpu: bool = False) -> None:
         self._format = clip_format
         self._consume = consume
+        self._on_gpu = on_gpu
         self._cutter = ClipCutter(clip_format)
+        self._cutter.encodes_ahead = on_gpu
         self._num_frames = 0
 
     def share(self, shared: dict[object, Any]) -> None:
         """Use one cutter for all metrics of a video, so that each clip is buffered, encoded and decoded only once."""
         self._cutter = shared.setdefault(self._format, self._cutter)
+        self._cutter.encodes_ahead |= self._on_gpu
 
     def update(self, frames: Frames) -> None:
         """Process the next frames."""
@@ -262,7 +305,7 @@ class ClipStream:
         for clip in clips:
             self._consume(clip)
 
-    def finish(self) -> None:
+    def flush(self) -> None:
         """Process the leftover frames. Call this once, after the last `update`."""
-        if self._cutter.last_clip is not None:
-            self._consume(self._cutter.last_clip)
+        for clip in self._cutter.last_clips:
+            self._consume(clip)

@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 from metrics.api import Accumulator, AssumedFps, Frames, MetricInfo, Part, Prefix, Score, Series, mean_or_none, metric
 from metrics.features.base import Arrays, Loaded, to_json_list
 from metrics.features.buffers import DeviceRows
-from metrics.features.preprocessing import frames_to_tensor, pad_to_multiple
+from metrics.features.preprocessing import AnyFrames, choose_frames_device, frames_to_tensor, pad_to_multiple
 from metrics.flow import NON_FINITE_FLOW_REASON, VBENCH_ESTIMATORS
 from metrics.flow.raft import identify_custom_weights
 from metrics.vbench.clip_average import ClipwiseSettings, clip_series
@@ -29,7 +29,7 @@ from metrics.vbench.clips import Clip, ClipFormat, ClipStream, read_encoding
 if TYPE_CHECKING:
     from torch import Tensor
 
-    from metrics.flow.api import FlowPairs
+    from metrics.flow.api import FlowPairs, FlowStream
     from metrics.flow.raft_streaming import RaftFlow
 
 SAMPLED_FPS = 8
@@ -87,14 +87,14 @@ class FastestFlow:
         least: The minimum frame side that the network supports. Smaller frames yield no measurements.
     """
 
-    def __init__(self, network: RaftFlow, share: float) -> None:
-        """Start a video. `share` is the fraction of vectors that is averaged; their number is rounded down."""
+    def __init__(self, network: RaftFlow, share: float, *, is_clip: bool = False) -> None:
+        """Start a video or a clip. `share` is the fraction of vectors to average, rounded down to whole ones."""
         self.count = 0
         self.size = (0, 0)
         self.least = network.smallest_side
         self._device = network.device
         self._share = share
-        self._stream = network.stream()
+        self._stream: FlowStream | None = network.stream(fills_batches=not is_clip)
         self._lengths = DeviceRows()
 
     @property
@@ -102,20 +102,24 @@ class FastestFlow:
         """True if the frames are too small for the network, even after padding."""
         return bool(-(-min(self.size) // 8) * 8 < self.least)
 
-    def push(self, frames: Frames) -> None:
+    def push(self, frames: AnyFrames) -> None:
         """Take the next frames, uint8 [T, H, W, 3]."""
         self.count = self.count + len(frames)
         self.size = (int(frames.shape[1]), int(frames.shape[2]))
-        if self.too_small:
-            return
-        for frame in frames:
-            self._take(self._stream.push(pad_to_multiple(frames_to_tensor(frame[None].copy(), self._device), 8)))
+        if self._stream is not None and not self.too_small:
+            own = frames.copy() if isinstance(frames, np.ndarray) else frames  # The caller may reuse its array.
+            self._take(self._stream.push(pad_to_multiple(frames_to_tensor(own, self._device), 8)))
+
+    def finish(self) -> DeviceRows:
+        """Process and release the buffered frames, after the last `push`. This does not wait for a GPU."""
+        if self._stream is not None and self.count > 1 and not self.too_small:
+            self._take(self._stream.flush())
+        self._stream = None
+        return self._lengths
 
     def lengths(self) -> NDArray[Any]:
         """Return one float32 magnitude per pair, NaN if its flow contains NaN. Call once, after the last `push`."""
-        if self.count > 1 and not self.too_small:
-            self._take(self._stream.flush())
-        return self._lengths.array((0,))
+        return self.finish().array((0,))
 
     def _take(self, batches: Iterable[FlowPairs]) -> None:
         for pairs in batches:
@@ -132,6 +136,9 @@ def mean_top_magnitudes(flows: Tensor, share: float) -> Tensor:
     """
     import torch
 
+    if flows.is_cuda:  # One call for all flows. On a CPU, it would round differently.
+        magnitudes = flows.square().sum(dim=1).sqrt().flatten(1)
+        return magnitudes.topk(int(share * magnitudes.shape[1])).values.mean(dim=1)
     lengths = (flow.square().sum(dim=0).sqrt().flatten() for flow in flows)
     return torch.stack([length.topk(int(share * length.numel())).values.mean() for length in lengths])
 
@@ -196,13 +203,19 @@ class DynamicDegree(VBenchFlow, ClipwiseSettings):
 class _SampledFlow:
     """Accumulates the flow between every `step`-th frame. `step` is None if the frame rate is unknown."""
 
+    preserves_frames = True
+
     def __init__(self, metric: DynamicDegree, network: RaftFlow, step: int | None) -> None:
+        self.frames_device = choose_frames_device(network.device) if step else ""
         self._metric = metric
         self._step = step
         self._count = 0
-        self._fastest = FastestFlow(network, 0.05)
+        self._fastest = FastestFlow(network, 0.05, is_clip=bool(metric.clip_seconds))
 
-    def update(self, frames: Frames) -> None:
+    def finish(self) -> DeviceRows:
+        return self._fastest.finish()
+
+    def update(self, frames: AnyFrames) -> None:
         if self._step is None:
             return
         sampled = frames[-self._count % self._step :: self._step]
@@ -251,19 +264,21 @@ class _SampledClips(ClipStream):
     """Accumulates the flow of each re-encoded clip separately."""
 
     def __init__(self, metric: DynamicDegree, network: RaftFlow, clip_format: ClipFormat) -> None:
-        super().__init__(clip_format, self._add_clip)
+        super().__init__(clip_format, self._add_clip, on_gpu=bool(choose_frames_device(network.device)))
         self._metric = metric
         self._new_flow = partial(_SampledFlow, metric, network, sampling_step(clip_format.fps))
+        self._flows: dict[tuple[int, int], _SampledFlow] = {}
         self._scores: dict[tuple[int, int], Score] = {}
 
     def _add_clip(self, clip: Clip) -> None:
-        flow = self._new_flow()
-        for frames in clip.read():
-            flow.update(frames)
-        self._scores[clip.start, clip.stop] = flow.compute()
+        flow = self._flows[clip.start, clip.stop] = self._new_flow()
+        clip.feed(flow)
+        flow.finish()
 
     def compute(self, seams: Sequence[int] = ()) -> Score:
-        self.finish()
+        self.flush()
+        DeviceRows.fetch_together(flow.finish() for flow in self._flows.values())
+        self._scores = {span: flow.compute() for span, flow in self._flows.items()}
         scores = list(self._scores.values()) or [self._new_flow().compute()]
         if undefined := [score for score in scores if score.value is None]:
             return replace(undefined[0], series={**undefined[0].series, "top5": [], "frame": []})

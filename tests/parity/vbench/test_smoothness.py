@@ -96,7 +96,7 @@ def test_intermediates(io, intermediates, name):
 def test_interpolated_frames_and_scores(io, amt, weights, clip):
     frames = io[f"{clip}.frames"].numpy()
     expected = io[f"{clip}.interpolated"].numpy()
-    output = np.stack([amt.between(frames[2 * p], frames[2 * p + 2]) for p in range(len(expected))])
+    output = np.stack([amt.interpolate(frames[[2 * p, 2 * p + 2]])[0] for p in range(len(expected))])
     steps = np.abs(output - expected)
     assert steps.max() <= 1
     assert (steps > 0).mean() <= 1e-3

@@ -78,7 +78,7 @@ def test_streamed_clips_have_the_spans_of_vbench_long(num_frames):
     stream = clips.ClipStream(clips.ClipFormat.for_video(2, 3.9), lambda clip: spans.append((clip.start, clip.stop)))
     for frame in np.zeros((num_frames, 1, 2, 2, 3), np.uint8):
         stream.update(frame)
-    stream.finish()
+    stream.flush()
     assert spans == clip_spans(num_frames, 3.9)
 
 

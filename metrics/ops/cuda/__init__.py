@@ -1,0 +1,1 @@
+"""Operators for NVIDIA GPUs. Only `metrics.ops.cuda.kernels` imports Triton."""

@@ -1,0 +1,103 @@
+"""The kernels never cost a score: whatever goes wrong, the result is the reference's, with one note."""
+
+import gc
+import subprocess
+import sys
+import weakref
+from contextlib import nullcontext
+
+import pytest
+import torch
+
+from metrics.ops import reference
+from metrics.ops.cuda.convolution import SplitConvolution
+from metrics.ops.cuda.guard import KernelGuard
+from metrics.runtime.precision import inference
+from tests.support.triton_interpreter import KERNELS, interpreted_kernels
+
+DEVICE = "cuda" if torch.cuda.is_available() else "cpu"
+
+
+@pytest.fixture
+def guard():
+    torch.manual_seed(0)
+    with inference(), nullcontext() if DEVICE == "cuda" else interpreted_kernels():
+        yield KernelGuard()
+
+
+def draw(*shape):
+    return torch.randn(shape).to(DEVICE)
+
+
+def assert_reference_results(guard):
+    weight, maps = draw(4, 8, 3, 3), draw(1, 8, 8, 8)
+    targets = draw(1, 8, 8, 2) + 3
+    for _ in range(2):
+        assert torch.equal(guard.convolution(weight)(maps), reference.Convolution(weight)(maps))
+        windows = reference.CorrelationPyramid(maps, maps, 2, 1).look_up(targets)
+        assert torch.equal(guard.correlate(maps, maps, 2, 1).look_up(targets), windows)
+
+
+def read_only_note(capsys):
+    (note,) = capsys.readouterr().err.splitlines()
+    return note
+
+
+def test_without_triton(guard, monkeypatch, capsys):
+    monkeypatch.delattr(KERNELS, raising=False)
+    monkeypatch.setitem(sys.modules, KERNELS, None)
+    assert_reference_results(guard)
+    assert "ModuleNotFoundError" in read_only_note(capsys)
+
+
+@pytest.mark.parametrize("error", [RuntimeError("Failed to find C compiler"), subprocess.CalledProcessError(1, "gcc")])
+def test_without_a_working_compiler(guard, monkeypatch, capsys, error):
+    def fail(*arguments, **options):
+        raise error
+
+    monkeypatch.setattr(SplitConvolution, "__call__", fail)
+    assert_reference_results(guard)
+    assert str(error) in read_only_note(capsys)
+
+
+@pytest.mark.parametrize("factor", [1.001, float("nan")])
+@pytest.mark.parametrize("operator", ["convolution", "correlation"])
+def test_a_wrong_first_result(guard, monkeypatch, capsys, factor, operator):
+    convolve = SplitConvolution.__call__
+    monkeypatch.setattr(SplitConvolution, "__call__", lambda *args, **options: convolve(*args, **options).mul_(factor))
+    if operator == "correlation":
+        guard.correlate(draw(1, 8, 8, 8), draw(1, 8, 8, 8), 2, 1)
+        assert not guard.uses_kernels()
+    assert_reference_results(guard)
+    assert "differs" in read_only_note(capsys)
+
+
+def test_an_overflow_in_a_later_call_is_repaired_on_the_device(guard, capsys):
+    weight, maps = draw(4, 34, 1, 3), [draw(2, 7, 6, 32), draw(2, 7, 6, 2)]
+    convolve = guard.convolution(weight, relu=True)
+    convolve(*maps)
+    assert guard.uses_kernels()
+    maps[1][1, 3, 4, 1] = 1e6
+    expected = reference.Convolution(weight, relu=True)(*maps)
+    torch.testing.assert_close(convolve(*maps), expected, rtol=1e-5, atol=1e-4)
+    assert_reference_results(guard)
+    assert "float16" in read_only_note(capsys)
+
+
+def test_a_lack_of_memory_does_not_end_the_kernels(guard, monkeypatch):
+    def fail(*arguments):
+        raise torch.OutOfMemoryError
+
+    monkeypatch.setattr(SplitConvolution, "__call__", fail)
+    with pytest.raises(torch.OutOfMemoryError):
+        guard.convolution(draw(4, 8, 1, 1))(draw(1, 2, 2, 8))
+    assert guard.uses_kernels()
+
+
+def test_the_split_weights_are_freed_with_their_network(guard):
+    weight = draw(4, 8, 1, 1)
+    guard.conv2d(draw(1, 8, 2, 2), weight)
+    layer = weakref.ref(guard._layers[weight])
+    del weight
+    gc.collect()
+    assert layer() is None
