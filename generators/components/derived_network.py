@@ -87,7 +87,7 @@ def load_derived_network[N: DerivedNetwork](
     with torch.device("meta"):
         network = build(folder / CONFIG_FILE)
     source = str(folder / WEIGHTS_FILE)
-    state: dict[str, Tensor] = load_file(folder / WEIGHTS_FILE, device=device)
+    state: dict[str, Tensor] = load_file(folder / WEIGHTS_FILE)  # On the CPU: the device gets only the copy below.
     expected = required_base_fingerprint(folder)
     if expected:
         if base is None:

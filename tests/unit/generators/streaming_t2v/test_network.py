@@ -15,6 +15,7 @@ from diffusers import UNet3DConditionModel
 from safetensors.torch import load_file, save_file
 from torch import Tensor
 
+from bench.studies.gpu_memory.meta_gpu import MetaGpu
 from generators.checkpoints import CheckpointError
 from generators.components.derived_network import (
     BASE_FINGERPRINT_KEY,
@@ -149,6 +150,15 @@ def test_save_and_load(tmp_path: Path) -> None:
     with torch.no_grad():
         prepared = loaded.prepare(**conditioning)
         assert torch.equal(loaded(latents, timestep, prepared), network(latents, timestep, prepared))
+
+
+def test_the_weights_are_on_the_gpu_only_once_while_they_load(tmp_path: Path) -> None:
+    network = StreamingNetwork(SIZES)
+    network.save_pretrained(tmp_path)
+    with MetaGpu() as gpu:
+        read_network(tmp_path, device="meta")
+    size = sum(value.nbytes for value in network.state_dict().values())
+    assert gpu.peak_bytes <= 2 * size  # The empty network, which is always built on the meta device, counts too.
 
 
 @pytest.mark.slow
