@@ -134,8 +134,9 @@ class FirstChunk(ImageVaeSettings):
     def _refiner(self) -> Refiner:
         """The refiner for a single chunk. Missing components come from the base model.
 
-        As in the official code, only the U-Net may run in half precision. The prompts are those that the authors use
-        for long videos. For a single clip, their code repeats the prompt and adds a long negative prompt.
+        As in the official code, `dtype` applies to the U-Net and to decoding, and the encoders run in float32. The
+        prompts are those that the authors use for long videos. For a single clip, their code repeats the prompt and
+        adds a long negative prompt.
         """
         from generators.components.loading import load_codec, load_text_encoder
         from generators.streaming_t2v import loading

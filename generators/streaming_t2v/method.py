@@ -67,8 +67,8 @@ class StreamingT2V(ConditioningMixin, PipelineSettings):
             frame can be blended between only two chunks.
         canvas_height: height in pixels of the refiner's canvas.
         canvas_width: width in pixels of the refiner's canvas.
-        refiner_dtype: precision of the refiner's U-Net, one of `generators.pipelines.DTYPES`; empty for `dtype`. Its
-            VAE and text encoder always use `dtype`. The official code uses "float16" here and "float32" for `dtype`.
+        refiner_dtype: precision of the refiner's U-Net and decoding, one of `generators.pipelines.DTYPES`; empty for
+            `dtype`. Its encoders always use `dtype`. The official code uses "float16" here and "float32" for `dtype`.
         vae_batch: number of frames per VAE call at the base resolution. The refiner decodes one frame at a time.
         compile: compile the streaming network with `torch.compile`.
         offload: with "model" or "sequential", the streaming stage and the refiner take turns on the GPU, and the

@@ -178,8 +178,7 @@ class Refiner:
         placement = self.placement(height, width)
         known_latents = None if known is None else self._encode(known, placement)
         for latents in self.denoise(self.latents(frames, placement, seed), prompt, seed, known_latents):
-            canvas = self.codec.decode(latents)
-            yield (placement.crop(canvas).float() + 1) / 2
+            yield (placement.crop(self._decode(latents)).float() + 1) / 2
 
     def placement(self, height: int, width: int) -> Placement:
         """Return the position of height x width frames on the canvas, after validating the canvas size."""
@@ -228,11 +227,30 @@ class Refiner:
             timestep_tensor = torch.full((), timestep, device=context.device)
             self.slot.hold(self.unet)
             batches = torch.split(context, 1) if self.slot.enabled else [context]
-            outputs = [decode(self.unet, encode(self.unet, clip, timestep_tensor, text), text) for text in batches]
-            branches = torch.cat(outputs).float()
+            branches = torch.cat([self._predict(clip, timestep_tensor, text) for text in batches]).float()
             return branches[0], branches[-1]  # without guidance, there is only one branch
 
         return velocity
+
+    def _predict(self, clip: Tensor, timestep: Tensor, text: Tensor) -> Tensor:
+        """Run the U-Net on a clip [1, C, F, h, w], once for each of the k prompts in `text`."""
+        return decode(self.unet, encode(self.unet, clip, timestep, text), text)
+
+    def _decode(self, latents: Tensor) -> Tensor:
+        """Decode latents in the U-Net's precision. Frames that overflow are decoded again in the VAE's float32.
+
+        Source: video_to_video_model.py, whose autocast block includes the decoder but not the encoder.
+        """
+        device_type = latents.device.type
+        is_mixed = self.codec.vae.dtype == torch.float32 and self.unet.dtype != torch.float32
+        if not is_mixed or not torch.amp.is_autocast_available(device_type):
+            return self.codec.decode(latents)
+        with torch.autocast(device_type, self.unet.dtype):
+            frames = self.codec.decode(latents).float()
+        has_overflowed = frames.isnan().flatten(1).any(dim=1)
+        if has_overflowed.any():
+            frames[has_overflowed] = self.codec.decode(latents[has_overflowed])
+        return frames
 
     def _context(self, text: str) -> Tensor:
         """Return the text tokens [1 or 2, N, D]. With guidance, the negative prompt comes first."""

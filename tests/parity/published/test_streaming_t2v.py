@@ -277,7 +277,7 @@ def test_the_stages_default_to_the_published_settings():
         assert {name: getattr(stage, name) for name in defaults} == defaults
 
 
-def test_only_the_refiners_unet_runs_in_half_precision(built_refiner):
+def test_only_the_refiners_unet_is_loaded_in_half_precision(built_refiner):
     assert built_refiner.unet.loaded_dtype == getattr(torch, refiner.unet_dtype)
     assert built_refiner.codec.vae.loaded_dtype == built_refiner.encode_text.model.loaded_dtype == torch.float32
 
