@@ -29,6 +29,22 @@ WORKING_DIRECTORY = "the working directory"
 AUTOCAST_DEVICES = ("cpu", "cuda", "mps")
 
 
+class Precision(NamedTuple):
+    """The `fp32_precision` of torch's backends. An operation that is set to "none" inherits from the first two."""
+
+    default: str
+    gpu: str
+    gpu_matmul: str
+    cpu_matmul: str
+    gpu_conv: str
+    gpu_rnn: str
+    cpu_conv: str
+
+
+DEFAULT_PRECISION = Precision("none", "none", "none", "none", "tf32", "tf32", "none")
+"""torch's own values. Nothing is then written in a new process, so a method's switches work as in any other program."""
+
+
 class GlobalSetting(NamedTuple):
     """A global setting that affects results: its getter, its setter, and the benchmark's value or None to keep it."""
 
@@ -135,19 +151,18 @@ def _torch_settings() -> Mapping[str, GlobalSetting]:
         "torch's cuDNN settings": GlobalSetting(
             lambda: (cudnn.benchmark, cudnn.deterministic, cudnn.enabled), set_algorithms, (False, False, True)
         ),
-        "torch's float32 precision": GlobalSetting(
-            _get_precision, _set_precision, ("none", "ieee", "ieee", "tf32", "tf32", "none")
-        ),
+        "torch's float32 precision": GlobalSetting(_get_precision, _set_precision, DEFAULT_PRECISION),
     }
 
 
 def _precision_backends() -> tuple[Any, ...]:
-    """Return the torch backends with an `fp32_precision`: the default, matrix products, convolutions and RNNs."""
+    """Return the torch backend for each field of `Precision`."""
     import torch
 
     backends: Any = torch.backends  # torch's type stubs do not list all backends.
     return (
         backends,
+        backends.cudnn,
         backends.cuda.matmul,
         backends.mkldnn.matmul,
         backends.cudnn.conv,
@@ -156,20 +171,29 @@ def _precision_backends() -> tuple[Any, ...]:
     )
 
 
-def _get_precision() -> tuple[str, ...]:
+def _get_precision() -> Precision:
     """Read `fp32_precision` of each backend. torch's older getters raise an error once it has been set."""
-    return tuple(backend.fp32_precision for backend in _precision_backends())
+    return Precision(*(backend.fp32_precision for backend in _precision_backends()))
 
 
-def _set_precision(value: tuple[str, ...]) -> None:
-    """Set the precisions, through torch's older setters first so that plugins see consistent values in both APIs."""
+def _set_precision(wanted: Precision) -> None:
+    """Write only the precisions that differ, because an operation that has been set no longer inherits its precision.
+
+    torch's older setters come first, so that plugins see consistent values in both APIs.
+    """
     import torch
 
-    _, gpu, cpu, conv, rnn, _ = value
-    torch.set_float32_matmul_precision({"tf32": "high", "bf16": "medium"}.get(cpu, "highest"))
-    if torch.backends.cuda.matmul.fp32_precision != gpu:
-        torch.backends.cuda.matmul.allow_tf32 = gpu == "tf32"
-    torch.backends.cudnn.allow_tf32 = conv == rnn == "tf32"
-    for backend, precision in zip(_precision_backends(), value, strict=True):
+    backends: Any = torch.backends
+    backends.fp32_precision = wanted.default
+    if backends.cudnn.fp32_precision != wanted.gpu:
+        backends.cudnn.fp32_precision = "none" if wanted.gpu == wanted.default else wanted.gpu
+    current = _get_precision()
+    if (current.gpu_matmul, current.cpu_matmul) != (wanted.gpu_matmul, wanted.cpu_matmul):
+        torch.set_float32_matmul_precision({"tf32": "high", "bf16": "medium"}.get(wanted.cpu_matmul, "highest"))
+        if backends.cuda.matmul.fp32_precision != wanted.gpu_matmul:
+            backends.cuda.matmul.allow_tf32 = wanted.gpu_matmul == "tf32"
+    if (current.gpu_conv, current.gpu_rnn) != (wanted.gpu_conv, wanted.gpu_rnn):
+        backends.cudnn.allow_tf32 = wanted.gpu_conv == wanted.gpu_rnn == "tf32"
+    for backend, precision in zip(_precision_backends(), wanted, strict=True):
         if backend.fp32_precision != precision:
             backend.fp32_precision = precision
