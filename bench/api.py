@@ -80,6 +80,7 @@ def run(
     score_prompt: str | Path | Sequence[str] = "",
     reference: str = "",
     join: str | Path = "",
+    device: str | None = None,
 ) -> Scores:
     """Generate and score videos, and return all scores in the results folder.
 
@@ -109,6 +110,8 @@ def run(
         reference: A model whose videos are compared frame by frame with those of all other models.
         join: A bundle or results folder whose table the models join. It is not changed. Its prompts, seeds, format,
             metrics and first chunks are used, and its rows are copied to `out`.
+        device: The torch device for neural networks. "cuda" uses every visible GPU that has room, unless `executor`
+            is "serial". Defaults to the profile's device.
 
     Returns:
         A DataFrame with one row per video and metric, as from `load`.
@@ -140,6 +143,7 @@ def run(
         shard=shard,
         reference=reference,
         join=str(join),
+        device=device,
     )
     work = prepare_run(options)
     log_planned_warnings(work)

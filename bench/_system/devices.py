@@ -10,10 +10,12 @@ import os
 import re
 import shutil
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from typing import NamedTuple
 
-from bench._system.console import count_noun
+from bench._system.console import count_noun, split_commas
+from bench._system.import_hooks import on_import
 from bench.errors import ConfigError
 from metrics.errors import FULL_INSTALL_HINT
 from metrics.runtime.availability import is_torch_installed
@@ -27,7 +29,7 @@ COMMON_DEVICE = re.compile(r"(cpu|cuda|mps|xpu)(:(0|[1-9][0-9]*))?")
 ARCHITECTURE = re.compile(r"(?P<kind>sm|compute)_(?P<major>\d+)(?P<minor>\d)[a-z]?")
 """An entry of `torch.cuda.get_arch_list()`: machine code ("sm"), or PTX that the driver compiles ("compute")."""
 
-INSTALLATION_PAGE = "docs/installation.md"
+INSTALLATION_PAGE = "docs/guides/gpus.md"
 
 QUERY_TIMEOUT_SECONDS = 20
 
@@ -71,6 +73,46 @@ def is_available_gpu(device: str) -> bool:
     import torch
 
     return torch.cuda.is_available()
+
+
+def list_used_gpus() -> list[int]:
+    """Return the indices of the GPUs on which this process has a CUDA context. Waiting for another would create one."""
+    import torch
+
+    return [index for index in range(torch.cuda.device_count()) if torch._C._cuda_hasPrimaryContext(index)]
+
+
+@contextmanager
+def select_gpu(device: str) -> Iterator[None]:
+    """Make a device such as "cuda:1" the current GPU of this thread, as soon as torch is imported.
+
+    Code that names no GPU, such as `tensor.cuda()` or a Triton kernel, would otherwise use GPU 0. Unlike
+    `torch.cuda.device`, this creates no context.
+    """
+    with ExitStack() as cleanup:
+
+        def select() -> None:
+            import torch
+
+            index = get_device_index(device)
+            is_current = index == 0 and not torch.cuda.is_initialized()  # type: ignore[no-untyped-call]
+            if not is_current and torch.cuda.is_available() and index < torch.cuda.device_count():
+                exchange = torch.cuda._maybe_exchange_device
+                cleanup.callback(exchange, exchange(index))
+
+        if has_gpu_index(device):
+            cleanup.enter_context(on_import("torch", select))
+        yield
+
+
+def has_gpu_index(device: object) -> bool:
+    """Return whether a device names one CUDA GPU, as "cuda:1" does."""
+    return re.fullmatch(r"cuda:[0-9]+", str(device)) is not None
+
+
+def list_named_gpus() -> list[str]:
+    """Return the entries of `CUDA_VISIBLE_DEVICES`."""
+    return split_commas(os.environ.get(VISIBLE_DEVICES_VARIABLE, ""))
 
 
 def check_device_name(device: str) -> None:
@@ -135,8 +177,8 @@ def describe_driver_problem() -> str:
         return ""
     return (
         f"this machine has a GPU, but its driver cannot start CUDA {torch.version.cuda}, for which PyTorch "
-        f"{torch.__version__} was built. Update the driver, or install a PyTorch build for the CUDA version that "
-        f"`nvidia-smi` shows ({INSTALLATION_PAGE})"
+        f"{torch.__version__} was built. Update the driver, or install a PyTorch build for an older CUDA version. "
+        f"Drivers 525 to 575 run the build for CUDA 12.6, with torch 2.11 to 2.14 ({INSTALLATION_PAGE})"
     )
 
 
@@ -201,7 +243,10 @@ def _query_nvidia_smi() -> dict[str, GpuState]:
     except OSError, subprocess.SubprocessError:  # The caller asks CUDA instead.
         return {}
     rows = re.findall(r"^(GPU-\S+), (\d+), (.*)$", output, re.MULTILINE)
-    return {uuid: GpuState(int(mebibytes) * 2**20, mode.startswith("Exclusive")) for uuid, mebibytes, mode in rows}
+    return {
+        uuid: GpuState(0 if mode == "Prohibited" else int(mebibytes) * 2**20, mode.startswith("Exclusive"))
+        for uuid, mebibytes, mode in rows
+    }
 
 
 def _measure_with_context(index: int) -> GpuState:

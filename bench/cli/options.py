@@ -147,6 +147,13 @@ SHARED_OPTIONS = (
         metavar="MODEL",
         help="Compare all other models' videos frame by frame with this model's. `score` also accepts a folder.",
     ),
+    grouped_option(
+        SETTINGS,
+        "--device",
+        metavar="DEVICE",
+        help="The device for neural networks: cpu, cuda (all GPUs with room), cuda:N or mps. "
+        "Default: from the profile; for `score`, from --out, or cpu.",
+    ),
     set_option,
     plugin_option,
     grouped_option(

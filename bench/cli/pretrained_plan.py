@@ -9,10 +9,12 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from bench._system.console import count_noun, join_words
+from bench.cli.plan_totals import PlanTotals, format_hours
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.profile import load_profile
 from bench.config.protocol import get_protocol, get_requirements
-from bench.execution.executors.local_workers import describe_worker_ram
+from bench.execution.executors.gpus import visible_gpus
+from bench.execution.executors.local_workers import describe_worker_ram, needs_other_machine
 from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.inputs.prompt_lists import list_packaged_sets
 from bench.planning.downloads import Downloads, find_downloads
@@ -24,7 +26,6 @@ from bench.planning.hardware import (
     estimate_unfused_gb,
     list_pipeline_memory,
     simulated_gpu_memory,
-    video_gb,
 )
 from bench.planning.prepare import PreparedWork
 from bench.planning.programs import program_skip_reasons
@@ -53,18 +54,22 @@ def needs_pretrained_plan(grid: Grid, pending: PendingWork) -> bool:
     return any(simulated_gpu_memory(grid.get_base_name(name), settings) for name, settings in grid.methods.items())
 
 
+def detect_target_machine(work: PreparedWork) -> Machine | None:
+    """Measure this machine. Return None if the run is meant for a cluster, or for other GPUs than those here."""
+    run = work.grid.profile.run
+    if run.has_remote_workers or (needs_other_machine(run) and visible_gpus()):
+        return None
+    return Machine.detect(run.device, Path(work.store.location))
+
+
 class PretrainedPlan:
     """The videos that a run will generate once its weights are downloaded, and the resources that they need."""
 
     def __init__(self, work: PreparedWork, pending: PendingWork, estimate: TimeEstimate) -> None:
         self._grid = work.part
-        self._store = work.store
         self._catalog = work.catalog
-        self._all_shards_gb = len(work.grid.cells) * video_gb(work.grid) if work.is_shard else 0.0
-        run = self._grid.profile.run
-        self._machine = None  # A cluster's hardware is unknown here.
-        if not run.has_remote_workers:
-            self._machine = Machine.detect(run.device, Path(self._store.location))
+        self._work = work
+        self._machine = detect_target_machine(work)
         unfinished = _list_unfinished_cells(work)
         pending_methods = dict.fromkeys(cell.method for cell in unfinished)
         self._pipelines = {memory.name: memory for memory in list_pipeline_memory(pending_methods, self._grid)}
@@ -109,12 +114,25 @@ class PretrainedPlan:
         yield from _describe_downloads(self._downloads, self._incomplete_programs)
         if not self.new:
             return
-        yield f"disk: {self._describe_disk(self._machine)}"
         if self._grid.profile.run.device.startswith("cuda"):
             yield f"GPU memory: {self._describe_memory()}{_describe_gpus(self._machine)}"
-        yield f"memory: {describe_worker_ram(self._grid, self.new)}"
+        is_local = not needs_other_machine(self._grid.profile.run)
+        yield f"memory: {describe_worker_ram(self._grid, self.new, compares=is_local)}"
         yield f"time: {self._describe_time()}"
         yield from self._describe_first_pass()
+
+    def add_up(self, workers: int) -> PlanTotals:
+        """Return the totals for this number of workers."""
+        return PlanTotals(
+            self._work,
+            self._unfinished,
+            self._rescored,
+            {name: 3600 * hours for name, hours in self._hours.items()},
+            workers,
+            self._unmeasured_metrics,
+            overhead_seconds=3600 * self._assume_overhead_hours(self._unfinished),
+            weights_gb=self._downloads.disk_gb if self._downloads.entries else 0.0,
+        )
 
     def _unfused_gb(self, name: str) -> float:
         return estimate_unfused_gb(self._grid.get_base_name(name), self._grid.methods[name]) if self._machine else 0.0
@@ -144,18 +162,6 @@ class PretrainedPlan:
             return max(size, estimate_gpu_gb(FIRST_CHUNK, self._grid.first_chunk, video, offload=offload))
         return size
 
-    def _describe_disk(self, machine: Machine | None) -> str:
-        videos_gb = self.new.total() * video_gb(self._grid)
-        text = f"up to {videos_gb:.1f} GB for videos"
-        if self._all_shards_gb:
-            text += f" of this shard, {self._all_shards_gb:.0f} GB for all shards"
-        if machine is not None and not self._store.is_remote:
-            advice = "; --out selects another disk" if videos_gb > machine.free_gb else ""
-            text += f" ({machine.free_gb:.0f} GB are free{advice})"
-        if self._downloads.entries:
-            text += f", and {self._downloads.disk_gb:.1f} GB for weights, including any converted copies"
-        return text
-
     def _describe_memory(self) -> str:
         offloaded = max(self._gpu_gb(name, offload=True) for name in self.new)
         resident = max(self._gpu_gb(name, offload=False) for name in self.new)
@@ -176,7 +182,7 @@ class PretrainedPlan:
         if self._assumed_hours.keys() - self._measured_hours.keys():
             basis = f"estimated for the paper's settings on {ESTIMATED_GPU}"
         hours = sum(self._hours.values()) + self._assume_overhead_hours(self._unfinished)
-        text = f"about {_format_hours(hours)} on one worker, {basis}"
+        text = f"about {format_hours(hours)} on one worker, {basis}"
         if self._assumed_hours:
             text += ", with loading, first chunks and scoring"
         return text + self._describe_uncounted(self.new)
@@ -192,7 +198,7 @@ class PretrainedPlan:
         if hours and len(first_cells) < self.new.total():
             hours += self._assume_overhead_hours(list(first_cells.values()))
             yield (
-                f"first pass: every model has one video after an estimated {_format_hours(hours)} on one worker"
+                f"first pass: every model has one video after an estimated {format_hours(hours)} on one worker"
                 f"{self._describe_uncounted(first_cells)}"
             )
 
@@ -208,10 +214,6 @@ class PretrainedPlan:
     def _describe_uncounted(self, names: Iterable[str]) -> str:
         unknown = [name for name in names if name not in self._hours] + self._unmeasured_metrics
         return f"; not counting {join_words(unknown)}" if unknown else ""
-
-
-def _format_hours(hours: float) -> str:
-    return f"{hours:.1f} hours" if hours >= 1 else count_noun(max(1, round(60 * hours)), "minute")
 
 
 def _describe_downloads(downloads: Downloads, incomplete_programs: Collection[str]) -> Iterator[str]:

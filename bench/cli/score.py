@@ -160,12 +160,6 @@ VIDEOS = "Videos"
 )
 @grouped_option(
     SETTINGS,
-    "--device",
-    metavar="DEVICE",
-    help="The device for neural networks: cpu, cuda, cuda:N or mps. Default: the device stored in --out, or cpu.",
-)
-@grouped_option(
-    SETTINGS,
     "--flow",
     default="",
     metavar="NAME",

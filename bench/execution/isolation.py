@@ -17,24 +17,27 @@ from pathlib import Path
 
 import numpy as np
 
+from bench._system.devices import select_gpu
 from bench._system.global_settings import default_settings
 from bench._system.import_hooks import on_import
 from bench.errors import sanitize
 
 
 @contextlib.contextmanager
-def isolated_state(seed: int, threads: int, warned: list[str]) -> Iterator[None]:
+def isolated_state(seed: int, threads: int, warned: list[str], device: str = "cpu") -> Iterator[None]:
     """Run the plugins of one task in a reproducible process state, and restore the previous state afterwards.
 
     Args:
         seed: The seed of the global random generators.
         threads: The number of torch threads. It affects the rounding of sums, and thus the generated frames.
         warned: A list that receives a warning for each thread that is still running at the end.
+        device: The run's device. If it names a GPU, that becomes the current one.
     """
     running = set(threading.enumerate())
     environment = dict(os.environ)
     with (
         default_settings(threads),
+        select_gpu(device),
         seeded_generators(seed),
         contextlib.chdir(Path.cwd()),
         warnings.catch_warnings(),

@@ -67,6 +67,7 @@ class Setup:
     Attributes:
         threads: The number of torch threads.
         plugin_folders: See `Placement`.
+        device: The method's device, or else the run's.
     """
 
     name: str
@@ -77,6 +78,7 @@ class Setup:
     plugin_folders: tuple[str, ...] = ()
     secrets: Secrets = field(default_factory=dict, repr=False)
     pool_limit: PoolLimit = field(default_factory=PoolLimit)
+    device: str = "cpu"
 
 
 @dataclass(frozen=True)
@@ -249,7 +251,7 @@ def serve(descriptor: int) -> None:
         folders = [folder for folder in setup.plugin_folders if folder not in sys.path]
         sys.path += folders
         mark_plugin_folders(folders)
-        with setup.pool_limit.apply(), withhold_stdin(), isolated_state(0, setup.threads, []):
+        with setup.pool_limit.apply(), withhold_stdin(), isolated_state(0, setup.threads, [], setup.device):
             _answer_attempts(connection, setup)
 
 

@@ -17,6 +17,7 @@ from bench._system.resources import count_usable_cores
 from bench.analysis.records.reference_scores import describe_uncompared
 from bench.config.catalog import Catalog
 from bench.execution.executors import open_pool
+from bench.execution.executors.gpus import visible_gpus
 from bench.execution.reference_scoring import PairScorer, save_scores
 from bench.inputs.reference_comparison import NO_PARTNER, reference_identity
 from bench.planning.grid import Grid
@@ -57,6 +58,8 @@ def compare_with_reference(
     tasks = _plan_tasks(grid, pairs, planner, scorer, store)
     if tasks:
         note(f"comparing with the videos of {pairs.row}: {len(tasks)} to do")
+        if _has_choice_of_gpus(grid, catalog):
+            grid = replace(grid, placement=replace(grid.placement, avoids_caller=True))
         if grid.profile.run.has_remote_workers or grid.placement.avoids_caller:
             store_loss = partial(store_failure, grid=grid, planner=planner, store=store)
             with open_pool(grid, catalog, store, tasks) as pool:
@@ -67,6 +70,12 @@ def compare_with_reference(
             _run_in_threads(tasks, scorer, store)
     for message in describe_uncompared(filter(None, map(store.find_without_series, grid.cells)), pairs.row):
         note(message)
+
+
+def _has_choice_of_gpus(grid: Grid, catalog: Catalog) -> bool:
+    """Return whether a built-in network may run on any of several GPUs. This process could use only the first."""
+    devices = {settings.get("device") for name, settings in grid.metrics.items() if catalog.metrics[name].is_built_in}
+    return "cuda" in devices and len(visible_gpus()) > 1
 
 
 def _plan_tasks(

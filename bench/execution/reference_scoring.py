@@ -15,9 +15,17 @@ from functools import partial
 
 from bench.config.catalog import Catalog
 from bench.config.settings import construct, require_secrets, score_settings, with_local_weights
-from bench.errors import BenchError, MetricFailure, TransientStorageError, format_traceback, wrap_errors
+from bench.errors import (
+    BenchError,
+    MetricFailure,
+    TransientStorageError,
+    describe_exception,
+    format_traceback,
+    wrap_errors,
+)
 from bench.execution.scorer import MISSING_WEIGHTS_ERRORS
-from bench.failures.causes import find_cause
+from bench.failures.causes import find_cause, has_broken_gpu_context
+from bench.failures.policy import GPU_FAULTS
 from bench.identity.plugin_files import Identity
 from bench.inputs.reference_comparison import DecodedVideo, compare, read_aligned, reference_identity
 from bench.planning.grid import Grid
@@ -64,9 +72,24 @@ class PairScorer:
         record = self._store.find(task.cell)
         if record is None:
             return Outcome(task, "failed", "the video's record was deleted while the command ran")
-        self.load(task.stale)
-        save_scores(task.cell, self.score(record, task, threading.Event()), self._store)
-        return Outcome(task, "ok")
+        scores = self._load_and_score(record, task)
+        save_scores(task.cell, scores, self._store)
+        failures = tuple(filter(None, (score.find_failure() for score in scores.values())))
+        return Outcome(task, "ok", scoring_failures=failures, breaks_worker=has_broken_gpu_context())
+
+    def _load_and_score(self, record: Record, task: Task) -> dict[str, StoredScore]:
+        """Return the scores of a pair. If the GPU has no room for a network, they fail, and another GPU can try."""
+        assert task.reference is not None
+        try:
+            self.load(task.stale)
+        except RuntimeError as error:
+            if (cause := find_cause(error)) not in GPU_FAULTS:
+                raise
+            reference = reference_identity(task.reference)
+            empty = {name: self.empty_score(name, reference) for name in task.stale}
+            reason = describe_exception(error)
+            return {name: replace(score, status="failed", reason=reason, cause=cause) for name, score in empty.items()}
+        return self.score(record, task, threading.Event())
 
     def score(self, record: Record, task: Task, stop: threading.Event) -> dict[str, StoredScore]:
         """Score a pair with the metrics that `load` has loaded. Once `stop` is set, return only the finished scores."""

@@ -5,9 +5,12 @@ from __future__ import annotations
 import os
 from collections import defaultdict
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 
+from bench._system.devices import VISIBLE_DEVICES_VARIABLE, get_device_index, has_gpu_index, list_named_gpus
 from bench._system.resources import available_memory, count_usable_cores
+from bench.config.adapter_settings import is_program
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.profile_sections import Settings
 from bench.execution.method_process import MethodProcess, Setup
@@ -17,6 +20,7 @@ from bench.execution.thread_pools import PoolLimit
 from bench.failures.policy import is_loss
 from bench.planning.grid import Grid
 from generators.supervision.launchers import leave_process_group
+from generators.supervision.redaction import ENVIRONMENT
 
 IDLE_MEMORY_FRACTION = 0.2
 """The processes of methods that wait for their next video may take this share of the available memory, in total."""
@@ -46,6 +50,8 @@ class Runners:
         if name not in self._methods:
             placement = self._grid.placement
             settings = self._grid.first_chunk if name == FIRST_CHUNK else self._grid.methods[name]
+            if is_program(settings):
+                settings = _restrict_to_gpu(settings, self._grid.profile.run.device)
             create_runner = self._create_process if name in placement.own_process else self._create_loaded
             is_retried_in_own_process = name in placement.retried_in_own_process
             self._methods[name] = RetryingMethod(
@@ -129,6 +135,7 @@ class Runners:
         folders = self._grid.placement.plugin_folders
         source = self._grid.sources[name]
         setup = Setup(name, source, settings, run.weights_dir, threads, folders, self._grid.secrets, self._pool_limit)
+        setup = replace(setup, device=str(settings.get("device", run.device)))
         return MethodProcess(setup, self._environment, reads_input=run.executor == "serial")
 
     def _create_loaded(self, name: str, settings: Settings) -> MethodRunner:
@@ -143,3 +150,12 @@ class Runners:
             "made to libraries do not apply there"
         )
         return self._create_process(name, settings)
+
+
+def _restrict_to_gpu(settings: Settings, device: str) -> Settings:
+    """Return a program's settings with only the run's GPU visible, unless these settings select GPUs themselves."""
+    if not has_gpu_index(device) or "cuda:" in str(settings) or VISIBLE_DEVICES_VARIABLE in str(settings):
+        return settings
+    index = get_device_index(device)
+    gpu = dict(enumerate(list_named_gpus())).get(index, str(index))
+    return {**settings, ENVIRONMENT: {**settings[ENVIRONMENT], VISIBLE_DEVICES_VARIABLE: gpu}}

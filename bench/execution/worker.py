@@ -18,6 +18,7 @@ from pathlib import Path
 import numpy as np
 
 from bench._system.console import log_message
+from bench._system.devices import select_gpu
 from bench.config.catalog import FIRST_CHUNK, find_plugins
 from bench.errors import CorruptFileError, MetricFailure, StoreError, interruptible, storage_errors
 from bench.execution.cost import describe_machine
@@ -77,7 +78,8 @@ class Worker:
         is_first_chunk = task.kind == "start"
         self._check_plugins()
         if task.reference is not None:
-            return self._pair_scorer.run(task)
+            with select_gpu(self.grid.profile.run.device):
+                return self._pair_scorer.run(task)
         with storage_errors(), self.store.lock(cell, start=is_first_chunk, wait=task.only_waits) as acquired:
             if task.only_waits or not acquired:
                 return Outcome(task, "locked")  # The pool queues the task again.
@@ -106,7 +108,8 @@ class Worker:
         for messages in (self._corruption_notes, *all_warnings):
             messages.clear()
         start_time = time.perf_counter()
-        with interruptible(), isolated_state(seed_from_key(task.key), self._count_threads(task), self._warnings):
+        seed, device = seed_from_key(task.key), self.grid.profile.run.device
+        with interruptible(), isolated_state(seed, self._count_threads(task), self._warnings, device):
             outcome = self._run_first_chunk_task(task) if task.kind == "start" else self._run_video_task(task, finished)
         if outcome.status == "ok" and not outcome.needs_new_process:
             self._warnings += [f"a video succeeded at a later attempt, after: {loss}" for loss in task.lost]
@@ -151,7 +154,7 @@ class Worker:
             BenchError: If a metric is unknown in this process or fails to load. Missing weights are not an error.
         """
         metrics = {name: self.grid.metrics[name] for name in self._catalog.choose_metrics(names)}
-        with isolated_state(0, 1, self._warnings):
+        with isolated_state(0, 1, self._warnings, self.grid.profile.run.device):
             video = self._scorer.begin(metrics, prompt, self.grid.profile.video.fps)
         if reasons := video.list_failures():
             raise MetricFailure(reasons[0])
@@ -312,6 +315,7 @@ class Worker:
         if fatal:
             task = task.with_failure(fatal[0])
         outcome = Outcome.of(task, self._save(replace(record, lost=task.all_losses)))
+        outcome = replace(outcome, scoring_failures=tuple(failures))
         return replace(outcome, breaks_worker=bool(fatal), needs_new_process=any(map(needs_new_process, fatal)))
 
     def _score_with_retry(self, cell: Cell, record: Record, names: Collection[str], *, is_new: bool) -> Record:

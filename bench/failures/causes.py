@@ -23,6 +23,7 @@ import traceback
 from collections.abc import Iterable
 from dataclasses import replace
 
+from bench._system.devices import list_used_gpus
 from bench._system.process_signals import describe_exit
 from bench.errors import TRANSIENT_ERRNOS, describe_exception, sanitize, walk_chain
 from bench.store.records import Cause, Failure
@@ -199,7 +200,8 @@ def _find_gpu_error() -> str:
     if torch is None or not torch.cuda.is_initialized():
         return ""
     try:
-        torch.cuda.synchronize()
+        for index in list_used_gpus():
+            torch.cuda.synchronize(index)
     except RuntimeError as error:
         return repr(error)
     return ""

@@ -4,7 +4,7 @@ A failure has a stage, which says what was being done, and a cause, which `bench
 in the video's record, and everything later follows from that record. If the results folder itself fails, there is no
 record, and the command ends with a `StoreError`.
 
-With several GPUs, a failed video is also tried on another one, and a worker that fails twice where others succeed gets
+With several GPUs, a failed video or score is also tried on others, and a GPU that fails twice where others succeed gets
 no more videos. Commands that share a folder lock the videos that they work on. A corrupt file never enters a mean, and
 `run` regenerates it. An edit to a plugin applies to the next command.
 
@@ -49,8 +49,8 @@ class Decision(NamedTuple):
         process: What becomes of the process of a user's method, or of the worker in which a metric ran.
         retry_now: What changes before this command tries again, or "" if it does not. "new process" applies up to
             `run.max_retries` times. So does "other metrics", if each metric ran alone and some were still waiting.
-            "other worker" needs workers with different GPUs or machines. A model also gets another worker if any other
-            remedy has failed.
+            "other worker" needs workers with different GPUs or machines. It also follows if any other remedy
+            has failed, except after a timeout.
         retry_later: The command that tries again.
         set_aside_after: The number of prompts that must fail in this way to set a large model aside, or 0 for never.
     """
@@ -66,6 +66,9 @@ class Decision(NamedTuple):
 MODEL: tuple[Stage, ...] = ("first chunk", "loading", "generating")
 LOADING: tuple[Stage, ...] = ("loading",)
 SCORING: tuple[Stage, ...] = ("scoring",)
+
+GPU_FAULTS: tuple[Cause, ...] = ("out of memory", "broken GPU")
+"""The causes that say nothing about the other GPUs of a machine, so that each of them gets its turn."""
 
 # fmt: off
 POLICY: tuple[tuple[tuple[Stage, ...], Cause, Decision], ...] = (
@@ -140,7 +143,7 @@ def needs_new_process(failure: Failure, *, has_waiting_metrics: bool = False) ->
 
 def needs_other_worker(failure: Failure) -> bool:
     """Return whether a failure that its own worker could not remedy is tried on a worker with another GPU."""
-    return failure.stage in MODEL and bool(decide(failure.stage, failure.cause).retry_now)
+    return decide(failure.stage, failure.cause).retry_now not in ("", "other metrics")
 
 
 def merge_failures(failures: Sequence[Failure]) -> Failure:

@@ -5,10 +5,16 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from bench._system.console import log_message
-from bench._system.devices import check_device_name, describe_device_problem, get_device_type, is_device_name
+from bench._system.devices import (
+    check_device_name,
+    describe_device_problem,
+    get_device_type,
+    has_gpu_index,
+    is_device_name,
+)
 from bench.config.catalog import Catalog
 from bench.config.environment import OUR_PACKAGES
-from bench.config.profile import Overrides, Profile, RunSettings, merge_overrides
+from bench.config.profile import Overrides, Profile, RunSettings, is_set_by_user, merge_overrides
 from bench.config.profile_sections import Settings, as_section
 from bench.config.resolved_settings import metric_settings
 from bench.errors import ConfigError
@@ -18,8 +24,18 @@ from bench.planning.task import Task
 from bench.planning.unusable_metrics import lacks_network
 from bench.store.store import Store
 
-SCORE_ON_CPU, RUN_ON_CPU = "--device cpu", "--set run.device=cpu"
-"""The options with which `score` and `run` avoid a device."""
+ON_CPU = "--device cpu"
+"""The option with which a command avoids a device."""
+
+
+def apply_device_option(profile: Profile, source: str, overrides: Overrides) -> Profile:
+    """Give `run --device cuda` a worker per GPU, unless the user chooses the executor or a setting names a GPU."""
+    if profile.run.device != "cuda" or is_set_by_user("run.executor", source, overrides):
+        return profile
+    sections = [profile.first_chunk, *profile.methods.values(), *profile.metrics.values()]
+    if any(has_gpu_index(value) for section in sections for value in section.values()):
+        return profile  # A worker would see only one GPU.
+    return profile.with_run_settings(executor="processes")
 
 
 def find_worker_option(profile: Profile, overrides: Overrides) -> str:
@@ -44,7 +60,7 @@ def apply_worker_options(profile: Profile, overrides: Overrides, *, generates: b
         generates: Whether the command is `run`. `score` starts its workers without changing the stored executor.
     """
     given = merge_overrides(overrides)
-    if reason := _explain_ignored_gpu_share(profile.run, generates=generates):
+    if reason := _explain_ignored_gpu_share(profile.run):
         if "run.gpus_per_worker" in given:
             log_message(f"warning: --gpus-per-worker has no effect {reason}")
         profile = profile.with_run_settings(gpus_per_worker=0.0)
@@ -57,15 +73,14 @@ def apply_worker_options(profile: Profile, overrides: Overrides, *, generates: b
     return profile.with_run_settings(executor="processes") if generates else profile
 
 
-def _explain_ignored_gpu_share(run: RunSettings, *, generates: bool) -> str:
+def _explain_ignored_gpu_share(run: RunSettings) -> str:
     """Return where `gpus_per_worker` has no effect and the remedy, or "" if it is unset or has an effect."""
     if not run.gpus_per_worker or run.has_remote_workers or run.device == "cuda":
         return ""
-    remedy = "--set run.device=cuda" if generates else "--device cuda"
     if get_device_type(run.device) != "cuda":
-        return f"on the device {run.device}. To use GPUs, pass {remedy}"
+        return f"on the device {run.device}. To use GPUs, pass --device cuda"
     if run.gpus_per_worker * max(1, run.workers) > 1:
-        return f"on the single GPU {run.device}. To use several GPUs, pass {remedy}"
+        return f"on the single GPU {run.device}. To use several GPUs, pass --device cuda"
     return ""
 
 
@@ -163,7 +178,7 @@ def may_use_device(metric: str, settings: Settings, catalog: Catalog, weights_di
     return bool(networks - missing)
 
 
-def describe_unusable_device(devices: Iterable[str], cpu_option: str) -> str:
+def describe_unusable_device(devices: Iterable[str], cpu_option: str = ON_CPU) -> str:
     """Return a message about the first of these devices that does not work, or "" if all do."""
     for device in devices:
         check_device_name(device)
@@ -172,7 +187,7 @@ def describe_unusable_device(devices: Iterable[str], cpu_option: str) -> str:
     return ""
 
 
-def require_devices(devices: Iterable[str], cpu_option: str) -> None:
+def require_devices(devices: Iterable[str], cpu_option: str = ON_CPU) -> None:
     """Raise ConfigError unless all of these devices work. `cpu_option` is the command's way to avoid them."""
     if message := describe_unusable_device(devices, cpu_option):
         raise ConfigError(message)
@@ -180,12 +195,4 @@ def require_devices(devices: Iterable[str], cpu_option: str) -> None:
 
 def require_needed_devices(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence[Task]) -> None:
     """Raise ConfigError unless the devices of `list_needed_devices` work."""
-    devices = list_needed_devices(grid, catalog, store, tasks)
-    if not grid.generates_videos:
-        require_devices(devices, SCORE_ON_CPU)
-        return
-    require_devices(devices, RUN_ON_CPU)
-    if "cuda" in devices and grid.profile.run.executor == "processes":  # Its workers use every visible GPU.
-        import torch
-
-        require_devices((f"cuda:{index}" for index in range(torch.cuda.device_count())), RUN_ON_CPU)
+    require_devices(list_needed_devices(grid, catalog, store, tasks))

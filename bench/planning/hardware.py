@@ -71,8 +71,8 @@ class Machine:
             count = 0 if driver_problem else cuda.device_count()
             problems = [describe_unsupported_gpu(index) for index in range(count)]
             usable = [index for index, problem in enumerate(problems) if not problem]
-            memory = tuple(cuda.get_device_properties(index).total_memory / GIGABYTE for index in usable)
             selected = [index for index in usable if device in ("cuda", f"cuda:{index}")]
+            memory = tuple(cuda.get_device_properties(index).total_memory / GIGABYTE for index in selected)
             capabilities = [cuda.get_device_capability(index) for index in selected]
             if problems and not usable:
                 driver_problem = problems[0]
@@ -82,8 +82,7 @@ class Machine:
 
 def describe_missing_hardware(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
     """Yield a message if the machine lacks a GPU, GPU memory or disk space for a method."""
-    if grid.profile.run.device.startswith("cuda"):
-        yield from _describe_gpu_problem(name, grid, machine)
+    yield from describe_gpu_problem(name, grid, machine)
     needed_gb = disk_gb(name, grid)
     if needed_gb > machine.free_gb:
         yield (
@@ -92,7 +91,10 @@ def describe_missing_hardware(name: str, grid: Grid, machine: Machine) -> Iterat
         )
 
 
-def _describe_gpu_problem(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
+def describe_gpu_problem(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
+    """Yield a message if the run needs a GPU, and the machine lacks one with enough memory for a method."""
+    if not grid.profile.run.device.startswith("cuda"):
+        return
     video, gpu_gb = grid.profile.video, machine.largest_gpu_gb
     needed_gb, requirement = _find_gpu_requirement(grid.get_base_name(name), grid.methods[name], video, gpu_gb)
     if grid.needs_first_chunk(name):
@@ -102,7 +104,7 @@ def _describe_gpu_problem(name: str, grid: Grid, machine: Machine) -> Iterator[s
     if machine.driver_problem:
         yield machine.driver_problem
     elif gpu_gb is None:
-        problem = f'no CUDA GPU, but the profile {grid.profile.name} sets device = "{grid.profile.run.device}"'
+        problem = f'no CUDA GPU here for device = "{grid.profile.run.device}"'
         yield f"{problem}; {requirement}" if requirement else problem
     elif estimate_unfused_gb(grid.get_base_name(name), grid.methods[name]) - MARGIN_GB > gpu_gb:
         yield describe_unfused_attention(name, grid.methods[name])

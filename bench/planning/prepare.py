@@ -20,7 +20,7 @@ from bench._system.garbage_collection import gc_disabled
 from bench._system.portability import quote_argument
 from bench.config.catalog import ABLATED_MODEL, ABLATIONS_GROUP, FIRST_CHUNK, Catalog, find_plugins
 from bench.config.plugin import Plugin, find_section
-from bench.config.profile import Overrides, Profile, is_set_by_user, load_profile, merge_overrides
+from bench.config.profile import Overrides, Profile, is_set_by_user, load_profile, merge_overrides, refuse_conflict
 from bench.config.profile_sections import Settings
 from bench.config.resolved_settings import metric_settings
 from bench.config.settings import review_settings
@@ -33,7 +33,8 @@ from bench.inputs.reference_paths import select_reference_videos
 from bench.planning.changed_files import refuse_changed_files
 from bench.planning.detector_choice import select_variant, with_dinov2_metrics, with_usable_detector_device
 from bench.planning.device_checks import (
-    SCORE_ON_CPU,
+    ON_CPU,
+    apply_device_option,
     apply_worker_options,
     check_device_names,
     find_worker_option,
@@ -155,6 +156,9 @@ def _prepare_run(
     options = replace(options, profile=profile, plugins=_absolute_paths(options.plugins))
     plugins = find_plugins(options.plugins)
     overrides = resolve_overrides(options.overrides, plugins, options.profile)
+    if options.device:
+        refuse_conflict(merge_overrides(overrides), "run.device", "--device", options.device)
+        overrides = merge_overrides(overrides, {"run.device": options.device})
     options = replace(options, metrics=find_metric_names(options.metrics, plugins), overrides=overrides)
     given = options
     repair = None
@@ -178,7 +182,8 @@ def _prepare_run(
     settings = select_variant(settings, catalog, store.info_or_none(), options.overrides, use_fetched=True)
     if not options.metrics and has_default_metrics(settings, options.profile, options.overrides):
         settings = with_dinov2_metrics(settings, catalog, store.info_or_none())
-    settings = with_usable_detector_device(settings, catalog)
+    if not options.device:
+        settings = with_usable_detector_device(settings, catalog)
     settings, _ = keep_color_conversion(settings, store.info_or_none(), options.profile, options.overrides)
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
     if table is not None:
@@ -258,6 +263,8 @@ def _plan_run(options: RunOptions, catalog: Catalog, inherited_presets: Collecti
     metrics_override = {"run.metrics": list(options.metrics)} if options.metrics else {}
     overrides = merge_overrides(options.overrides, length_override, metrics_override)
     profile = load_profile(options.profile, overrides, inherited_presets=inherited_presets)
+    if options.device:
+        profile = apply_device_option(profile, options.profile, options.overrides)
     profile = apply_worker_options(profile, options.overrides, generates=True)
     profile, notes = with_plugin_metrics(profile, catalog, named=bool(options.metrics))
     profile = with_fidelity(profile, catalog, options.reference)
@@ -314,7 +321,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     return PreparedWork(grid, catalog, store, shard, scale_workers)
 
 
-def check_scoring_device(options: ScoreOptions, cpu_option: str = SCORE_ON_CPU, *, use_fetched: bool = False) -> None:
+def check_scoring_device(options: ScoreOptions, cpu_option: str = ON_CPU, *, use_fetched: bool = False) -> None:
     """Raise ConfigError if a metric's network needs the requested device, and that device does not work.
 
     Call this before the videos are found and hashed, which can take minutes. `cpu_option` is the caller's way to choose

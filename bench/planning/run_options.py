@@ -23,6 +23,7 @@ class RunOptions:
     prompts: str | Sequence[str] | PromptSet = ""
     profile: str = ""
     overrides: Overrides = ()
+    device: str | None = None
     frames: int | None = None
     seeds: Sequence[int] = ()
     metrics: Sequence[str] = ()

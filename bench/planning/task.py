@@ -139,7 +139,8 @@ class Outcome:
         damage: Messages about corrupt files that were regenerated.
         warnings: Messages about global state that plugins changed or left behind.
         breaks_worker: Whether the task may have broken the process of its worker.
-        failure: Why the task gave no video or first chunk. The failures of metrics are in the record.
+        failure: Why the task gave no video or first chunk.
+        scoring_failures: How metrics have failed during this attempt.
         needs_new_process: Whether the pool should try the task again. `task` includes the failure of this attempt.
         log_name: The file of the run that has the output of the task's lost worker, or "".
     """
@@ -153,6 +154,7 @@ class Outcome:
     warnings: tuple[str, ...] = ()
     breaks_worker: bool = False
     failure: Failure | None = None
+    scoring_failures: tuple[Failure, ...] = ()
     needs_new_process: bool = False
     log_name: str = ""
 
@@ -451,7 +453,8 @@ def store_failure(task: Task, failure: Failure, grid: Grid, planner: TaskPlanner
         outcome = Outcome.of(failed_task, store.save_changes(replace(record, lost=failed_task.all_losses), stored))
     has_waiting_metrics = len(task.group_metrics(metrics)) > 1
     is_due = needs_new_process(failed_task.failures[-1], has_waiting_metrics=has_waiting_metrics)
-    return replace(outcome, needs_new_process=is_due)
+    scoring_failures = failed_task.failures[-1:] if metrics else ()
+    return replace(outcome, scoring_failures=scoring_failures, needs_new_process=is_due)
 
 
 def _has_failed(record: Record) -> bool:

@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
+from bench._system.devices import get_device_type
 from bench._system.resources import count_usable_cores
 from bench.config.catalog import Catalog
-from bench.execution.executors.gpus import check_gpu_index, visible_gpus
-from bench.execution.executors.local_workers import choose_slots
+from bench.execution.executors.gpu_pool import GpuPool
+from bench.execution.executors.gpus import Slot, check_gpu_index, visible_gpus
+from bench.execution.executors.local_workers import choose_slots, find_slots_with_room
 from bench.execution.executors.node_inputs import Workload, collect_workload
 from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
@@ -48,20 +50,19 @@ def open_executor(
 
 
 @contextmanager
-def _open_process_pool(grid: Grid, store: Store, slots: list[str | None]) -> Iterator[Pool[Any]]:
+def _open_process_pool(grid: Grid, store: Store, slots: list[Slot]) -> Iterator[Pool[Any]]:
     run = grid.profile.run
-    is_serial = run.executor == "serial"
     count, pool_size, max_pool_size = fit_into_limits(grid, len(slots))
-    free_slots = slots[:count]
-    workers_differ = len(set(free_slots)) > 1
     worker_grid = replace(grid, cells=())
 
-    def start_worker() -> ProcessWorker:
-        worker = ProcessWorker(worker_grid, store, free_slots, reads_input=is_serial, pool_size=pool_size)
+    def start_worker(slot: Slot = None) -> ProcessWorker:
+        worker = ProcessWorker(worker_grid, store, slot, reads_input=run.executor == "serial", pool_size=pool_size)
         if worker.only_scores:
             worker.cores = min(max(1, count_usable_cores() // count), max_pool_size)
         return worker
 
-    pool = Pool(grid, spawn=start_worker, size=lambda: count, workers_differ=workers_differ)
+    pool = Pool(grid, spawn=start_worker, size=lambda: count)
+    if get_device_type(run.device) == "cuda":
+        pool = GpuPool(grid, start_worker, slots[:count], partial(find_slots_with_room, grid))
     with explain_reached_limits(), pool:
         yield pool

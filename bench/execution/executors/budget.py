@@ -6,6 +6,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from bench.execution.executors.gpus import USABLE_MEMORY, Gpu, Slot, assign_gpus, select_gpus
 from bench.planning.grid import Grid
 from bench.planning.hardware import GIGABYTE, estimate_gpu_gb, estimate_ram_gb
 
@@ -24,8 +25,8 @@ GENERATING_GPU_WORKER_BYTES = 3_000_000_000
 CUDA_CONTEXT_BYTES = 600_000_000
 """GPU memory reserved for each process that uses a GPU, before it loads anything."""
 
-USABLE_MEMORY = 0.8
-"""The fraction of the available memory that workers may take, on the host and on each GPU."""
+MAX_SCORING_WORKERS_PER_GPU = 4
+"""The most workers that score on one GPU, unless the user chooses their number. Further ones would only wait for it."""
 
 
 class Footprint(NamedTuple):
@@ -46,25 +47,6 @@ WITH_GPU = Footprint(resident_bytes=2_000_000_000, uses_torch=True, gpu_bytes=70
 """The same for networks on a GPU. CUDA's libraries take additional memory on the host."""
 
 
-class Gpu(NamedTuple):
-    """A GPU that workers may share.
-
-    Attributes:
-        slot: The value of `CUDA_VISIBLE_DEVICES` for its workers, or None to leave that unchanged.
-        free_bytes: Its free memory, before any worker has started.
-        is_exclusive: Whether it takes only one worker, however much memory is free.
-    """
-
-    slot: str | None
-    free_bytes: int
-    is_exclusive: bool = False
-
-    def count_workers(self, worker_bytes: int) -> int:
-        """Return how many workers of this size fit."""
-        count = int(USABLE_MEMORY * self.free_bytes / worker_bytes)
-        return min(count, 1) if self.is_exclusive else count
-
-
 @dataclass(frozen=True)
 class WorkerBudget:
     """The limits on the number of workers that score external videos.
@@ -76,7 +58,7 @@ class WorkerBudget:
         memory: Available memory in bytes, before any worker has started.
         frame_pixels: Pixels in a frame of the largest video.
         expected: The footprint of a worker, as far as it is known before one has started.
-        gpus: The GPUs that run the networks, in order of preference. Empty if they run on the CPU.
+        gpus: The GPUs for the networks, of which at least one has room. Empty if the networks run on the CPU.
         gpu_activation_bytes: The GPU memory that a worker's networks need in addition to their weights.
     """
 
@@ -93,19 +75,15 @@ class WorkerBudget:
         """Return how many workers with this footprint, or the expected one, to use, at least one."""
         return len(self.assign_slots(footprint))
 
-    def assign_slots(self, footprint: Footprint | None = None) -> list[str | None]:
-        """Return the `Gpu.slot` of each worker. Workers are spread evenly over the GPUs that have room for them."""
+    def assign_slots(self, footprint: Footprint | None = None) -> list[Slot]:
+        """Return the slot of each worker."""
         footprint = footprint or self.expected
         count = self._count_on_host(footprint)
         if not self.gpus:
             return [None] * count
-        capacities = [gpu.count_workers(self.estimate_gpu_bytes(footprint)) for gpu in self.gpus]
-        if not any(capacities):  # The estimate is generous, and RAFT halves its batches if memory runs out.
-            capacities = [1] * len(self.gpus)
-        slots = []
-        for turn in range(max(capacities)):
-            slots += [gpu.slot for gpu, capacity in zip(self.gpus, capacities, strict=True) if turn < capacity]
-        return slots[:count]
+        worker_bytes = self.estimate_gpu_bytes(footprint)
+        share = 1 / (self.max_workers if self.fixed else MAX_SCORING_WORKERS_PER_GPU)
+        return assign_gpus(select_gpus(self.gpus, worker_bytes), share, worker_bytes)[:count]
 
     def estimate_gpu_bytes(self, footprint: Footprint) -> int:
         """Return the GPU memory that one worker needs."""
@@ -118,7 +96,8 @@ class WorkerBudget:
         worker_bytes = footprint.resident_bytes + BYTES_PER_PIXEL * self.frame_pixels
         if footprint.uses_torch and not self.gpus:
             worker_bytes += ACTIVATION_BYTES
-        return min(self.max_workers, self.cores, count_fitting_workers(self.memory, worker_bytes))
+        cores = max(self.cores, len(self.gpus))
+        return min(self.max_workers, cores, count_fitting_workers(self.memory, worker_bytes))
 
 
 def count_fitting_workers(memory: int, worker_bytes: int) -> int:
@@ -128,6 +107,8 @@ def count_fitting_workers(memory: int, worker_bytes: int) -> int:
 
 def estimate_generation_gpu_bytes(grid: Grid) -> float:
     """Return the GPU memory with which every method of a grid can run, as far as it is known."""
+    if not grid.generates_videos:
+        return 0.0
     sections = grid.select_with_first_chunk(grid.methods)
     video = grid.profile.video
     return GIGABYTE * max(

@@ -2,56 +2,120 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 
 from bench._system.console import count_noun, log_message
-from bench._system.devices import get_device_index
+from bench._system.devices import get_device_index, get_device_type, has_gpu_index
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.profile import RunSettings
-from bench.execution.executors.budget import (
-    GENERATING_WORKER_BYTES,
-    count_fitting_workers,
-    estimate_generation_gpu_bytes,
-    estimate_worker_bytes,
+from bench.execution.executors.budget import count_fitting_workers, estimate_generation_gpu_bytes, estimate_worker_bytes
+from bench.execution.executors.gpus import (
+    MIN_FREE_BYTES,
+    Gpu,
+    Slot,
+    assign_gpus,
+    check_gpu_count,
+    check_gpu_index,
+    count_requested_gpus,
+    describe_slot,
+    find_gpus,
+    select_gpus,
+    visible_gpus,
 )
-from bench.execution.executors.gpus import assign_gpus, check_gpu_index, find_busy_gpus, visible_gpus
 from bench.execution.executors.ray import choose_address
 from bench.planning.grid import Grid
 from bench.planning.hardware import GIGABYTE
 
 
-def choose_slots(grid: Grid) -> list[str | None]:
-    """Return the `worker_slots` of a grid's worker processes, without the GPUs that other jobs have filled."""
+def choose_slots(grid: Grid) -> list[Slot]:
+    """Return a slot for each worker process of a grid, and log why there are fewer than this machine's GPUs suggest.
+
+    Raises:
+        ConfigError: The requested workers need more GPUs than this process sees.
+    """
     run = grid.profile.run
-    gpus = visible_gpus() if run.device == "cuda" and grid.generates_videos else ()
-    busy = _find_busy_gpus(grid, gpus)
-    free = [gpu for gpu in gpus if gpu not in busy]
-    ordered = [*free, *busy]
-    slots: list[str | None]
-    if run.executor == "serial":  # Its method may use several GPUs, so they all stay visible.
-        slots = [None] if ordered[:1] == list(gpus[:1]) else [",".join(ordered)]
-    else:
-        slots = worker_slots(run, lambda: ordered or visible_gpus(), estimate_worker_bytes(grid))
-        if gpus and len(slots) < len(_list_requested_slots(run, lambda: ordered)):
+    if run.executor != "serial" and run.device == "cuda":
+        check_gpu_count(run, visible_gpus())
+    gpus, free = _measure_gpus(grid)
+    needed_bytes = max(MIN_FREE_BYTES, estimate_generation_gpu_bytes(grid))
+    for gpu in gpus:
+        if free and gpu not in free:
             log_message(
-                f"note: RAM limits the run to {count_noun(len(slots), 'worker')}. It needs {describe_worker_ram(grid)}"
+                f"note: {describe_slot(gpu.slot)} is not used, because the run needs {needed_bytes / GIGABYTE:.1f} GB "
+                f"of its memory, and can use {gpu.free_bytes / GIGABYTE:.1f} GB"
             )
-    usable = [slot for slot in slots if slot is None or busy.keys().isdisjoint(slot.split(","))]
-    for gpu, problem in busy.items():
-        log_message(f"note: GPU {gpu} is not used, because {problem}")
-    return usable or slots
+    requested = _list_requested_slots(run, gpus, free)
+    slots = _fit_into_ram(grid, requested)
+    if gpus and len(slots) < len(requested):
+        workers = count_noun(len(slots), "worker")
+        log_message(f"note: RAM limits the run to {workers}. It needs {describe_worker_ram(grid)}")
+    return slots
 
 
-def _find_busy_gpus(grid: Grid, gpus: Sequence[str]) -> dict[str, str]:
-    """Return why each of several GPUs is too full to generate. A single GPU is always tried."""
-    return find_busy_gpus(gpus, estimate_generation_gpu_bytes(grid)) if len(gpus) > 1 and grid.generates_videos else {}
+def find_slots_with_room(grid: Grid) -> list[Slot]:
+    """Return all slots whose GPUs have room now, whatever the number of workers."""
+    return _arrange_gpus(grid.profile.run, *_measure_gpus(grid))
 
 
-def describe_worker_ram(grid: Grid, methods: Collection[str] | None = None) -> str:
-    """Describe the result of `estimate_worker_bytes`, and compare it with this machine unless a cluster is used."""
+def plan_slots(grid: Grid) -> list[Slot]:
+    """Return the result of `choose_slots` without logging, or the requested workers if they need another machine."""
+    run = grid.profile.run
+    if needs_other_machine(run):
+        gpus = [Gpu(str(index), 0) for index in range(count_requested_gpus(run))]
+        return _list_requested_slots(run, gpus, gpus)
+    return _fit_into_ram(grid, _list_requested_slots(run, *_measure_gpus(grid)))
+
+
+def needs_other_machine(run: RunSettings) -> bool:
+    """Return whether a run asks for more local GPUs than this process sees, as in a dry run on a login node."""
+    if run.has_remote_workers or get_device_type(run.device) != "cuda":
+        return False
+    if has_gpu_index(run.device):
+        return len(visible_gpus()) <= get_device_index(run.device)
+    return len(visible_gpus()) < (1 if run.executor == "serial" else count_requested_gpus(run))
+
+
+def _measure_gpus(grid: Grid) -> tuple[list[Gpu], list[Gpu]]:
+    """Return the GPUs among which a grid's workers choose, and those with room. A single GPU is always tried."""
+    names = visible_gpus() if grid.profile.run.device == "cuda" else ()
+    if len(names) < 2:
+        gpus = [Gpu(name, 0) for name in names]
+        return gpus, gpus
+    gpus = find_gpus()
+    return gpus, select_gpus(gpus, estimate_generation_gpu_bytes(grid))
+
+
+def _arrange_gpus(run: RunSettings, gpus: Sequence[Gpu], free: Sequence[Gpu]) -> list[Slot]:
+    """Return the slots on the `free` ones of some GPUs."""
+    if run.executor != "serial":
+        return assign_gpus(free, run.gpus_per_worker or 1.0)
+    # A serial run's method may use several GPUs, so they all stay visible, in another order.
+    return [
+        None if first == gpus[0] else ",".join(str(gpu.slot) for gpu in dict.fromkeys([first, *free, *gpus]))
+        for first in free
+    ]
+
+
+def _list_requested_slots(run: RunSettings, gpus: Sequence[Gpu], free: Sequence[Gpu]) -> list[Slot]:
+    count = 1 if run.executor == "serial" else run.workers
+    if gpus and run.device == "cuda":
+        return (_arrange_gpus(run, gpus, free) or _arrange_gpus(run, gpus, gpus))[: count or None]
+    if has_gpu_index(run.device):  # An index is valid only if no GPU is hidden.
+        return [None] * (count or len(assign_gpus([Gpu(None, 0)], min(1.0, run.gpus_per_worker or 1.0))))
+    return [None] * (count or max(1, count_usable_cores() // run.threads))
+
+
+def _fit_into_ram(grid: Grid, slots: list[Slot]) -> list[Slot]:
+    if grid.profile.run.workers:
+        return slots
+    return slots[: count_fitting_workers(available_memory(), estimate_worker_bytes(grid))]
+
+
+def describe_worker_ram(grid: Grid, methods: Collection[str] | None = None, *, compares: bool = True) -> str:
+    """Describe the result of `estimate_worker_bytes`, and unless a cluster is used, compare it with this machine."""
     needed = estimate_worker_bytes(grid, methods)
     text = f"about {needed / GIGABYTE:.0f} GB of RAM per worker (estimated)"
-    if grid.profile.run.has_remote_workers:
+    if grid.profile.run.has_remote_workers or not compares:
         return text
     available = available_memory()
     if available < needed:
@@ -59,47 +123,25 @@ def describe_worker_ram(grid: Grid, methods: Collection[str] | None = None) -> s
     return f"{text}; {available / GIGABYTE:.0f} GB are available"
 
 
-def worker_slots(
-    run: RunSettings, gpus: Callable[[], Sequence[str]], worker_bytes: int = GENERATING_WORKER_BYTES
-) -> list[str | None]:
-    """Return one entry per local worker: its value of `CUDA_VISIBLE_DEVICES`, or None to leave that unchanged.
-
-    Args:
-        run: The settings. Unless they give the number of workers, the available memory limits it.
-        gpus: Lists the available GPUs. It imports torch, so it is called only if the run uses GPUs.
-        worker_bytes: The host memory that one worker needs.
-    """
-    slots = _list_requested_slots(run, gpus)
-    return slots if run.workers else slots[: count_fitting_workers(available_memory(), worker_bytes)]
-
-
-def _list_requested_slots(run: RunSettings, gpus: Callable[[], Sequence[str]]) -> list[str | None]:
-    if run.device == "cuda":
-        return list(assign_gpus(gpus(), run.gpus_per_worker, run.workers))
-    if not run.device.startswith("cuda:"):
-        return [None] * (run.workers or max(1, count_usable_cores() // run.threads))
-    count = run.workers or 1
-    if run.gpus_per_worker:
-        count = len(assign_gpus([str(get_device_index(run.device))], run.gpus_per_worker, run.workers))
-    return [None] * count  # A GPU index is valid only if no GPU is hidden.
-
-
-def describe_workers(run: RunSettings, tasks: int, worker_bytes: int = GENERATING_WORKER_BYTES) -> tuple[int, str]:
-    """Return the number of workers for `tasks` tasks and a description of them, without starting any."""
-    check_gpu_index(run, visible_gpus)
-    if run.executor == "serial":
-        return 1, "this process"
+def describe_workers(grid: Grid, tasks: int) -> str:
+    """Describe the workers for `tasks` tasks, without starting any."""
+    run = grid.profile.run
     if run.executor == "ray":
-        workers = f"{run.workers}" if run.workers else "as many as fit"
-        return run.workers or 1, f"workers of a Ray cluster ({choose_address(run)}): {workers}"
-    slots = worker_slots(run, visible_gpus, worker_bytes)[: max(1, tasks)]
-    description = describe_processes(slots)
-    if len(slots) < min(tasks, len(_list_requested_slots(run, visible_gpus))):
-        description += ", as many as fit into the available memory"
-    return len(slots), description
+        check_gpu_index(run, visible_gpus)
+        return f"workers of a Ray cluster ({choose_address(run)}): {run.workers or 'as many as fit'}"
+    if run.executor == "serial":
+        return "this process"
+    if needs_other_machine(run):
+        processes = count_noun(len(plan_slots(grid)[: max(1, tasks)]), "process", "processes")
+        gpus = f"{run.device}" if has_gpu_index(run.device) else count_noun(count_requested_gpus(run), "GPU")
+        return f"{processes} on a machine with {gpus}. This machine has {count_noun(len(visible_gpus()), 'GPU')}"
+    requested = _list_requested_slots(run, *_measure_gpus(grid))[: max(1, tasks)]
+    slots = _fit_into_ram(grid, requested)
+    limit = ", as many as fit into the available memory" if len(slots) < len(requested) else ""
+    return describe_processes(slots) + limit
 
 
-def describe_processes(slots: Sequence[str | None]) -> str:
+def describe_processes(slots: Sequence[Slot]) -> str:
     """Describe local workers and their GPUs.
 
     Example:
@@ -107,21 +149,17 @@ def describe_processes(slots: Sequence[str | None]) -> str:
         '3 processes on this machine sharing GPU 0; GPU 1'
     """
     text = f"{count_noun(len(slots), 'process', 'processes')} on this machine"
-    gpus = list(dict.fromkeys(f"GPU {slot}" for slot in slots if slot is not None))
+    gpus = list(dict.fromkeys(describe_slot(slot) for slot in slots if slot is not None))
     verb = "sharing" if len(gpus) < len(slots) else "using"
     return f"{text} {verb} {'; '.join(gpus)}" if gpus else text
 
 
-def note_idle_gpus(run: RunSettings, tasks: int, grid: Grid | None = None) -> str:
-    """Return a note if a serial run with several tasks would use only one of several GPUs, otherwise "".
-
-    With a `grid`, GPUs that are too full for its methods do not count.
-    """
-    if run.executor != "serial" or run.device != "cuda" or tasks < 2:
+def note_idle_gpus(grid: Grid, tasks: int) -> str:
+    """Return a note if a serial run with several tasks would use only one of several GPUs with room, otherwise ""."""
+    if grid.profile.run.executor != "serial" or tasks < 2:
         return ""
-    gpus = visible_gpus()
-    busy = _find_busy_gpus(grid, gpus) if grid is not None else {}
-    count = len(gpus) - len(busy)
-    if count < 2:
+    gpus, free = _measure_gpus(grid)
+    if len(free) < 2:
         return ""
-    return f"only one of {count} {'free ' if busy else ''}GPUs is used. Pass --executor processes to use all of them"
+    kind = "free GPUs" if len(free) < len(gpus) else "GPUs"
+    return f"only one of {len(free)} {kind} is used. Pass --executor processes to use all of them"

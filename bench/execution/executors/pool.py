@@ -11,14 +11,14 @@ If the workers have different GPUs or machines, a failed task is tried on anothe
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 from typing import Any, Protocol, Self
 
 from bench._system.time_limits import TimeLimitExceeded, format_longer_limit, time_limit
 from bench.errors import BenchError, StoreError, TransientStorageError
-from bench.execution.executors.second_opinion import SecondOpinions
+from bench.execution.executors.second_opinion import SecondOpinions, find_movable_failure
 from bench.execution.slow_tasks import RunningTasks
 from bench.execution.worker import Worker
 from bench.failures.causes import has_broken_gpu_context
@@ -55,6 +55,9 @@ class WorkerTimeout(WorkerLost):
 
 class WorkerHandle(Protocol):
     """A local or remote worker that runs one task at a time and keeps its weights loaded."""
+
+    def __hash__(self) -> int:
+        """Return a hash of the handle's identity."""
 
     def submit(self, task: Task | None) -> Future[Any]:
         """Send a task. The first call passes None, and its future completes when the worker has started."""
@@ -100,7 +103,7 @@ class InProcessWorker:
 class Pool[Handle: WorkerHandle]:
     """A context manager that starts workers as tasks need them and stops them on exit.
 
-    A subclass may extend `start_workers`, `check_start`, `count_failed_start` and `handle_outcome`, which `run` calls.
+    A subclass may extend the public methods that `run` calls, such as `start_workers` and `handle_outcome`.
 
     Args:
         spawn: Starts another worker.
@@ -130,7 +133,7 @@ class Pool[Handle: WorkerHandle]:
         self._waiting: list[Task] = []
         self._failed_starts = 0
         self._workers_differ = workers_differ
-        self._opinions = SecondOpinions()
+        self._opinions = SecondOpinions(grid.profile.run.max_retries)
         self._retired: set[Handle] = set()  # They stay alive, so that no new worker gets their GPU.
 
     def __enter__(self) -> Self:
@@ -240,9 +243,20 @@ class Pool[Handle: WorkerHandle]:
         """Start as many workers as the pool's size and the number of unfinished tasks allow."""
         wanted = min(max(1, self.size() - len(self._retired)), unfinished)
         for _ in range(wanted - len(self.active_workers)):
-            worker = self._spawn()
-            self._loaded[worker] = set()
-            self._submit(worker, None)
+            self.add_worker(self._spawn())
+
+    def add_worker(self, worker: Handle) -> None:
+        """Take over a new worker, and wait for its startup before it gets a task."""
+        self._loaded[worker] = set()
+        self._submit(worker, None)
+
+    def locate(self, worker: Handle) -> Hashable:
+        """Return the place that is blamed for a worker's faults; see `second_opinion`."""
+        return worker
+
+    def describe_place(self, place: Hashable) -> str:
+        """Name a result of `locate` in a message."""
+        return "a worker"
 
     def _submit(self, worker: Handle, task: Task | None) -> None:
         """Send a task to a worker, or start the worker if `task` is None. Each has the whole time limit."""
@@ -256,7 +270,7 @@ class Pool[Handle: WorkerHandle]:
         for worker in self.idle_workers:
             if worker in self._retired:
                 self._idle.remove(worker)
-            elif task := self._opinions.take_retry(worker, is_stuck=is_stuck) or self._take_task(worker):
+            elif task := self._opinions.take_retry(self.locate(worker), is_stuck=is_stuck) or self._take_task(worker):
                 self._idle.remove(worker)
                 if task.kind != "start" and task.cell.external is None:  # Others do not load the cell's method.
                     self._loaded[worker].add(task.cell.method)
@@ -320,10 +334,12 @@ class Pool[Handle: WorkerHandle]:
             if task.only_waits:
                 advice = "Run the same command again once that process has ended."
                 raise TransientStorageError(f"{task.label} is still locked by another process. {advice}") from lost
-            outcome = store_failure(task, failure)
-            if not self._retry_in_new_process(outcome, note):
-                seconds = self._grid.profile.run.timeout if isinstance(lost, WorkerTimeout) else 0.0
-                yield replace(outcome, seconds=seconds, log_name=lost.log_name)
+            seconds = self._grid.profile.run.timeout if isinstance(lost, WorkerTimeout) else 0.0
+            outcome = replace(store_failure(task, failure), seconds=seconds, log_name=lost.log_name)
+            if self._opinions.gpus:  # A cluster chooses the place of the next worker itself.
+                yield from self.conclude(worker, outcome, note)
+            elif not self._retry_in_new_process(outcome, note):
+                yield outcome
             return
         assert outcome is not None
         self._stop_watching(task, outcome.seconds if outcome.status == "ok" else 0.0)
@@ -335,14 +351,14 @@ class Pool[Handle: WorkerHandle]:
 
     def _take_task(self, worker: Handle) -> Task | None:
         """Take the first task whose method the worker has loaded or no other worker has, or else the first of all."""
-        if not self._waiting or self._opinions.is_paused(worker):
+        if not self._waiting or not self._opinions.accepts_new_tasks(self.locate(worker)):
             return None
         loaded_elsewhere = set[str]().union(*self._loaded.values()) - self._loaded[worker]
         indices = (index for index, task in enumerate(self._waiting) if task.cell.method not in loaded_elsewhere)
         return self._waiting.pop(next(indices, 0))
 
     def handle_outcome(self, worker: Handle, outcome: Outcome, note: Callable[[str], None]) -> Iterator[Outcome]:
-        """Yield an outcome unless its task is tried again, and stop using a worker that has proved to be faulty."""
+        """End a worker that its task has broken, and yield the outcome unless the task is tried again."""
         if outcome.breaks_worker and isinstance(worker, InProcessWorker) and has_broken_gpu_context():
             yield outcome
             raise BenchError(
@@ -351,22 +367,28 @@ class Pool[Handle: WorkerHandle]:
             )
         if outcome.breaks_worker:
             self._end_worker(worker)
-        if self._retry_in_new_process(outcome, note):
-            return
         if outcome.task.only_waits:  # The lock is free now. The work gets its own time limit.
             self.requeue(replace(outcome.task, only_waits=False))
         elif outcome.status == "locked":
             note(f"{_task_label(outcome.task)}: locked by another process; will retry after the others")
             self._waiting.append(replace(outcome.task, only_waits=True))
-        elif not (self._workers_differ and self._opinions.holds(worker, outcome)):
+        else:
+            yield from self.conclude(worker, outcome, note)
+
+    def conclude(self, worker: Handle, outcome: Outcome, note: Callable[[str], None]) -> Iterator[Outcome]:
+        """Yield an outcome unless a new process or another place tries its task again, and retire faulty places."""
+        opinions = self._opinions
+        if not opinions.visits_gpus(find_movable_failure(outcome)) and self._retry_in_new_process(outcome, note):
+            return
+        retired_before = set(opinions.retired)
+        has_others = bool(self.active_workers - {worker}) or self.size() - len(self._retired) > 1
+        has_others &= len(opinions.gpus) != 1
+        if not (self._workers_differ and opinions.holds(self.locate(worker), outcome, has_other_workers=has_others)):
             yield outcome
-        elif self.active_workers == {worker} and self.size() - len(self._retired) <= 1:
-            yield from self._opinions.release()  # No other worker could try it.
-        for other in self.active_workers:
-            if other in self._opinions.retired:
-                self._retired.add(other)
-                error = self._opinions.retired[other]
-                note(f"a worker gets no more videos, because it fails where others succeed. Its last error: {error}")
+        self._retired.update(self._loaded.keys() & opinions.retired.keys())
+        for place in opinions.retired.keys() - retired_before:
+            reason = f"it fails where others succeed. Its last error: {opinions.retired[place]}"
+            note(f"{self.describe_place(place)} gets no more videos, because {reason}")
 
     def _retry_in_new_process(self, outcome: Outcome, note: Callable[[str], None]) -> bool:
         """Queue a task again if it needs a new process and has a retry left. Return whether it was queued."""

@@ -30,11 +30,12 @@ from bench.config.importing.scopes import list_plugin_folders, mark_plugin_folde
 from bench.errors import BenchError
 from bench.execution.child_output import ChildOutput
 from bench.execution.executors.budget import Footprint
+from bench.execution.executors.gpus import Slot
 from bench.execution.executors.pool import WorkerLost, WorkerTimeout
 from bench.execution.method_process import get_input_descriptor
 from bench.execution.thread_pools import PoolLimit
 from bench.execution.worker import Worker
-from bench.failures.causes import explain_exit
+from bench.failures.causes import explain_exit, find_cause
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
 from bench.store.store import Store, name_log, open_store
@@ -52,26 +53,24 @@ LOG_FOLDER = "workers"
 class ProcessWorker:
     """A handle to a worker in its own process.
 
-    `free` lists the unused values of `CUDA_VISIBLE_DEVICES` (None means all GPUs). The worker takes the first entry and
-    returns it when it ends. With `reads_input`, `input()` and `breakpoint()` work in the worker and in its methods.
-    For `pool_size`, see `PoolLimit`.
+    With `reads_input`, `input()` and `breakpoint()` work in the worker and in its methods. For `pool_size`, see
+    `PoolLimit`.
 
     Attributes:
-        slot: The worker's entry of `free`.
+        slot: The GPUs that the worker sees.
         cores: The worker's share of the cores for the next tasks, or 0 for no limit.
         only_scores: Whether all videos are external, so that the worker generates nothing.
     """
 
     def __init__(
-        self, grid: Grid, store: Store, free: list[str | None], *, reads_input: bool = False, pool_size: int = 0
+        self, grid: Grid, store: Store, slot: Slot = None, *, reads_input: bool = False, pool_size: int = 0
     ) -> None:
-        self._free = free
         self._store = store
         self._timeout = grid.profile.run.timeout
         self._log_name = name_log(LOG_FOLDER, f"{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(4)}")
         self._tree: ProcessTree | None = None
         self._process: SpawnProcess | None = None
-        self.slot = free.pop(0)
+        self.slot = slot
         self._context = TrackingSpawnContext()
         self.cores = 0
         self.only_scores = not any(grid.methods.values())  # External videos have no settings.
@@ -156,7 +155,6 @@ class ProcessWorker:
             self._child_end.close()
         self._finish_output()
         self._store.coordination.save_log(self._log_name)
-        self._free.append(self.slot)
 
     def _kill(self) -> None:
         """Kill the worker before its descendants, so that it does not store their end as a failure."""
@@ -265,7 +263,7 @@ def _load_metrics(names: Sequence[str], prompt: str) -> Footprint:
     try:
         _get_worker().load_metrics(names, prompt)
     except BenchError as error:
-        raise WorkerLost(f"could not load the metrics: {error}") from error
+        raise WorkerLost(f"could not load the metrics: {error}", find_cause(error)) from error
     torch = sys.modules.get("torch")
     gpu_bytes = 0
     if torch is not None and torch.cuda.is_initialized():

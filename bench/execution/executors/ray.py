@@ -182,7 +182,7 @@ def require_capacity(need: Mapping[str, float]) -> None:
     raise ConfigError(
         f"a worker needs {describe_resources(need)}, which no node of the cluster has. The maximum per node is "
         f"{largest['CPU']:g} CPUs and {largest['GPU']:g} GPUs. Lower --gpus-per-worker or --cpus-per-worker, or use "
-        "--set run.device=cpu"
+        "--device cpu"
     )
 
 

@@ -6,8 +6,8 @@ videos are scored in the calling process. The first worker loads the metrics and
 there are fewer workers than cores, torch's threads use the others.
 
 Decoding and pixel metrics need the cores even if the networks run on GPUs, so several workers share each GPU, as far as
-its free memory allows. If the CPU alone is predicted to finish sooner, the GPUs are not used. A plugin with a `device`
-setting gets one worker per GPU, because its memory use is unknown.
+its free memory allows. Every GPU with room gets at least one. If the CPU alone is predicted to finish sooner, the GPUs
+are not used. A plugin with a `device` setting gets one worker per GPU, because its memory use is unknown.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ import multiprocessing
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from bench._system.console import count_noun, join_words, log_message
@@ -30,15 +31,15 @@ from bench.execution.executors.budget import (
     WITH_TORCH,
     WITHOUT_NETWORKS,
     Footprint,
-    Gpu,
     WorkerBudget,
-    estimate_worker_bytes,
 )
-from bench.execution.executors.gpus import MIN_FREE_BYTES, find_free_gpus, visible_gpus
-from bench.execution.executors.local_workers import describe_processes, describe_workers, worker_slots
+from bench.execution.executors.gpu_pool import GpuPool
+from bench.execution.executors.gpus import MIN_FREE_BYTES, Gpu, Slot, find_gpus, select_gpus, visible_gpus
+from bench.execution.executors.local_workers import describe_processes, describe_workers, plan_slots
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.executors.processes import ProcessWorker
 from bench.execution.executors.system_limits import Capacity, explain_reached_limits, fit_into_limits
+from bench.failures.policy import GPU_FAULTS
 from bench.planning.device_checks import may_use_device
 from bench.planning.estimates.network_cost import GPU_ACTIVATION_BYTES
 from bench.planning.estimates.time_estimate import SHORT_JOB_SECONDS, TimeEstimate, describe_estimate, estimate_time
@@ -85,8 +86,7 @@ class WorkPlan:
         """Describe the workers without starting any."""
         if self.budget:
             return f"up to {describe_processes(self.budget.assign_slots())}"
-        _, description = describe_workers(self.grid.profile.run, self.num_tasks, estimate_worker_bytes(self.grid))
-        return description
+        return describe_workers(self.grid, self.num_tasks)
 
     def count_active_workers(self) -> int:
         """Return how many workers will work at the same time."""
@@ -95,16 +95,19 @@ class WorkPlan:
             return run.workers or 1
         workers = len(self.list_slots())
         is_limited_by_cores = self.budget or run.device == "cpu"
-        return min(workers, count_usable_cores()) if is_limited_by_cores else workers
+        return min(workers, max(count_usable_cores(), self.count_gpus())) if is_limited_by_cores else workers
 
     def predict_seconds(self) -> float:
         """Return the predicted duration on an idle machine."""
         run = self.grid.profile.run
         workers = self.count_active_workers()
-        if run.has_remote_workers:
-            return self.estimate.compute_duration(workers, run.threads, gpus=workers)
-        threads = max(1, min(run.threads, count_usable_cores() // workers))
-        return self.estimate.compute_duration(workers, threads, gpus=len(set(self.list_slots())))
+        threads = run.threads if run.has_remote_workers else max(1, min(run.threads, count_usable_cores() // workers))
+        return self.estimate.compute_duration(workers, threads, self.count_gpus())
+
+    def count_gpus(self) -> int:
+        """Return how many GPUs, or groups of GPUs, the workers use if they use any."""
+        run = self.grid.profile.run
+        return (run.workers or 1) if run.has_remote_workers else len(set(self.list_slots()))
 
     def announce(self) -> None:
         """Log the note and the duration, unless the job is short or runs on a cluster, whose hardware is unknown."""
@@ -115,14 +118,14 @@ class WorkPlan:
         if message := describe_estimate(self.estimate, self.predict_seconds()):
             log_message(message)
 
-    def list_slots(self) -> list[str | None]:
-        """Return the value of `CUDA_VISIBLE_DEVICES` for each local worker, or None where it is unchanged."""
+    def list_slots(self) -> list[Slot]:
+        """Return the slot of each local worker."""
         run = self.grid.profile.run
         if self.budget:
             return self.budget.assign_slots()
         if run.executor == "serial":
             return [None]
-        return worker_slots(run, visible_gpus, estimate_worker_bytes(self.grid))[: max(1, self.num_tasks)]
+        return plan_slots(self.grid)[: max(1, self.num_tasks)]
 
 
 def plan_work(work: PreparedWork, tasks: Sequence[Task], shard: Grid | None = None) -> WorkPlan:
@@ -244,10 +247,10 @@ def _add_gpu_workers(
     devices = {str(plan.grid.metrics[name]["device"]) for name in gpu_metrics}
     device_types = set(map(get_device_type, devices))
     if device_types == {"cuda"}:
-        gpus = find_free_gpus(devices)
+        gpus = select_gpus(find_gpus(devices, assumed_count=run.workers), 0)
     elif device_types == {"mps"}:  # Apple's GPU uses the memory of the host.
         budget = replace(budget, memory=budget.memory // 2)
-        gpus = [Gpu(None, budget.memory)]
+        gpus = [Gpu(None, max(MIN_FREE_BYTES, budget.memory))]
     else:  # The memory of other devices is unknown, so they get one worker, or the requested number.
         return (_add_cpu_workers(plan, num_videos) if run.workers else plan), ""
     if not gpus:
@@ -257,6 +260,8 @@ def _add_gpu_workers(
         )
 
     note = ""
+    if not budget.fixed:
+        budget = replace(budget, max_workers=max(budget.max_workers, min(num_videos, len(gpus))))
     plugins = [name for name in gpu_metrics if not catalog.metrics[name].info.is_built_in]
     if plugins and not run.workers and budget.count_workers() > len(gpus):
         gpus = [gpu._replace(is_exclusive=True) for gpu in gpus]
@@ -269,14 +274,10 @@ def _add_gpu_workers(
     if budget.fixed and len(slots) < budget.max_workers:
         note = _describe_excess_workers(budget, budget.expected)
         budget = replace(budget, max_workers=len(slots))
-    if run.executor == "serial" and len(slots) == 1 and _is_default_gpu(slots[0]):
+    has_one_gpu = slots[0] is None or len(visible_gpus()) == 1  # Only a new process can move to another GPU.
+    if run.executor == "serial" and len(slots) == 1 and has_one_gpu:
         return replace(plan, note=note), ""  # This process can do the work of the only worker.
     return replace(plan, budget=budget, note=note), ""
-
-
-def _is_default_gpu(slot: str | None) -> bool:
-    """Return whether a worker in this slot would use the same GPU as this process."""
-    return slot in (None, *visible_gpus()[:1])
 
 
 def _describe_excess_workers(budget: WorkerBudget, footprint: Footprint) -> str:
@@ -336,8 +337,19 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
         if budget.fixed and num_workers < budget.max_workers:
             log_message(f"note: {_describe_excess_workers(budget, footprint)}")
         supply.fit_to(footprint)
-        with Pool(grid, spawn=supply.take_worker, size=lambda: num_workers) as pool:
+        pool = Pool(grid, spawn=supply.take_worker, size=lambda: num_workers)
+        if budget.gpus:
+            slots = budget.assign_slots(footprint)
+            pool = GpuPool(grid, supply.take_worker, slots, partial(_find_slots_with_room, budget, footprint))
+        with pool:
             yield pool
+
+
+def _find_slots_with_room(budget: WorkerBudget, footprint: Footprint) -> list[Slot]:
+    """Measure the GPUs again, unless the metrics name their device."""
+    if budget.gpus[0].slot is None:
+        return []
+    return [gpu.slot for gpu in select_gpus(find_gpus(), budget.estimate_gpu_bytes(footprint))]
 
 
 class _WorkerSupply:
@@ -350,24 +362,32 @@ class _WorkerSupply:
         self._capacity = capacity
         self._cores_per_worker = 0
         self._waiting: list[ProcessWorker] = []  # Started, but not yet taken by the pool.
-        self._free_slots = budget.assign_slots()  # A worker removes its slot from this list, and returns it at its end.
 
     def start_workers(self) -> None:
         """Start as many workers as the budget expects to fit. Raises WorkerLost if the system allows no process."""
         try:
-            while self._free_slots:
-                worker = self._create_worker()
+            for slot in self._budget.assign_slots():
+                worker = self._create_worker(slot)
                 self._waiting.append(worker)
                 worker.submit(None)  # The others import their modules while the first one loads the metrics.
         except (OSError, NotImplementedError) as error:  # Some sandboxes have no semaphores or limit processes.
             raise WorkerLost(f"could not be started: {error}") from error
 
     def measure_footprint(self, metrics: Sequence[str], prompt: str) -> Footprint:
-        """Load the metrics in the first worker, and return the memory that it then uses."""
-        return self._waiting[0].load_metrics(metrics, prompt)
+        """Load the metrics in the first worker, and return the memory that it then uses.
+
+        If its GPU is to blame for a failure, the expected footprint stands in, and the pool deals with that GPU.
+        """
+        try:
+            return self._waiting[0].load_metrics(metrics, prompt)
+        except WorkerLost as lost:
+            if not self._budget.gpus or lost.cause not in (*GPU_FAULTS, "crash"):
+                raise
+        self._waiting.pop(0).end(now=True)
+        return self._budget.expected
 
     def fit_to(self, footprint: Footprint) -> None:
-        """End the workers for which the measured footprint leaves no room, and free the slots of any further ones."""
+        """End the workers for which the measured footprint leaves no room."""
         slots = self._budget.assign_slots(footprint)
         self._cores_per_worker = min(max(1, self._budget.cores // len(slots)), self._capacity.max_pool_size)
         for worker in self._waiting.copy():
@@ -376,11 +396,11 @@ class _WorkerSupply:
             else:
                 self._waiting.remove(worker)
                 worker.end(now=True)
-        self._free_slots[:] = slots  # In place, because the workers refer to this list.
 
-    def take_worker(self) -> ProcessWorker:
-        """Return a waiting worker, or a new one if all have been taken."""
-        worker = self._waiting.pop(0) if self._waiting else self._create_worker()
+    def take_worker(self, slot: Slot = None) -> ProcessWorker:
+        """Return a worker that waits in this slot, or else a new one."""
+        slots = [worker.slot for worker in self._waiting]
+        worker = self._waiting.pop(slots.index(slot)) if slot in slots else self._create_worker(slot)
         worker.cores = self._cores_per_worker
         return worker
 
@@ -389,8 +409,8 @@ class _WorkerSupply:
         for worker in self._waiting:
             worker.end(now=True)
 
-    def _create_worker(self) -> ProcessWorker:
-        return ProcessWorker(self._grid, self._store, self._free_slots, pool_size=self._capacity.pool_size)
+    def _create_worker(self, slot: Slot) -> ProcessWorker:
+        return ProcessWorker(self._grid, self._store, slot, pool_size=self._capacity.pool_size)
 
 
 def _count_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> int:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from msgspec.structs import asdict
 
 from bench.errors import ConfigError
 from bench.planning.grid import empty_record, run_info
+from bench.planning.hardware import Machine
 from bench.planning.prepare import prepare_run
 from bench.planning.run_options import RunOptions
 from bench.store.records import write_record
@@ -70,6 +72,40 @@ def test_idle_gpus_are_reported(run_grid, monkeypatch, free_gb, options, idle) -
     ] == output
 
 
+@pytest.mark.parametrize(
+    ("options", "workers"),
+    [
+        ("--device cuda", "3 processes on this machine using GPU 0; GPU 2; GPU 3"),
+        ("--device cuda --workers 2", "2 processes on this machine using GPU 0; GPU 2"),
+        ("--device cuda --gpus-per-worker 2", "1 process on this machine using GPU 0,2"),
+        ("--device cuda --executor serial", "this process"),
+        ("--device cuda --set metrics.clip.device=cuda:3", "this process"),
+        ("--device cuda --workers 8", "8 processes on a machine with 8 GPUs. This machine has 4 GPUs"),
+        ("--device cuda:2", "this process"),
+        ("--set run.device=cuda", "this process"),
+        ("", "this process"),
+    ],
+)
+def test_the_device_option_uses_every_gpu_with_room(run_command, workdir, monkeypatch, options, workers) -> None:
+    report_gpus(monkeypatch, [24, 0.3, 24, 24])
+    monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: 10**12)
+    plan = run_command(f"run --profile paper --methods svd --prompts 9 --metrics scuts --dry-run {options}").out
+    assert f" to score again, by {workers}\n" in plan
+
+
+@pytest.mark.usefixtures("workdir")
+def test_another_gpu_resumes_the_same_videos_in_the_same_folder() -> None:
+    def prepare(**options):
+        return prepare_run(RunOptions(methods="svd", prompts="2", **options))
+
+    first = prepare(device="cuda:1")
+    first.store.update_info(lambda stored: run_info(first.grid, first.catalog, "first"))
+    for other in (prepare(device="cuda:0"), prepare(device="cuda"), prepare(overrides=["run.device=cuda"])):
+        assert (str(other.store), other.grid.cells) == (str(first.store), first.grid.cells)
+    with pytest.raises(ConfigError, match="--device has another value"):
+        prepare(device="cuda", overrides=["run.device=cpu"])
+
+
 def test_workers_take_effect_with_a_serial_profile() -> None:
     work = prepare_run(RunOptions(methods="still", profile="paper", prompts="2", overrides=["run.workers=2"]))
     assert work.grid.profile.run.executor == "processes"
@@ -85,7 +121,7 @@ def test_a_run_checks_its_gpu_before_it_stores_anything(
     report_gpus(monkeypatch, free_gb, capability=(7, 0))
     error = run_grid("--set", "run.device=cuda", "--out", "other", code=2).err
     assert message in error
-    assert "pass --set run.device=cpu" in error
+    assert "pass --device cpu" in error
     assert not Path("other").exists()
 
 
@@ -162,7 +198,44 @@ def test_a_trial_that_is_not_comparable_leaves_the_plan_as_in_an_empty_folder(ru
 def test_a_comparable_video_predicts_other_prompts(run_command):
     Path("p.txt").write_text("a red circle\na blue square\n")
     store_videos(methods="svd", prompts="1", fields=TIMED)
-    assert "20:00 on 1 worker" in run_command("run --methods svd --prompts p.txt --out out --workers 1 --dry-run").out
+    plan = run_command("run --methods svd --prompts p.txt --out out --workers 1 --dry-run").out
+    assert "20 minutes on 1 worker" in plan
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize(
+    ("options", "total"),
+    [
+        ("", "1.5 GPU hours, or 1.5 hours on 1 worker"),
+        ("--workers 8", "1.5 GPU hours, or 20 minutes on 8 workers"),
+        ("--workers 9", "1.5 GPU hours, or 10 minutes on 9 workers"),
+        ("--workers 3 --gpus-per-worker 2", "3.0 GPU hours, or 30 minutes on 3 workers"),
+    ],
+)
+def test_a_plan_without_a_gpu_ends_with_the_totals_of_the_target_machine(run_command, monkeypatch, options, total):
+    report_gpus(monkeypatch, [])
+    store_videos(methods="svd", prompts="1", device="cuda", fields=TIMED)
+    plan = run_command(f"run --methods svd --prompts 10 --out out --device cuda --dry-run {options}").out
+    assert total in plan.splitlines()[-1]
+
+
+def test_the_disk_space_of_all_models_is_compared_with_what_is_free(run_grid, monkeypatch) -> None:
+    def plan_with(free_gb: float) -> str:
+        monkeypatch.setattr(Machine, "detect", lambda *_: Machine((), free_gb))
+        return run_grid("--dry-run").out.splitlines()[-1]
+
+    needed_gb = float(re.search(r"up to ([\d.]+) MB", plan_with(1.0))[1]) / 1000
+    assert "--out selects another disk" in plan_with(0.7 * needed_gb)
+    assert "--out selects another disk" not in plan_with(1.3 * needed_gb)
+
+
+@pytest.mark.slow
+def test_the_advised_trial_generates_one_video_per_model_that_the_run_keeps(run_grid, run_command) -> None:
+    run_command(re.search(r"python -m bench (run .*)", run_grid("--dry-run").out)[1])
+    plan = run_grid("--dry-run").out
+    assert "4 videos to generate" in plan
+    assert "trial" not in plan
+    assert re.match(r"total: about 1 minute on 1 worker; about ", plan.splitlines()[-1])
 
 
 def advise_matching(**options):

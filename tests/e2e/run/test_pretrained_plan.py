@@ -35,7 +35,7 @@ def test_one_fetch_command_covers_table_1(bench):
     assert f"download: {sum(sizes.values()):.1f} GB" in plan
     assert "These are ours, not those of the paper's appendix A.5" in plan
     assert "skipping streaming_opensora: nobody has released" in plan
-    assert "(100 GB are free; --out selects another disk)" in plan
+    assert "(only 100 GB are free; --out selects another disk)" in plan
     assert "about 20 GB with automatic offloading" in plan
     assert "about 29 GB of RAM per worker" in plan
     assert re.search(r"time: about 1[7-9]\d\.\d hours .* on an A100 .* with loading, first chunks and scoring", plan)
@@ -59,6 +59,11 @@ def test_the_plan_follows_the_selection(bench):
     assert "about 1.5 hours" in plan
 
 
+def test_the_other_workers_wait_for_the_first_video_of_a_model(bench):
+    plan = bench("run --profile table1 --dry-run --methods svd --prompts 9 --metrics scuts --device cuda --workers 9")
+    assert re.search(r"^total: about 2\.1 GPU hours, or 26 minutes on 9 workers", plan, re.MULTILINE)
+
+
 def test_a_short_video_takes_at_least_one_chunk_and_has_no_first_pass(bench):
     plan = bench("run --profile table1 --dry-run --methods opensora_plan --prompts 1 --frames 24 --metrics scuts")
     assert "time: about 20 minutes" in plan  # One of three chunks, the first chunk, and loading both models.
@@ -75,7 +80,7 @@ def test_a_short_video_takes_at_least_one_chunk_and_has_no_first_pass(bench):
     ],
 )
 def test_the_workers_of_eight_gpus_fit_the_ram(bench, monkeypatch, selection, ram_gb, needed_gb, workers):
-    monkeypatch.setattr("bench.execution.executors.local_workers.visible_gpus", lambda: tuple("01234567"))
+    report_gpus(monkeypatch, [80] * 8)
     monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: ram_gb * 10**9)
     plan = bench(f"run {selection} --dry-run --executor processes")
     assert f"by {workers} on this machine" in plan

@@ -54,6 +54,7 @@ def plan(monkeypatch):
     monkeypatch.setattr(scaling, "count_usable_cores", lambda: 32)
     monkeypatch.setattr(scaling, "available_memory", lambda: 128 * 10**9)
     monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: 128 * 10**9)
+    monkeypatch.setattr("bench.execution.executors.budget.MAX_SCORING_WORKERS_PER_GPU", 16)
     monkeypatch.setattr(time_estimate, "measure_cpu_speed", lambda: 54.4)
     monkeypatch.setattr(time_estimate, "sample_shapes", lambda *_: [VideoShape(480, 16.0, 832, 480, (480, 832))])
     monkeypatch.setattr(time_estimate, "lacks_network", lambda *_: False)

@@ -129,7 +129,7 @@ def test_on_a_cluster_the_workers_compare_and_the_head_loads_no_metric(monkeypat
     """A worker process on this machine stands in for the Ray actors."""
 
     def open_cluster(grid, store, tasks, workload):
-        return Pool(grid, spawn=lambda: ProcessWorker(grid, store, [None]), size=lambda: 1)
+        return Pool(grid, spawn=lambda: ProcessWorker(grid, store), size=lambda: 1)
 
     write_rows("ab")
     monkeypatch.setattr("bench.execution.executors.ray_pool.open_actor_pool", open_cluster)

@@ -11,8 +11,10 @@ from types import SimpleNamespace
 import pytest
 
 from bench._system.resources import available_memory, count_usable_cores, find_thread_limit
+from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.execution.executors.local_workers import worker_slots
+from bench.execution.executors.local_workers import choose_slots
+from bench.planning.grid import plan
 
 
 @pytest.mark.parametrize(
@@ -39,7 +41,7 @@ def test_cpu_quota_limits_the_core_count(
 def test_there_is_a_worker_for_every_core_of_the_job(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 128)
     monkeypatch.setattr(os, "sched_getaffinity", lambda process: {17}, raising=False)
-    assert worker_slots(load_profile("mini").run, lambda: ()) == [None]
+    assert choose_slots(plan(find_plugins(), load_profile("mini"), methods="still", prompts="1")) == [None]
 
 
 def write_files(root, files):

@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import re
 import signal
+import subprocess
+import sys
 import threading
 from collections.abc import Callable
 from fractions import Fraction
@@ -30,6 +32,7 @@ from bench.errors import (
 from bench.execution.isolation import isolated_state
 from bench.store.score_validation import validate_score
 from metrics.api import Score
+from tests.support.fake_gpus import report_gpus
 
 
 class Mute(Exception):
@@ -217,6 +220,44 @@ def test_precision_set_with_the_new_torch_api_is_isolated() -> None:
     with plugin_step(theirs):
         assert torch.backends.cuda.matmul.fp32_precision == "tf32"
         assert torch.backends.cudnn.conv.fp32_precision == "ieee"
+
+
+PRECISION_PROBE = """
+import contextlib, sys, torch
+from bench._system.global_settings import plugin_step
+from bench.execution.isolation import isolated_state
+
+backends, settings = torch.backends, {}
+step = (lambda: plugin_step(settings)) if sys.argv[1] == "inside" else contextlib.nullcontext
+with isolated_state(0, 1, []) if sys.argv[1] == "inside" else contextlib.nullcontext():
+    for parent in (backends, backends.cudnn):
+        for precision in ("ieee", "tf32", "none"):
+            with step():
+                parent.fp32_precision = precision
+            with step():
+                print(backends.cuda.matmul.fp32_precision, backends.cudnn.conv.fp32_precision, file=sys.stderr)
+"""
+
+
+@pytest.mark.slow
+def test_a_methods_tf32_switches_work_as_in_any_other_process() -> None:
+    inside, outside = (
+        subprocess.check_output([sys.executable, "-c", PRECISION_PROBE, where], text=True, stderr=subprocess.STDOUT)
+        for where in ("inside", "outside")
+    )
+    assert inside == outside
+    assert outside.splitlines()[1] == "tf32 tf32"
+
+
+def test_a_task_selects_its_gpu_and_restores_the_callers(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert callable(torch.cuda._maybe_exchange_device)
+    report_gpus(monkeypatch, [24] * 4)
+    selected = [3]
+    monkeypatch.setattr("torch.cuda._maybe_exchange_device", lambda index: selected.append(index) or selected[-2])
+    for device in ("cpu", "cuda", "cuda:1"):
+        with isolated_state(0, 1, [], device):
+            pass
+    assert selected == [3, 1, 3]
 
 
 def test_leftover_threads_are_reported() -> None:

@@ -255,7 +255,8 @@ def gpu(monkeypatch):
     monkeypatch.setattr(Exposure, "read", read_or_break)
     monkeypatch.setattr("torch.cuda.is_initialized", lambda: True)
     monkeypatch.setattr("torch.cuda.random.device_count", lambda: 0)  # Real GPUs have no generators to seed yet.
-    monkeypatch.setattr("torch.cuda.synchronize", use_gpu)
+    monkeypatch.setattr("bench.failures.causes.list_used_gpus", lambda: [0])
+    monkeypatch.setattr("torch.cuda.synchronize", lambda index: use_gpu())
     monkeypatch.setattr("torch.cuda.empty_cache", use_gpu)
     return state
 
@@ -279,7 +280,7 @@ def test_a_worker_whose_gpu_breaks_during_scoring_is_replaced(grid, gpu):
 
 @pytest.mark.slow
 def test_a_starting_worker_leaves_ctrl_c_to_the_command(grid, capfd):
-    worker = ProcessWorker(grid, Store("out"), [None])
+    worker = ProcessWorker(grid, Store("out"))
     try:
         started = worker.submit(None)
         while not started.done():

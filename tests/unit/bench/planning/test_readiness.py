@@ -32,7 +32,7 @@ def test_a_method_with_all_it_needs_can_run() -> None:
 def test_missing_requirements_are_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HF_HUB_CACHE", str(tmp_path))
     found = " ".join(reasons("streaming_t2v", "paper", Machine((), 1e-6), f"run.weights_dir={tmp_path}"))
-    assert 'no CUDA GPU, but the profile paper sets device = "cuda"' in found
+    assert 'no CUDA GPU here for device = "cuda"' in found
     assert "python -m bench fetch" in found
     assert "GB, but only 0.0 GB are free. Choose another disk with --out" in found
 

@@ -1,4 +1,4 @@
-"""The pool assigns tasks and GPUs to workers, and decides what follows when a worker is lost."""
+"""The pool assigns tasks to workers, and decides what follows when a worker is lost."""
 
 from __future__ import annotations
 
@@ -10,29 +10,19 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-import torch
 
-from bench._system.devices import VISIBLE_DEVICES_VARIABLE
 from bench._system.process_signals import describe_exit
 from bench.config.catalog import find_plugins
-from bench.config.profile import RunSettings, load_profile
+from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
-from bench.errors import BenchError, ConfigError, StoreError, TransientStorageError
+from bench.errors import BenchError, StoreError, TransientStorageError
 from bench.execution.cost import describe_machine
-from bench.execution.executors.gpus import assign_gpus, check_gpu_index, visible_gpus
-from bench.execution.executors.local_workers import choose_slots, describe_workers, worker_slots
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.planning.grid import Grid, empty_record, plan, run_info
 from bench.planning.task import Outcome, Task, TaskPlanner, store_failure
 from bench.store.cell import Cell
 from bench.store.records import Failure, Record
 from bench.store.store import open_store
-from tests.support.fake_gpus import report_gpus
-
-
-@pytest.fixture(autouse=True)
-def ample_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: 10**12)
 
 
 def task(method: str, key: str = "key") -> Task:
@@ -189,23 +179,6 @@ def test_a_worker_that_fails_where_others_succeed_loses_no_video(full, grid, mon
     assert all("fails where others succeed. Its last error: out of memory" in note for note in notes)
 
 
-@pytest.mark.parametrize(
-    ("free_gb", "options", "slots"),
-    [
-        ([70, 0.3], ["run.executor=processes"], ["0"]),
-        ([5, 70, 70], ["run.executor=processes"], ["1", "2"]),
-        ([5, 70], ["run.executor=processes", "run.workers=1"], ["1"]),
-        ([5, 70], ["run.executor=serial"], ["1,0"]),
-        ([70, 70], ["run.executor=serial"], [None]),
-        ([9, 8], ["run.executor=processes"], ["0", "1"]),
-    ],
-)
-def test_a_run_avoids_gpus_without_enough_free_memory(free_gb, options, slots, monkeypatch, capsys) -> None:
-    report_gpus(monkeypatch, free_gb)
-    assert choose_slots(plan(find_plugins(), load_profile("paper", options), methods="svd", prompts="1")) == slots
-    assert ("is not used, because" in capsys.readouterr().err) == (max(free_gb) > 2 * min(free_gb))
-
-
 def test_running_tasks_finish_after_a_permanent_storage_error(grid: Grid) -> None:
     tasks, done = [task("a", key) for key in ("unwritable", "a1", "a2", "a3")], list[str]()
     with Fake(grid, 2, {}) as pool, pytest.raises(StoreError, match="disk full"):
@@ -249,100 +222,6 @@ def test_finished_video_survives_the_loss_of_its_worker(tmp_path: Path, scheme: 
 
 def finished(spec: Grid, cell: Cell) -> Record:
     return replace(empty_record(spec, cell, "ok", ""), num_frames=240, height=64, width=64, fps=10.0, video_bytes=3)
-
-
-@pytest.mark.parametrize(
-    ("gpus", "per_worker", "workers", "expected"),
-    [
-        ("01", 0, 0, ["0", "1"]),
-        ("01", 1, 1, ["0"]),
-        ("01234", 2, 0, ["0,1", "2,3"]),
-        ("01", 0.5, 0, ["0", "1", "0", "1"]),
-        ("01", 0.5, 3, ["0", "1", "0"]),
-        ("0", 1 / 3, 0, ["0", "0", "0"]),
-    ],
-)
-def test_every_worker_sees_its_own_gpus(gpus: str, per_worker: float, workers: int, expected: list[str]) -> None:
-    assert assign_gpus(tuple(gpus), per_worker, workers) == expected
-
-
-def test_every_mig_instance_gets_a_worker(monkeypatch: pytest.MonkeyPatch) -> None:
-    """CUDA reports only one MIG instance, however many exist."""
-    monkeypatch.setattr(torch.cuda, "device_count", lambda: 1)
-    monkeypatch.setenv(VISIBLE_DEVICES_VARIABLE, "MIG-4f1c,MIG-GPU-8a2b/1/0, MIG-9d3e")
-    slices = ["MIG-4f1c", "MIG-GPU-8a2b/1/0", "MIG-9d3e"]
-    assert worker_slots(run_of("device=cuda"), visible_gpus) == slices
-    assert worker_slots(run_of("device=cuda", "gpus_per_worker=0.5"), visible_gpus) == slices * 2
-    with pytest.raises(ConfigError, match="only one MIG instance"):
-        worker_slots(run_of("device=cuda", "gpus_per_worker=2"), visible_gpus)
-    monkeypatch.setattr(torch.cuda, "device_count", lambda: 0)
-    assert visible_gpus() == ()
-
-
-def test_a_gpu_that_a_worker_does_not_have_is_refused_before_it_starts() -> None:
-    check_gpu_index(run_of("device=cuda:1"), lambda: ("0", "1"))
-    with pytest.raises(ConfigError, match=r'"cuda:2", but this process sees 2 GPUs'):
-        check_gpu_index(run_of("device=cuda:2"), lambda: ("0", "1"))
-    with pytest.raises(ConfigError, match=r"--set run\.device=cuda$"):
-        check_gpu_index(run_of("device=cuda:1", "executor=ray"), lambda: ("0", "1"))
-
-
-@pytest.mark.parametrize(
-    ("gpus", "per_worker", "workers", "words"),
-    [
-        ("", 0, 0, "this machine has no CUDA GPU"),
-        ("01", 4, 0, "--gpus-per-worker 4: this machine has only 2 GPUs"),
-        ("0", 1, 2, "Use --workers 1 or fewer"),
-        ("01", 0.5, 5, "Use --workers 4 or fewer"),
-    ],
-)
-def test_workers_that_do_not_fit_are_refused(gpus: str, per_worker: float, workers: int, words: str) -> None:
-    with pytest.raises(ConfigError, match=words):
-        assign_gpus(tuple(gpus), per_worker, workers)
-
-
-def run_of(*overrides: str) -> RunSettings:
-    return load_profile("mini", [f"run.{text}" for text in overrides]).run
-
-
-def test_a_run_fits_its_workers_into_the_available_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bench.execution.executors.local_workers.count_usable_cores", lambda: 32)
-    assert describe_workers(run_of(), 64) == (32, "32 processes on this machine")
-    monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: 8 * 10**9)
-    assert describe_workers(run_of(), 64) == (
-        5,
-        "5 processes on this machine, as many as fit into the available memory",
-    )
-    assert describe_workers(run_of("workers=16"), 64) == (16, "16 processes on this machine")
-
-
-def test_workers_share_a_gpu_that_is_named_by_its_index() -> None:
-    assert worker_slots(run_of("device=cuda:1", "gpus_per_worker=0.25"), tuple) == [None] * 4
-
-
-def test_gpus_are_asked_for_only_where_the_run_uses_them() -> None:
-    def none() -> tuple[str, ...]:
-        raise AssertionError("asked")
-
-    assert worker_slots(run_of("workers=3"), none) == [None] * 3
-    assert worker_slots(run_of("device=cuda:1"), none) == [None]
-    assert worker_slots(run_of("device=cuda"), lambda: ("0", "GPU-5")) == ["0", "GPU-5"]
-
-
-@pytest.mark.parametrize(
-    ("gpus", "per_worker", "seen"),
-    [("01234567", "1", list("01234567")), ("01234567", "2", ["0,1", "2,3", "4,5", "6,7"]), ("0", "0.25", ["0"] * 4)],
-)
-@pytest.mark.parametrize("profile", ["paper", "modern"])
-def test_gpu_assignment_matches_the_scaling_guide(profile: str, gpus: str, per_worker: str, seen: list[str]) -> None:
-    run = load_profile(profile, ["run.executor=processes", f"run.gpus_per_worker={per_worker}"]).run
-    assert worker_slots(run, lambda: tuple(gpus)) == seen
-
-
-@pytest.mark.parametrize("value", ["-1", "1.5", "nan", "inf"])
-def test_an_invalid_gpu_fraction_is_rejected(value: str) -> None:
-    with pytest.raises(ConfigError, match="gpus_per_worker"):
-        run_of(f"gpus_per_worker={value}")
 
 
 def test_the_note_on_a_killed_process_says_what_may_have_killed_it() -> None:
