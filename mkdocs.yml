@@ -65,6 +65,7 @@ nav:
       - guides/pretrained-models.md
       - guides/other-models.md
       - guides/wrap-a-repository.md
+      - guides/gpus.md
       - guides/scaling.md
       - guides/regression-gate.md
       - guides/monitor-training.md

@@ -115,7 +115,7 @@ def test_sources_name_only_pages_that_exist() -> None:
         for file in files
         for path in MANUAL_PATH.findall(file.read_text(encoding="utf-8"))
     }
-    assert ("docs/installation.md", "bench/_system/devices.py") in named
+    assert ("docs/guides/gpus.md", "bench/_system/devices.py") in named
     assert {(path, file) for path, file in named if not (REPOSITORY / path).exists()} <= OTHER_PATHS
 
 
