@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from generators.api import Frames
 from generators.attention_processors import watch_processors
 from generators.frames import to_frames
-from generators.load_times import loading_weights, timed_imports
+from generators.load_times import loading_weights
 from generators.offloading import expose_weights, has_outer_and_inner_hooks
 from generators.pipelines import TEXT_FILLS, PipelineSettings, check_option, load_network, move_to_device
 from generators.weights import resolve_weights
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     import torch
     from torch import Tensor
 
-    from generators.components.encoders import LatentCodec
+    from generators.components.encoders import LatentCodec, TextEncoder
 
 
 @dataclass(kw_only=True)
@@ -52,7 +52,7 @@ class LatentVideoModel(PipelineSettings, ABC):
 
     @abstractmethod
     def encode(self, texts: Sequence[str]) -> Tensor:
-        """Return the token embeddings [B, L, D] of `texts`. The text encoder is unloaded afterwards."""
+        """Return the token embeddings [B, L, D] of `texts`. The text encoder leaves the GPU afterwards."""
 
     @cached_property
     @loading_weights()
@@ -89,6 +89,25 @@ class LatentVideoModel(PipelineSettings, ABC):
 
     @cached_property
     def _prompt_cache(self) -> dict[str, Tensor]:
+        return {}
+
+    def encode_with_clip(
+        self, location: str, texts: Sequence[str], fill: str = "tokenizer", *, penultimate: bool = False
+    ) -> Tensor:
+        """Embed texts with the CLIP text encoder at a location. It is loaded once, and waits on the CPU."""
+        if location not in self._text_encoders:
+            with loading_weights():
+                from generators.components.loading import load_text_encoder
+
+                self._text_encoders[location] = load_text_encoder([resolve_weights(location, self.weights_dir)], self)
+        encoder = self._text_encoders[location]
+        encoder.model.to(self.device)
+        embeddings = encoder(texts, fill, penultimate=penultimate)
+        encoder.model.to("cpu")
+        return embeddings
+
+    @cached_property
+    def _text_encoders(self) -> dict[str, TextEncoder]:
         return {}
 
     def predict_guided(
@@ -200,11 +219,7 @@ class VideoCrafterModel(LatentVideoModel):
         check_option("text_fill", self.text_fill, TEXT_FILLS)
 
     def encode(self, texts: Sequence[str]) -> Tensor:
-        with timed_imports():
-            from generators.components.loading import load_text_encoder
-
-        encoder = load_text_encoder([resolve_weights(self.encoders, self.weights_dir)], self)
-        return encoder(texts, self.text_fill, penultimate=True)
+        return self.encode_with_clip(self.encoders, texts, self.text_fill, penultimate=True)
 
     def load_vae(self, weights: Path) -> Any:
         """Load the autoencoder from the `vae` setting, or from `vae/` in the folder `weights`."""

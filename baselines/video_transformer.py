@@ -11,12 +11,16 @@ from baselines.autoregressive import ChunkModel
 from generators.attention_processors import watch_processors
 from generators.load_times import loading_weights
 from generators.pipelines import DTYPES, check_offload, check_option, check_sides, quiet_libraries
+from generators.supervision.video_context import get_video_context
 from generators.weights import resolve_weights
 
 if TYPE_CHECKING:
     import torch
 
     from baselines.networks.text_embeddings import TextEmbedding
+
+PROMPTS_PER_LOAD = 64
+"""The number of upcoming prompts that are embedded while the text encoder is loaded. Each takes about 5 MB of RAM."""
 
 
 @dataclass(kw_only=True)
@@ -71,17 +75,27 @@ class VideoTransformer(ChunkModel):
         transformer: torch.nn.Module = self.networks[0]
         return watch_processors(transformer)
 
+    def prepare_texts(self, prompt: str) -> list[str]:
+        """Return the texts that the model embeds for a prompt."""
+        return [prompt]
+
     def embed(self, *texts: str) -> list[TextEmbedding]:
-        """Return the embedding of each text. The encoder is loaded only if an embedding is not cached."""
+        """Return the embedding of each text. If one is not cached, the run's next prompts are embedded with them."""
+        if any(text not in self._embedding_cache for text in texts):
+            prompts = get_video_context().upcoming_prompts[:PROMPTS_PER_LOAD]
+            upcoming = [text for prompt in prompts for text in self.prepare_texts(prompt)]
+            self._replace_cache(list(dict.fromkeys([*texts, *upcoming])))
+        return [self._embedding_cache[text] for text in texts]
+
+    @loading_weights()
+    def _replace_cache(self, texts: list[str]) -> None:
         from baselines.networks.text_embeddings import encode_texts
 
-        if missing := [text for text in dict.fromkeys(texts) if text not in self._embedding_cache]:
-            length = self.text_tokens  # Read first, so that missing transformer weights are reported before the T5's.
-            folder = resolve_weights(self.text_encoder, self.weights_dir)
-            offload = self.offload != "none"
-            encoded = encode_texts(folder, missing, length, self.text_dtype, self.device, offload=offload)
-            self._embedding_cache.update(zip(missing, encoded, strict=True))
-        return [self._embedding_cache[text] for text in texts]
+        length = self.text_tokens  # Read first, so that missing transformer weights are reported before the T5's.
+        folder = resolve_weights(self.text_encoder, self.weights_dir)
+        encoded = encode_texts(folder, texts, length, self.text_dtype, self.device, offload=self.offload != "none")
+        self._embedding_cache.clear()
+        self._embedding_cache.update(zip(texts, encoded, strict=True))
 
     @cached_property
     def _embedding_cache(self) -> dict[str, TextEmbedding]:

@@ -18,6 +18,9 @@ from generators.offloading import offload_blocks
 from generators.pipelines import quiet_libraries, torch_dtype
 from generators.weights.quantization import check_quantization
 
+OFFLOADED_BATCH = 16
+"""The number of texts that share one pass of an offloaded encoder's blocks through the GPU."""
+
 
 class TextEmbedding(NamedTuple):
     """The embedding of one text, on the CPU.
@@ -36,6 +39,8 @@ def encode_texts(
 ) -> list[TextEmbedding]:
     """Load a text encoder, embed each text padded or truncated to `max_tokens`, and unload the encoder.
 
+    An embedding does not depend on the other texts, not even by rounding, because the batch size is fixed.
+
     Args:
         folder: Folder with a transformers encoder (T5, mT5, ...) and its tokenizer. Pickles are loaded as weights only.
         offload: Keep only one block of the encoder on the device at a time.
@@ -52,12 +57,16 @@ def encode_texts(
         else:
             encoder.to(device).eval()
         embeddings = []
-        for text in texts:
+        batch_size = OFFLOADED_BATCH if offload else 1
+        for first in range(0, len(texts), batch_size):
+            batch = texts[first : first + batch_size]
+            filled = [*batch, *[""] * (batch_size - len(batch))]
             inputs = tokenizer(
-                text, max_length=max_tokens, padding="max_length", truncation=True, return_tensors="pt"
+                filled, max_length=max_tokens, padding="max_length", truncation=True, return_tensors="pt"
             ).to(device)
             states = encoder(input_ids=inputs.input_ids, attention_mask=inputs.attention_mask).last_hidden_state
-            embeddings.append(TextEmbedding(states.cpu(), inputs.attention_mask.cpu()))
+            for row in range(len(batch)):
+                embeddings.append(TextEmbedding(states[row, None].cpu(), inputs.attention_mask[row, None].cpu()))
     del encoder
     gc.collect()
     torch.cuda.empty_cache()

@@ -93,11 +93,14 @@ class OpenSora(VideoTransformer):
         shifted_changes = tuple(replace(change, at=change.at + repeats) for change in request.changes)
         return replace(request, num_frames=request.num_frames + repeats, changes=shifted_changes), frames
 
-    def _encode_prompt(self, prompt: str) -> TextEmbedding:
+    def prepare_texts(self, prompt: str) -> list[str]:
         with timed_imports():
             from baselines.networks.prompt_cleaning import clean_prompt
 
-        (text,) = self.embed(clean_prompt(prompt + self.prompt_suffix))
+        return [clean_prompt(prompt + self.prompt_suffix)]
+
+    def _encode_prompt(self, prompt: str) -> TextEmbedding:
+        (text,) = self.embed(*self.prepare_texts(prompt))
         return text
 
     def begin(self, prompt: str) -> ChunkExtender:

@@ -82,12 +82,15 @@ class OpenSoraPlan(VideoTransformer):
         if "{}" not in self.prompt_template:
             raise ValueError(f'prompt_template = "{self.prompt_template}" must contain "{{}}", where the prompt goes')
 
-    def begin(self, prompt: str) -> ChunkExtender:
+    def prepare_texts(self, prompt: str) -> list[str]:
         with timed_imports():
             from baselines.networks.prompt_cleaning import clean_prompt
 
         texts = [self.negative_prompt, self.prompt_template.replace("{}", prompt)]
-        negative, positive = self.embed(*(clean_prompt(text, keep_chinese=True) for text in texts))
+        return [clean_prompt(text, keep_chinese=True) for text in texts]
+
+    def begin(self, prompt: str) -> ChunkExtender:
+        negative, positive = self.embed(*self.prepare_texts(prompt))
         return partial(self._extend, (negative, positive))
 
     def _extend(self, texts: tuple[TextEmbedding, TextEmbedding], conditioning: Frames, seed: int) -> Frames:

@@ -18,7 +18,6 @@ from baselines.autoregressive import ChunkExtender, ChunkModel
 from baselines.latent_video import LatentVideoModel
 from generators.api import Frames, method
 from generators.frames import to_tensor
-from generators.load_times import timed_imports
 from generators.pipelines import check_option, cpu_generator
 from generators.weights import resolve_weights
 
@@ -105,10 +104,7 @@ class Seine(LatentVideoModel, ChunkModel):
         return mask, masked_latents
 
     def encode(self, texts: Sequence[str]) -> torch.Tensor:
-        with timed_imports():
-            from generators.components.loading import load_text_encoder
-
-        return load_text_encoder([resolve_weights(self.base, self.weights_dir)], self)(texts)
+        return self.encode_with_clip(self.base, texts)
 
     def load(self) -> dict[str, Any]:
         from diffusers import AutoencoderKL

@@ -52,6 +52,7 @@ class Attempt:
         num_shared: The number of frames of `start` with which the video begins.
         counts_flops: Whether to count the FLOPs of the first generated chunk.
         log_path: The file that keeps the output of the method's process and of its programs.
+        upcoming_prompts: See `VideoContext`.
     """
 
     request: Request
@@ -60,6 +61,7 @@ class Attempt:
     num_shared: int = 0
     counts_flops: bool = False
     log_path: Path | None = None
+    upcoming_prompts: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -161,7 +163,7 @@ class LoadedMethod:
         try:
             with (
                 seeded_generators(attempt.global_seed),
-                video_context(self._profile_name, attempt.log_path, self.settings) as context,
+                video_context(self._profile_name, attempt.log_path, self.settings, attempt.upcoming_prompts) as context,
             ):
                 if attempt.start is None:
                     return self._draw_first_chunk(attempt)

@@ -12,7 +12,7 @@ import time
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import cached_property
-from itertools import accumulate
+from itertools import accumulate, dropwhile
 from pathlib import Path
 
 import numpy as np
@@ -227,6 +227,8 @@ class Worker:
         counts_flops = cell.counts_flops and self._runners.get(cell.method).may_count_flops
         log_path = self.store.path / name_log(cell.method, cell.key)
         attempt = Attempt(self._request(cell), seed_from_key(cell.key), own_start, len(shared), counts_flops, log_path)
+        if not counts_flops:  # The count must not include the embedding of other prompts.
+            attempt = replace(attempt, upcoming_prompts=self._list_upcoming_prompts(cell))
         with VideoWriter(self.store.prepare_video_path(cell), video.fps) as writer:
             if len(shared):
                 writer.write(shared)
@@ -279,6 +281,11 @@ class Worker:
 
     def _with_failed_attempts(self, record: Record, names: Iterable[str], failure: Failure) -> Record:
         return record.with_scores({name: self._planner.failed_score(name, failure) for name in names})
+
+    def _list_upcoming_prompts(self, cell: Cell) -> tuple[str, ...]:
+        """Return the texts of a cell's prompt and of the prompts that follow it in the run."""
+        prompts = dropwhile(lambda prompt: prompt.id != cell.prompt.id, self.grid.prompts)
+        return tuple(text for prompt in prompts for text in prompt.texts)
 
     def _request(self, cell: Cell) -> Request:
         video = self.grid.profile.video

@@ -12,7 +12,7 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
@@ -47,6 +47,7 @@ class VideoContext:
         method: The method's name in the profile, or "" outside a run.
         log_path: The local file that keeps the output of child processes, or None outside a run.
         settings: The method's settings. A method that calls a program itself may not offer that program's.
+        upcoming_prompts: The prompts of the videos that this worker may generate next, in order.
         calls: The calls of external programs so far.
         diagnostics: Functions that return a warning or "", once the video has ended or failed.
     """
@@ -54,6 +55,7 @@ class VideoContext:
     method: str = ""
     log_path: Path | None = None
     settings: Mapping[str, Any] = field(default_factory=dict)
+    upcoming_prompts: Sequence[str] = ()
     calls: list[ProgramCall] = field(default_factory=list)
     diagnostics: set[Callable[[], str]] = field(default_factory=set)
 
@@ -66,9 +68,11 @@ _current: ContextVar[VideoContext | None] = ContextVar("_current", default=None)
 
 
 @contextmanager
-def video_context(method: str, log_path: Path | None, settings: Mapping[str, Any]) -> Iterator[VideoContext]:
+def video_context(
+    method: str, log_path: Path | None, settings: Mapping[str, Any], upcoming_prompts: Sequence[str] = ()
+) -> Iterator[VideoContext]:
     """Yield a new context, which `get_video_context` returns inside the block."""
-    context = VideoContext(method, log_path, settings)
+    context = VideoContext(method, log_path, settings, upcoming_prompts)
     token = _current.set(context)
     try:
         yield context

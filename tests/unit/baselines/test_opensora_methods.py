@@ -5,9 +5,10 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -22,6 +23,8 @@ from baselines.opensora_plan.method import OpenSoraPlan
 from baselines.opensora_plan.transformer import InpaintTransformer
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
 from generators.api import InitialChunk, Request
+from generators.load_times import load_times
+from generators.supervision.video_context import video_context
 from generators.weights import MissingWeightsError
 from tests.conftest import REPOSITORY
 
@@ -286,6 +289,35 @@ def test_text_embeddings_are_padded_and_cached(text_folder: Path, monkeypatch: p
     assert bool(long.mask.all())
     monkeypatch.setattr(text_embeddings, "encode_texts", lambda *_: pytest.fail("encoded twice"))
     assert method.embed("ab")[0] is short
+
+
+@pytest.mark.parametrize("cls", [OpenSora, OpenSoraPlan])
+def test_one_load_of_the_text_encoder_serves_the_upcoming_prompts(
+    cls: Any, text_folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(cls, "text_tokens", 64)
+    monkeypatch.setattr("baselines.video_transformer.PROMPTS_PER_LOAD", 3)
+    monkeypatch.setattr(text_embeddings, "encode_texts", encode := Mock(wraps=text_embeddings.encode_texts))
+    method, prompts, num_loads = cls(text_encoder=str(text_folder)), ["a", "b", "c", "d", "e"], []
+    method.prepare_texts("")  # Its imports count as loading too.
+    with load_times(seconds := []):
+        for index, prompt in enumerate(prompts):
+            with video_context("", None, {}, prompts[index:]):
+                method.begin(prompt)
+            num_loads.append(encode.call_count)
+    assert num_loads == [1, 1, 1, 2, 2]
+    assert len(seconds) == 2
+
+
+@pytest.mark.parametrize("offload", [False, True])
+def test_an_embedding_does_not_depend_on_the_other_texts(text_folder: Path, offload: bool) -> None:
+    texts = ["a" * length for length in range(1, 20)]
+    encode = partial(text_embeddings.encode_texts, text_folder, max_tokens=24, dtype="float32", device="cpu")
+    together = encode(texts, offload=offload)
+    assert len(together) == len(texts)
+    for index in (0, 5, 18):
+        (alone,) = encode([texts[index]], offload=offload)
+        torch.testing.assert_close(together[index], alone, rtol=0, atol=0)
 
 
 @pytest.mark.slow

@@ -29,9 +29,11 @@ from generators.api import InitialChunk, Request
 from generators.checkpoints import group_by_network, rename_tensors
 from generators.components.encoders import CLIP_MEAN, CLIP_STD
 from generators.components.loading import load_text_encoder
+from generators.load_times import load_times
 from generators.pipelines import PipelineSettings, clip_token_ids
 from generators.weights import MissingWeightsError
 from generators.weights.checkpoint_conversion import find_or_convert
+from tests.support.fake_cuda import real_or_simulated_gpu
 
 SIZE = 16
 FRAMES = 4
@@ -207,6 +209,22 @@ def test_encoders_match_transformers(encoders: Path) -> None:
     last, skipped = (encode(["a dog", ""], penultimate=skip) for skip in (False, True))
     torch.testing.assert_close(last, states.last_hidden_state)
     torch.testing.assert_close(skipped, text_tower.final_layer_norm(states.hidden_states[1]))
+
+
+def test_the_text_encoder_is_loaded_once_and_waits_on_the_cpu(encoders: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    loaded = []
+
+    def load(*arguments: Any) -> Any:
+        loaded.append(load_text_encoder(*arguments))
+        return loaded[-1]
+
+    monkeypatch.setattr("generators.components.loading.load_text_encoder", load)
+    method = Seine(base=str(encoders), device="cuda")
+    with real_or_simulated_gpu(), load_times(seconds := []):
+        embeddings = [method.encode_prompt(prompt) for prompt in ("a dog", "a cat")]
+    assert [embedding.device.type for embedding in embeddings] == ["cuda", "cuda"]
+    assert [encoder.model.device.type for encoder in loaded] == ["cpu"]
+    assert len(seconds) == 1
 
 
 def test_short_prompts_are_padded_with_zero_or_the_pad_token(encoders: Path) -> None:
