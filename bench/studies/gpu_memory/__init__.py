@@ -1,1 +1,1 @@
-"""The GPU memory of the models in Table 1, from a simulation that needs neither weights nor a GPU."""
+"""The GPU memory and time of the models in Table 1, without their weights: measured on a GPU, or else simulated."""

@@ -1,110 +1,84 @@
-"""Measure the peak GPU memory of each model of the `paper` profile, with and without `offload = "model"`.
+"""Run the models of the `paper` profile at full size without their weights, and print their GPU memory and time.
 
-The methods run unchanged, at the profile's resolution and precision, but on PyTorch's meta device and with one
-denoising step. The result counts weights and activations, with fused attention. It is a lower bound, because it omits
-the CUDA context, cuDNN's workspace, fragmentation and the metrics' networks. Each model is measured a second time in
-the precision that the profile does not use, either half or full.
+On a GPU, the methods run with random weights. Their peak memory is measured with and without `offload = "model"`. With
+offloading, PyTorch gets only the memory of a 20 GB card, and the study fails if that is not enough. The time per video
+is extrapolated from a few calls of each network.
+
+Without a GPU, the memory is simulated, also in the precision that the profile does not use, either half or full.
 
 Example:
-    python -m bench.studies.gpu_memory > generators/weights/gpu_memory.toml
-    python -m bench.studies.gpu_memory freenoise --set video.num_frames=600
+    python -m bench.studies.gpu_memory > generators/weights/gpu_measurements.toml
+    CUDA_VISIBLE_DEVICES= python -m bench.studies.gpu_memory > generators/weights/gpu_memory.toml
+    python -m bench.studies.gpu_memory freenoise --set video.num_frames=120
 """
 
 from __future__ import annotations
 
 import argparse
-from collections.abc import Sequence
-from dataclasses import replace
-from typing import Any
+from collections.abc import Iterator, Sequence
 
-import numpy as np
+import torch
 
-from bench.config.catalog import FIRST_CHUNK, find_plugins
-from bench.config.profile import Profile, load_profile
-from bench.config.settings import construct, resolve_settings, shared_settings
+from bench.config.profile import load_profile
 from bench.planning.estimates.pipeline_memory import name_section
-from bench.studies.gpu_memory.full_size import full_size_networks
-from bench.studies.gpu_memory.meta_gpu import DEVICE, FusedAttention, MetaGpu
-from generators.api import InitialChunk, Request, TextChange
-from generators.first_chunk import FirstChunk
+from bench.studies.gpu_memory.measurement import measure_full_speed, measure_offloaded_gb
+from bench.studies.gpu_memory.meta_gpu import DEVICE
+from bench.studies.gpu_memory.simulation import simulate_peak_gb
+from bench.studies.gpu_memory.workload import METHODS, build_method
 
-METHODS = (
-    FIRST_CHUNK, "naive", "streaming_t2v", "svd", "i2vgen_xl", "dynamicrafter_xl", "seine", "sparsectrl", "freenoise",
-    "freenoise_animatediff", "opensora", "opensora_plan",
-)  # fmt: skip
+CARD_GB = 20.0
+"""The GPU memory that the manual promises to be enough with offloading."""
 
-SHORT_VIDEO = 40
-"""Frames that suffice for a method that works chunk by chunk: a full chunk of the refiner, and a second one."""
+CONTEXT_GB = 1.0
+"""The part of a card that is left to the CUDA context, outside PyTorch's allocator."""
 
-SECOND_PROMPT = TextChange(24, "a blue square")
-"""A text encoder that is loaded for the second prompt must fit next to the other networks."""
+MEASURED_HEADER = """\
+# Peak GPU memory in GB and minutes per video with the settings of the `paper` profile, and with random weights.
+# The memory is measured. The minutes, without offloading, are extrapolated from a few timed calls of each network.
+# Written by `python -m bench.studies.gpu_memory` on a GPU, with PyTorch {version}.
 
-FEWEST_STEPS = {"opensora_plan": 4}
-"""The number of denoising steps, for samplers that need more than one."""
+gpu = "{gpu}"
 
-OTHER_TOY_LOCATIONS = {"refiner": "mini:refiner", "refiner_weights": "mini:refiner", "adapter_lora": "", "variant": ""}
-"""Settings that the `mini` profile does not provide. The LoRA is merged into the U-Net, so it needs no memory."""
+[methods]"""
 
-HEADER = """\
+SIMULATED_HEADER = """\
 # Peak GPU memory in GB with the settings of the `paper` profile: lower bounds from a simulation.
-# Written by `python -m bench.studies.gpu_memory`.
+# Written by `python -m bench.studies.gpu_memory` without a GPU.
 """
 
 
-def measure_peak_gb(name: str, offload: str, overrides: Sequence[str] = ()) -> float:
-    """Return the peak size in GB of a method's tensors on the GPU."""
+def measure_table(methods: Sequence[str], overrides: Sequence[str]) -> Iterator[str]:
+    """Yield the lines of `generators/weights/gpu_measurements.toml`."""
     profile = load_profile("paper", overrides)
-    method = build_method(name, profile, offload)
-    video = profile.video
-    request = Request("a red circle", 0, video.num_frames, video.height, video.width, video.fps)
-    if getattr(method, "needs_start", True):
-        request = replace(request, num_frames=SHORT_VIDEO, changes=(SECOND_PROMPT,))
-    base_size = (profile.first_chunk["base_height"], profile.first_chunk["base_width"])
-    frames, base = (np.zeros((16, *size, 3), np.uint8) for size in ((video.height, video.width), base_size))
-    with full_size_networks(name), FusedAttention(), MetaGpu() as gpu:
-        if name == FIRST_CHUNK:
-            method.draw(request)
-        else:
-            list(method.generate(request, InitialChunk(frames, base)))
-    return float(gpu.peak_bytes / 1e9)
+    torch.set_num_threads(profile.run.threads)
+    yield MEASURED_HEADER.format(version=torch.__version__, gpu=torch.cuda.get_device_name())
+    for name in methods:
+        default, minutes = measure_full_speed(name, profile)
+        offloaded = measure_offloaded_gb(name, profile, CARD_GB - CONTEXT_GB)
+        yield f"{name} = {{ default_gb = {default:.1f}, offloaded_gb = {offloaded:.1f}, minutes = {minutes:.2f} }}"
 
 
-def build_method(name: str, profile: Profile, offload: str) -> Any:
-    """Construct a method with the profile's settings. The toy models' folders supply tokenizers and noise schedules."""
-    toy_profile = load_profile("mini")
-    cls: type[Any]
-    if name == FIRST_CHUNK:
-        cls, section, toy_section = FirstChunk, profile.first_chunk, toy_profile.first_chunk
-    else:
-        cls, section, toy_section = find_plugins().methods[name].cls, profile.methods[name], toy_profile.methods[name]
-    settings = resolve_settings(cls, section, shared_settings(profile.run), name)
-    steps = FEWEST_STEPS.get(name, 1)
-    changes = {
-        **{key: value for key, value in toy_section.items() if key == "parts" or str(value).startswith("mini:")},
-        **OTHER_TOY_LOCATIONS,
-        "device": DEVICE,
-        "offload": offload,
-        "num_inference_steps": steps,
-        "refiner_steps": steps,
-        "arguments": {**settings.get("arguments", {}), "num_inference_steps": steps},
-    }
-    return construct(cls, {key: changes.get(key, value) for key, value in settings.items()}, name)
+def simulate_table(methods: Sequence[str], overrides: Sequence[str]) -> Iterator[str]:
+    """Yield the lines of `generators/weights/gpu_memory.toml`."""
+    profile = load_profile("paper", overrides)
+    yield SIMULATED_HEADER
+    for name in methods:
+        other_dtype = "float16" if build_method(name, profile, DEVICE, "none").dtype == "float32" else "float32"
+        other_profile = load_profile("paper", [*overrides, f"{name_section(name)}.dtype={other_dtype}"])
+        for key, settings in ((name, profile), (f'"{name} in {other_dtype}"', other_profile)):
+            default, offloaded = (simulate_peak_gb(name, settings, offload) for offload in ("none", "model"))
+            yield f"{key} = {{ default_gb = {default:.1f}, offloaded_gb = {offloaded:.1f} }}"
 
 
 def main() -> None:
-    """Print the results in the format of `generators/weights/gpu_memory.toml`."""
+    """Print the measurements, or the simulation if there is no GPU."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("methods", nargs="*", default=METHODS, metavar="METHOD", help="Default: all.")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="Change the profile.")
     arguments = parser.parse_args()
-    print(HEADER)
-    for name in arguments.methods:
-        dtype = build_method(name, load_profile("paper", arguments.set), "none").dtype
-        other_dtype = "float16" if dtype == "float32" else "float32"
-        with_other_dtype = [*arguments.set, f"{name_section(name)}.dtype={other_dtype}"]
-        for key, overrides in ((name, arguments.set), (f'"{name} in {other_dtype}"', with_other_dtype)):
-            default, offloaded = (measure_peak_gb(name, offload, overrides) for offload in ("none", "model"))
-            print(f"{key} = {{ default_gb = {default:.1f}, offloaded_gb = {offloaded:.1f} }}", flush=True)
+    create_table = measure_table if torch.cuda.is_available() else simulate_table
+    for line in create_table(arguments.methods, arguments.set):
+        print(line, flush=True)
 
 
 if __name__ == "__main__":

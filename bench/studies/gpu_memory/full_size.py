@@ -1,4 +1,4 @@
-"""Make the methods load networks of the pretrained size, without weights, whatever folder they are given.
+"""Make the methods load networks of the pretrained size, whatever folder they are given.
 
 tests/unit/baselines/test_full_size.py checks these sizes against the published checkpoints.
 """
@@ -15,15 +15,11 @@ from unittest import mock
 import diffusers
 import torch
 import transformers
-from diffusers.models.modeling_utils import no_init_weights
-from torch import nn
-from torch.utils._python_dispatch import _disable_current_modes
 
 from baselines.opensora.stdit3 import STDiT3, STDiT3Config
 from baselines.opensora.vae import OpenSoraVAE
 from baselines.opensora_plan.transformer import InpaintTransformer
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
-from bench.studies.gpu_memory.meta_gpu import DEVICE, make_hollow
 from generators.pipelines import PipelineSettings, torch_dtype
 from generators.streaming_t2v.checkpoint import AUTOENCODER_CONFIG
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
@@ -55,49 +51,53 @@ OPEN_CLIP_TEXT = {"hidden_size": 1024, "intermediate_size": 4096, "num_hidden_la
 STABLE_DIFFUSION_TEXT = {"hidden_size": 768, "intermediate_size": 3072, "num_attention_heads": 12}
 STABLE_DIFFUSION_METHODS = ("seine", "sparsectrl", "freenoise_animatediff")
 
-SCHEDULERS = (diffusers.DDIMScheduler, diffusers.DPMSolverMultistepScheduler, diffusers.EulerDiscreteScheduler)
+CLIP_TOKENS = 77
+MT5_VOCABULARY = 250_112
 
-
-def build_hollow(build: Callable[[], Any], dtype: torch.dtype) -> Any:
-    """Build a network on the CPU whose weights occupy no memory."""
-    with _disable_current_modes():
-        with torch.device(DEVICE), no_init_weights():
-            network: nn.Module = build()
-        network._apply(lambda tensor: make_hollow(tensor, dtype if tensor.is_floating_point() else None))  # type: ignore[no-untyped-call]
-    return network.eval().requires_grad_(False)
+NetworkBuilder = Callable[[Callable[[], Any], torch.dtype], Any]
+"""(constructor, dtype) -> the network on the CPU, with substitutes for its weights."""
 
 
 @contextmanager
-def full_size_networks(method: str) -> Iterator[None]:
+def full_size_networks(method: str, build: NetworkBuilder) -> Iterator[None]:
     """Replace every function that loads a network with one that builds it at the size that `method` uses."""
     sizes = SIZES | {"CLIPTextModel": STABLE_DIFFUSION_TEXT if method in STABLE_DIFFUSION_METHODS else OPEN_CLIP_TEXT}
+    if method == "opensora_plan":  # The toy has a T5 in place of the mT5.
+        sizes["T5EncoderModel"] = _T5 | {"vocab_size": MT5_VOCABULARY}
     add_motion_modules = diffusers.UNetMotionModel.from_unet2d
 
     def load_library_model(cls: Any, /, *folder: Path, **options: Any) -> Any:
+        if method == "svd" and cls is diffusers.AutoencoderKL:  # The toy has no temporal decoder.
+            cls = diffusers.AutoencoderKLTemporalDecoder
         dtype = options.get("dtype") or options["torch_dtype"]
         config = sizes.get(cls.__name__, {})
         if issubclass(cls, transformers.PreTrainedModel):
-            return build_hollow(lambda: cls(cls.config_class(**config)), dtype)
-        return build_hollow(lambda: cls(**config), dtype)
+            return build(lambda: cls(cls.config_class(**config)), dtype)
+        return build(lambda: cls(**config), dtype)
 
     def load_motion_unet(unet: Any, adapter: Any) -> Any:
-        return build_hollow(lambda: add_motion_modules(unet, adapter, load_weights=False), unet.dtype)
+        return build(lambda: add_motion_modules(unet, adapter, load_weights=False), unet.dtype)
 
     def load_streaming_network(folder: Path, settings: PipelineSettings, base: object) -> Any:
-        return build_hollow(lambda: StreamingNetwork(NetworkConfig()), torch_dtype(settings.dtype)).to(settings.device)
+        return build(lambda: StreamingNetwork(NetworkConfig()), torch_dtype(settings.dtype)).to(settings.device)
 
-    def load_own_model(build: Callable[[], Any], folder: Path, device: str, dtype: torch.dtype, *more: object) -> Any:
-        return build_hollow(build, dtype).to(device)
+    def load_own_model(create: Callable[[], Any], folder: Path, device: str, dtype: torch.dtype, *more: object) -> Any:
+        return build(create, dtype).to(device).requires_grad_(False)
 
     replacements = {
-        "diffusers.pipelines.pipeline_utils.empty_device_cache": lambda device: None,  # The meta device has no cache.
         "diffusers.ModelMixin.from_pretrained": classmethod(load_library_model),
         "transformers.PreTrainedModel.from_pretrained": classmethod(load_library_model),
         "diffusers.UNetMotionModel.from_unet2d": staticmethod(load_motion_unet),
         "transformers.image_processing_base.ImageProcessingMixin.from_pretrained": classmethod(
             lambda cls, *folder, **options: cls()
         ),
+        "transformers.CLIPTokenizer.from_pretrained": partial(
+            transformers.CLIPTokenizer.from_pretrained, model_max_length=CLIP_TOKENS
+        ),
+        # Unlike the toy, the pretrained refiner has no VAE of its own.
+        "generators.streaming_t2v.loading.is_file": lambda path: False,
         "generators.streaming_t2v.loading.load_streaming_network": load_streaming_network,
+        "baselines.opensora.method.OpenSora.text_tokens": STDiT3Config().model_max_length,
         "baselines.opensora.continuation.load_stdit3": partial(load_own_model, lambda: STDiT3(STDiT3Config())),
         "baselines.opensora.continuation.load_opensora_vae": partial(load_own_model, lambda: OpenSoraVAE.from_json({})),
         "baselines.opensora_plan.continuation.load_inpaint_transformer": partial(load_own_model, InpaintTransformer),
@@ -108,11 +108,4 @@ def full_size_networks(method: str) -> Iterator[None]:
     with ExitStack() as patches:
         for target, replacement in replacements.items():
             patches.enter_context(mock.patch(target, replacement))
-        for scheduler in SCHEDULERS:
-            patches.enter_context(mock.patch.object(scheduler, "set_timesteps", _on_cpu(scheduler.set_timesteps)))
         yield
-
-
-def _on_cpu(set_timesteps: Callable[[Any, int], None]) -> Callable[..., None]:
-    """Keep a scheduler's timesteps on the CPU, because the scheduler reads their values."""
-    return lambda scheduler, num_inference_steps, device=None: set_timesteps(scheduler, num_inference_steps)
