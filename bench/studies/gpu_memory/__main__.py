@@ -7,7 +7,7 @@ is extrapolated from a few calls of each network.
 Without a GPU, the memory is simulated, also in the precision that the profile does not use, either half or full.
 
 Example:
-    python -m bench.studies.gpu_memory > generators/weights/gpu_measurements.toml
+    python -m bench.studies.gpu_memory
     CUDA_VISIBLE_DEVICES= python -m bench.studies.gpu_memory > generators/weights/gpu_memory.toml
     python -m bench.studies.gpu_memory freenoise --set video.num_frames=120
 """
@@ -48,7 +48,7 @@ SIMULATED_HEADER = """\
 
 
 def measure_table(methods: Sequence[str], overrides: Sequence[str]) -> Iterator[str]:
-    """Yield the lines of `generators/weights/gpu_measurements.toml`."""
+    """Yield the measurements as the lines of a TOML file."""
     profile = load_profile("paper", overrides)
     torch.set_num_threads(profile.run.threads)
     yield MEASURED_HEADER.format(version=torch.__version__, gpu=torch.cuda.get_device_name())
