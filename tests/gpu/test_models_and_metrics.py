@@ -22,6 +22,7 @@ from bench.execution.check import sample_first_chunk
 from generators.api import Request
 from metrics.api import Metric, StyledPrompt
 from metrics.features.amt import AmtS
+from metrics.runtime.precision import full_float32
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness
 from tests.support import tiny_modern
@@ -78,7 +79,7 @@ def test_offloading_changes_the_frames_only_by_rounding(name: str) -> None:
     profile = quick_profile(plugin)
     settings = method_settings(plugin, profile) | FAST_SETTINGS.get(name, {})
     expected = generate_video(construct(plugin.cls, settings, name), profile, seed=0)
-    with real_or_simulated_gpu():
+    with real_or_simulated_gpu(), full_float32():  # The CPU has no TF32.
         method = construct(plugin.cls, settings | {"device": "cuda", "offload": "model"}, name)
         offloaded = generate_video(method, profile, seed=0)
     assert np.abs(offloaded.astype(int) - expected).max() <= 1
