@@ -97,12 +97,22 @@ def select_gpu(device: str) -> Iterator[None]:
             index = get_device_index(device)
             is_current = index == 0 and not torch.cuda.is_initialized()  # type: ignore[no-untyped-call]
             if not is_current and torch.cuda.is_available() and index < torch.cuda.device_count():
-                exchange = torch.cuda._maybe_exchange_device
-                cleanup.callback(exchange, exchange(index))
+                cleanup.callback(_set_current_gpu, torch.cuda.current_device())
+                _set_current_gpu(index)
 
         if has_gpu_index(device):
             cleanup.enter_context(on_import("torch", select))
         yield
+
+
+def _set_current_gpu(index: int) -> None:
+    """Select a GPU. For one without a context, torch defers the choice, and only `set_device` cancels that."""
+    import torch
+
+    if index in list_used_gpus():
+        torch.cuda.set_device(index)
+    else:
+        torch.cuda._maybe_exchange_device(index)
 
 
 def has_gpu_index(device: object) -> bool:

@@ -54,7 +54,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     num_tasks = new.total() + rescored.total()
     if not grid.profile.run.has_remote_workers:  # A cluster's files are unknown here.
         yield from _describe_unusable_weights(work, pending)
-    plan = plan_work(work, pending.tasks)
+    plan = plan_work(work, pending.tasks, is_dry_run=True)
     if needs_pretrained_plan(grid, pending):
         yield from _describe_pretrained_run(work, pending, plan)
         return

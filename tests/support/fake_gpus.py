@@ -30,5 +30,7 @@ def report_gpus(
     monkeypatch.setattr("torch.cuda.device_count", lambda: len(free_gb))
     monkeypatch.setattr("torch.cuda.get_arch_list", lambda: list(CUDA_13_ARCHITECTURES))
     monkeypatch.setattr("torch.cuda.get_device_properties", get_properties)
+    monkeypatch.setattr("torch.cuda.current_device", lambda: 0)
+    monkeypatch.setattr("torch._C._cuda_hasPrimaryContext", lambda index: False, raising=False)
     monkeypatch.setattr("torch.cuda._maybe_exchange_device", lambda index: 0)
     monkeypatch.setattr("torch.cuda.mem_get_info", lambda index: (int(free_gb[index] * 1e9), int(total_gb * 1e9)))

@@ -82,7 +82,7 @@ def install() -> None:
     cuda.is_initialized = lambda: bool(process.contexts)
     cuda.current_device = lambda: process.current
     cuda.synchronize = wait
-    cuda._maybe_exchange_device = exchange
+    cuda._maybe_exchange_device = cuda.set_device = exchange
     torch._C._cuda_hasPrimaryContext = process.contexts.__contains__
     for name in ("init", "empty_cache", "reset_peak_memory_stats", "manual_seed_all"):
         setattr(cuda, name, lambda *_: None)

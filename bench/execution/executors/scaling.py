@@ -128,11 +128,13 @@ class WorkPlan:
         return plan_slots(self.grid)[: max(1, self.num_tasks)]
 
 
-def plan_work(work: PreparedWork, tasks: Sequence[Task], shard: Grid | None = None) -> WorkPlan:
+def plan_work(
+    work: PreparedWork, tasks: Sequence[Task], shard: Grid | None = None, *, is_dry_run: bool = False
+) -> WorkPlan:
     """Return the fastest way to run these tasks that the command's options allow. `shard` replaces `work.part`.
 
     Raises:
-        ConfigError: The job needs a GPU, but the GPUs have no room for one worker.
+        ConfigError: The job needs a GPU, but none has room for one worker. A dry run gets a note instead.
     """
     grid = shard or work.part
     run = grid.profile.run
@@ -158,9 +160,9 @@ def plan_work(work: PreparedWork, tasks: Sequence[Task], shard: Grid | None = No
         on_cpu = _add_cpu_workers(on_cpu, num_videos)
         if on_cpu.predict_seconds() < on_gpu.predict_seconds():
             return replace(on_cpu, note=_explain_unused_gpu(on_gpu))
-    if obstacle:
+    if obstacle and not is_dry_run:
         raise ConfigError(obstacle)
-    return on_gpu
+    return replace(on_gpu, note=obstacle or on_gpu.note)
 
 
 def _can_start_processes() -> bool:

@@ -197,6 +197,17 @@ def test_a_dry_run_rejects_a_misspelled_device_and_warns_of_a_missing_one(monkey
     assert "warning: cannot use the device cuda" in capsys.readouterr().out
 
 
+@pytest.mark.parametrize(
+    ("free_gb", "options", "words"),
+    [([0.5], "", "no GPU has 1.3 GB"), ([], "--workers 2", "GPU 0; GPU 1"), ([], "--gpus-per-worker 1", "0 GPUs")],
+)
+def test_a_dry_run_needs_no_gpu_with_room(monkeypatch, run_command, free_gb, options, words):
+    report_gpus(monkeypatch, free_gb)
+    output = run_command(f"score clips --plugin plugin.py --metrics brightness --device cuda --dry-run {options}")
+    assert words in output.text
+    assert "GPU hours" in output.out.splitlines()[-1]
+
+
 @pytest.mark.slow
 def test_another_device_keeps_the_finished_scores(monkeypatch, capsys):
     score("clips/0.mkv", "--method", "ours")

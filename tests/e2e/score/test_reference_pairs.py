@@ -10,11 +10,12 @@ import pytest
 
 import bench
 from bench.execution import reference_phase
-from bench.execution.executors.pool import Pool
+from bench.execution.executors.pool import InProcessWorker, Pool
 from bench.execution.executors.processes import ProcessWorker
 from bench.store.ffv1 import VideoWriter
 from metrics.reference.fidelity import Psnr
 from tests.support.commands import call
+from tests.support.fake_gpus import report_gpus
 
 pytestmark = pytest.mark.usefixtures("workdir")
 
@@ -122,6 +123,35 @@ def test_lpips_threads_fit_into_the_memory_budget():
     measured_per_thread = 850e6  # at 832 x 480
     threads = reference_phase.thread_count(832 * 480, with_lpips=True, cores=128)
     assert 1 <= threads <= reference_phase.MEMORY_BUDGET / measured_per_thread
+
+
+def test_a_comparison_whose_network_does_not_fit_on_one_gpu_moves_to_another(monkeypatch):
+    """Workers in this process stand in for the worker processes, and PSNR for a network."""
+
+    class Worker:
+        only_scores = True
+
+        def __init__(self, grid, store, slot, **options):
+            self.slot, self.worker = slot, InProcessWorker(grid, store)
+            self.submit, self.end = self.worker.submit, self.worker.end
+
+        def result(self, future):
+            slots.append(self.slot)
+            return self.worker.result(future)
+
+    def load(self, *arguments):
+        if slots[-1] is None:
+            raise RuntimeError("CUDA error: out of memory")
+        return beside(self, *arguments)
+
+    slots, beside = [None], Psnr.beside
+    write_rows("ab")
+    report_gpus(monkeypatch, [24, 24])
+    monkeypatch.setattr("bench.execution.executors.ProcessWorker", Worker)
+    monkeypatch.setattr(reference_phase, "_has_choice_of_gpus", lambda *_: True)
+    monkeypatch.setattr(Psnr, "beside", load)
+    assert fast_scores("fast", reference="base", device="cuda").value.tolist() == [RIGHT_PARTNER] * 2
+    assert slots[-1] == "1,0"
 
 
 @pytest.mark.slow

@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable
 from fractions import Fraction
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -249,15 +250,28 @@ def test_a_methods_tf32_switches_work_as_in_any_other_process() -> None:
     assert outside.splitlines()[1] == "tf32 tf32"
 
 
-def test_a_task_selects_its_gpu_and_restores_the_callers(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_task_selects_its_gpu_and_restores_the_callers(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Source: `MaybeExchangeDevice` in PyTorch's c10/cuda/CUDAFunctions.cpp, which defers the choice of a new GPU."""
     assert callable(torch.cuda._maybe_exchange_device)
     report_gpus(monkeypatch, [24] * 4)
-    selected = [3]
-    monkeypatch.setattr("torch.cuda._maybe_exchange_device", lambda index: selected.append(index) or selected[-2])
-    for device in ("cpu", "cuda", "cuda:1"):
-        with isolated_state(0, 1, [], device):
-            pass
-    assert selected == [3, 1, 3]
+    cuda = SimpleNamespace(active=0, deferred=None, contexts=set())
+
+    def set_device(index: int) -> None:
+        cuda.active, cuda.deferred = index, None
+        cuda.contexts.add(index)
+
+    def maybe_exchange(index: int) -> None:
+        if index != cuda.active:
+            setattr(cuda, "active" if index in cuda.contexts else "deferred", index)
+
+    monkeypatch.setattr("torch.cuda.set_device", set_device)
+    monkeypatch.setattr("torch.cuda._maybe_exchange_device", maybe_exchange)
+    monkeypatch.setattr("torch.cuda.current_device", lambda: cuda.active if cuda.deferred is None else cuda.deferred)
+    monkeypatch.setattr("torch._C._cuda_hasPrimaryContext", cuda.contexts.__contains__)
+    for _ in range(3):
+        with isolated_state(0, 1, [], "cuda:2"):
+            set_device(torch.cuda.current_device())  # As a kernel's launch does.
+        assert (torch.cuda.current_device(), cuda.contexts) == (0, {2})
 
 
 def test_leftover_threads_are_reported() -> None:
