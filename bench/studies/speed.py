@@ -1,4 +1,4 @@
-"""Measure the CPU time of scoring, relative to plain programs that compute the same values.
+"""Measure the time of scoring, relative to plain programs that compute the same values.
 
 The first table compares CLIP with a batched open_clip loop, SCuts with PySceneDetect, and MAWE with a torchvision loop,
 each with one thread. It uses the first of `--videos`, or a synthetic video of 30 s. CLIP and SCuts are timed as whole
@@ -11,6 +11,10 @@ comparable filters if it is installed. If DINOv2 has been fetched, the gate is a
 `--cores` instead compares the wall-clock time of MAWE on one core and on several, which needs an idle machine. With
 `--busy`, `score` is timed alone and beside two busy processes.
 
+`--device cuda` instead measures the wall-clock time on an idle GPU: of MAWE per frame pair, and of `score` on all
+`--videos` with Table 1's metrics and with `vbench-long-quality`. The commands' peers are timed on the first video and
+scaled, so give videos of one size. All networks but RAFT get random weights, which need 3 GB of temporary disk space.
+
 The measurements take turns, so that a busy machine slows all of them alike. Compare ratios between machines, not times.
 `OPENBLAS_CORETYPE` can keep NumPy from using AVX-512, which slows MAWE, so unset it for this command.
 
@@ -19,6 +23,7 @@ Example:
     $ python -m bench.studies.speed --videos a.mp4 b.mp4
     $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --frames 5 --cores 2
     $ python -m bench.studies.speed --videos a.mp4 --flow-weights raft-sintel.pth --busy mawe_fast
+    $ python -m bench.studies.speed --videos videos/*/*.mp4 --flow-weights raft-sintel.pth --device cuda
 """
 
 from __future__ import annotations
@@ -54,6 +59,7 @@ from metrics.flow.raft import load_pretrained_raft
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import pair_numbers
 from metrics.motion.mawe import Mawe, MaweScript
+from metrics.runtime.threads import count_cores
 from metrics.stability.variants import DINOV2
 
 SYNTHETIC_SHAPE = (480, 480, 832)
@@ -313,6 +319,19 @@ def compare_loads(arguments: Sequence[str], rounds: int) -> pd.DataFrame:
     return pd.DataFrame({"CPU seconds": medians, "× alone": medians / medians["alone"]}).rename_axis("score")
 
 
+def print_gpu_tables(videos: Sequence[Path], flow_weights: str, device: str) -> None:
+    """Print each comparison on a GPU as soon as it is measured."""
+    from bench.studies.gpu_speed.comparisons import compare_all
+    from bench.studies.gpu_speed.random_weights import write_weights
+
+    one_gpu = str(torch.device("cuda", torch.device(device).index or 0))  # Plain "cuda" would give `score` all GPUs.
+    print(f"{torch.cuda.get_device_name(one_gpu)}, {count_cores()} cores, PyTorch {torch.__version__}")
+    with tempfile.TemporaryDirectory() as scratch:
+        settings = write_weights(Path(scratch), flow_weights or save_random_raft(Path(scratch, "raft.pth")))
+        for table in compare_all(videos, settings, one_gpu, FLOW_SIDE):
+            print("\n" + markdown_table(table, ".3g"), flush=True)
+
+
 def main() -> None:
     """Print the measurements as Markdown tables."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -321,10 +340,18 @@ def main() -> None:
     parser.add_argument("--frames", type=int, default=5, help="frames on which MAWE is timed (default: 5)")
     parser.add_argument("--cores", type=int, help="compare MAWE on one core and on this many")
     parser.add_argument("--busy", metavar="A,B", help="metrics to time on --videos beside two busy processes")
+    parser.add_argument("--device", default="cpu", help="cuda compares scoring on a GPU with its peers")
     parser.add_argument("--rounds", type=int, default=3, help="repetitions (default: 3)")
     options = parser.parse_args()
     if options.frames < 2:
         parser.error("--frames must be at least 2")
+    if options.device != "cpu":
+        if not options.device.startswith("cuda") or not torch.cuda.is_available():
+            parser.error(f"--device {options.device}: this measurement needs an NVIDIA GPU. Omit it to measure the CPU")
+        if not options.videos:
+            parser.error("--device needs --videos")
+        print_gpu_tables(options.videos, options.flow_weights, options.device)
+        return
     if options.busy:
         if not options.videos:
             parser.error("--busy needs --videos")

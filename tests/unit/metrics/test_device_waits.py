@@ -16,6 +16,9 @@ from baselines.networks.ddim import ddim_sample, respaced_schedule
 from baselines.opensora_plan.continuation import denoise
 from generators.streaming_t2v.method import StreamingT2VRefined
 from metrics.alignment.clip import ClipScore
+from metrics.features import clip_network, flow_statistics, preprocessing
+from metrics.features.amt import AmtS
+from metrics.features.clip import ClipFeatures
 from metrics.features.musiq import patch_tokens
 from metrics.features.viclip import ViClip, ViClipConfig
 from metrics.motion.mawe import Mawe
@@ -23,8 +26,11 @@ from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
+from metrics.vbench.quality import AestheticQuality
+from metrics.vbench.smoothness import MotionSmoothness
 from metrics.vbench.text import OverallConsistency
 from tests.support.fake_cuda import FakeCudaMode, simulated_gpu
+from tests.support.moving_texture import make_moving_frames
 from tests.support.small_metrics import CLIP, ENCODER, RAFT
 
 
@@ -113,3 +119,68 @@ def test_streaming_t2v_does_not_synchronize_per_step_or_window() -> None:
         assert count_extra_waits(gpu, stream) == Counter()
         assert sum(gpu.waits.values()) <= 3  # text and anchor
         assert count_extra_waits(gpu, refine) == Counter()
+
+
+def score_in_chunks(metrics, frames, fps, chunk):
+    scorer = VideoScorer(metrics, "a red disc", fps)
+    scorer.read(frames[start : start + chunk] for start in range(0, len(frames), chunk))
+    return {name: score.value for name, score in scorer.compute().items()}
+
+
+@pytest.fixture
+def uploads(monkeypatch):
+    """The number of frames in each upload of frames."""
+    counts = []
+    to_device = preprocessing.to_device
+
+    def count(values, device):
+        if device != "cpu":
+            counts.append(len(values))
+        return to_device(values, device)
+
+    for module in (preprocessing, flow_statistics, clip_network):
+        monkeypatch.setattr(module, "to_device", count)
+    return counts
+
+
+def test_all_metrics_share_one_upload_of_each_chunk(uploads) -> None:
+    def score(device):
+        flow = {"flow": "mini", "flow_weights": RAFT, "device": device}
+        metrics = {
+            "mawe": Mawe(**flow, size=64),
+            "clip": ClipScore(weights=CLIP, device=device),
+            "subject": SubjectConsistency(weights=ENCODER, device=device),
+            "dynamic": DynamicDegree(**flow),
+        }
+        return score_in_chunks(metrics, make_moving_frames(7, 72), 24.0, chunk=5)
+
+    expected = score("cpu")
+    with simulated_gpu():
+        assert score("cuda") == pytest.approx(expected, rel=1e-3)
+    assert uploads == [5, 2]
+
+
+@pytest.mark.slow
+def test_clips_are_uploaded_once_and_their_results_are_fetched_once(uploads, tmp_path: Path) -> None:
+    torch.manual_seed(0)
+    torch.save(AmtS().state_dict(), tmp_path / "amt.pth")
+
+    width = len(ClipFeatures(weights=CLIP).load().text("")[0])
+    torch.save(torch.nn.Linear(width, 1).state_dict(), tmp_path / "head.pth")
+
+    def build(device):
+        return {
+            "smoothness": MotionSmoothness(str(tmp_path / "amt.pth"), device, clip_seconds=2),
+            "aesthetic": AestheticQuality(weights=CLIP, head=str(tmp_path / "head.pth"), device=device, clip_seconds=2),
+            "dynamic": DynamicDegree(flow="mini", flow_weights=RAFT, device=device, clip_seconds=2),
+        }
+
+    frames = make_moving_frames(16, 128)
+    expected = score_in_chunks(build("cpu"), frames, 3.0, chunk=5)
+    with simulated_gpu() as gpu:
+        metrics = build("cuda")
+        assert score_in_chunks(metrics, frames, 3.0, chunk=5) == pytest.approx(expected, rel=1e-4)
+        assert uploads == [6, 6, 6]
+        gpu.waits.clear()
+        score_in_chunks(metrics, frames, 3.0, chunk=5)
+        assert gpu.waits.total() == len(metrics), gpu.waits

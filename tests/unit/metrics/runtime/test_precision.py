@@ -1,13 +1,19 @@
 """Models run in full float32 regardless of torch's global settings, which are restored afterward."""
 
+from contextlib import contextmanager
+
 import numpy as np
 import pytest
 import torch
 
 from metrics import score_frames
+from metrics.alignment.clip import ClipScore
 from metrics.flow.raft import RAFT_MINI, build_raft
 from metrics.flow.raft_streaming import RaftFlow
+from metrics.motion.mawe import Mawe
 from metrics.runtime.precision import full_float32
+from tests.support.moving_texture import make_moving_frames
+from tests.support.small_metrics import CLIP, RAFT
 
 BACKENDS = torch.backends
 OWNERS = (
@@ -94,3 +100,36 @@ def test_scoring_works_with_any_precision_setting(program):
         scores = score_frames(frames, 8.0, "a red circle", ["mawe", "clip"], profile="mini")
     assert precisions == {"ieee"}
     assert all(score.value is not None for score in scores.values())
+
+
+@contextmanager
+def default_dtype(dtype):
+    torch.set_default_dtype(dtype)
+    try:
+        yield
+    finally:
+        torch.set_default_dtype(torch.float32)
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [lambda: torch.autocast("cpu"), lambda: default_dtype(torch.bfloat16), lambda: torch.device("meta")],
+    ids=["autocast", "default dtype", "default device"],
+)
+def test_the_callers_settings_change_no_score(setting):
+    frames = make_moving_frames(3, 64)
+
+    def score():
+        chosen = [ClipScore(weights=CLIP), Mawe(flow="mini", flow_weights=RAFT, size=64)]
+        alone = ClipScore(weights=CLIP).begin("a disc", 8.0)
+        alone.update(frames)
+        return alone.compute().value, [score.value for score in score_frames(frames, 8, "a disc", chosen).values()]
+
+    def describe_settings():
+        return torch.is_autocast_enabled("cpu"), torch.empty(0).dtype, torch.empty(0).device
+
+    expected = score()
+    with setting():
+        before = describe_settings()
+        assert score() == expected
+        assert describe_settings() == before

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import threading
 import weakref
 from dataclasses import make_dataclass
 
@@ -310,3 +311,25 @@ def test_only_the_slices_of_x264_get_threads():
     video = clips.EncodedVideo(fps=8)
     video.write(np.zeros((128, 128, 3), np.uint8))
     assert psutil.Process().num_threads() - before <= 4  # two slices, each with a thread for the lookahead
+
+
+def test_threads_encode_a_bounded_number_of_clips_ahead_with_the_same_pixels(monkeypatch):
+    frames = np.random.default_rng(0).integers(0, 256, (11, 32, 32, 3), np.uint8)
+    monkeypatch.setattr(clips, "MAX_BYTES_AHEAD", 2 * frames[:2].nbytes)
+    threads, read = set(), clips.EncodedVideo.read
+    monkeypatch.setattr(
+        clips.EncodedVideo, "read", lambda video: threads.add(threading.current_thread()) or read(video)
+    )
+
+    def cut(on_gpu):
+        received = []
+        stream = clips.ClipStream(clips.ClipFormat(2, 1), lambda clip: received.extend(clip.read()), on_gpu=on_gpu)
+        stream.update(frames)
+        count = len(received)
+        stream.flush()
+        return count, np.concatenate(received)
+
+    count, ahead = cut(on_gpu=True)
+    assert threading.current_thread() not in threads
+    assert count == 5 - 2
+    np.testing.assert_array_equal(ahead, cut(on_gpu=False)[1])

@@ -1,0 +1,1 @@
+"""The measurements of `python -m bench.studies.speed --device cuda`."""
