@@ -67,6 +67,6 @@ class DeviceRows:
 
         fetched = torch.cat([rows for buffer in pending for rows in buffer._pending]).cpu()
         counts = [sum(map(len, buffer._pending)) for buffer in pending]
-        for buffer, rows in zip(pending, fetched.split(counts), strict=True):
+        for buffer, rows in zip(pending, torch.split(fetched, counts), strict=True):
             buffer._rows.append(rows.numpy())
             buffer._pending.clear()

@@ -39,7 +39,7 @@ def resize_for_clip(frames: Tensor, side: int) -> Tensor:
     """Return Pillow's bicubic resize of the shorter side, and a center crop, of uint8 frames [T, 3, H, W]."""
     height, width = frames.shape[-2:]
     results = []
-    for batch in frames.split(max(1, MAX_PIXELS // (height * width))):
+    for batch in torch.split(frames, max(1, MAX_PIXELS // (height * width))):
         pixels = batch.to(torch.float64, memory_format=torch.contiguous_format)  # Sums of integers stay exact.
         for before in (width, height):
             weights = _compute_bicubic_weights(before, int(side * before / min(height, width)), side, frames.device)

@@ -55,7 +55,8 @@ def interpreted_kernels() -> Iterator[list[str]]:
         patch(interpreter.GridExecutor, "__call__", launch_with_bounds)
         patch(builder, "create_masked_load", check_addresses(builder.create_masked_load, 0))
         patch(builder, "create_masked_store", check_addresses(builder.create_masked_store, 1))
-        patch(torch.cuda, "device_of", lambda tensor: ExitStack())
+        patch(torch.cuda, "_exchange_device", lambda index: -1)
+        patch(torch.cuda, "_maybe_exchange_device", lambda index: -1)
         # Each call of a helper would patch the language again, which is slow, and would never be undone.
         for function in (triton.language.cdiv, importlib.import_module(KERNELS).convolve):
             stack.callback(interpreter._patch_lang(function.fn).restore)

@@ -102,7 +102,7 @@ class SplitConvolution:
             *(first, second, self._high, self._low, self._scales, self._biases, result, self._overflow, *sources),
             *(output_quads, pixels, height, width, rows, columns, taps_y, taps_x, pad_y, pad_x, stride, self._floor),
         )
-        with torch.cuda.device_of(result):  # Triton launches on the current GPU.
+        with torch.cuda.device(result.get_device()):  # Triton launches on the current GPU.
             parts = None
             if tile.splits_first and not self._joins_rows:
                 input_pixels, blocks = count * height * width, math.ceil(QUAD * quads / TILE_DEPTH)

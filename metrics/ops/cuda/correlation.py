@@ -34,7 +34,7 @@ class CorrelationPyramid:
         count, height, width, _ = coordinates.shape
         cells, samples = count * height * width, self._side**2
         windows = coordinates.new_empty(count, height, width, self._num_levels * samples)
-        with torch.cuda.device_of(windows):  # Triton launches on the current GPU.
+        with torch.cuda.device(windows.get_device()):  # Triton launches on the current GPU.
             kernels.look_up[math.ceil(cells / TILE_CELLS), self._num_levels](
                 *(self._volume, coordinates.contiguous(), windows, self._volume.shape[3], cells, height, width),
                 *(self._side, TILE_CELLS, 1 << samples.bit_length()),

@@ -33,7 +33,7 @@ class KernelGuard:
     def __init__(self) -> None:
         self._has_failed = False
         self._has_checked_correlations = False
-        self._layers = WeakIdKeyDictionary()  # type: ignore[no-untyped-call]
+        self._layers = WeakIdKeyDictionary()
 
     @cached_property
     def overflow(self) -> Tensor:

@@ -37,7 +37,7 @@ class PositionFlowModel:
 
     smallest_side, device = 16, "cpu"
 
-    def stream(self):
+    def stream(self, fills_batches=True):
         return PositionFlowModel.Stream()
 
     class Stream:

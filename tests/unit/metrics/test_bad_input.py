@@ -208,7 +208,7 @@ class NanFlowModel:
 
     smallest_side, device = 8, "cpu"
 
-    def stream(self):
+    def stream(self, fills_batches=True):
         return self
 
     def push(self, frames):

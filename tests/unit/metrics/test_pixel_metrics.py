@@ -151,7 +151,7 @@ class ConstantFlowModel:
     def __init__(self, length):
         self.length = length
 
-    def stream(self):
+    def stream(self, fills_batches=True):
         return self
 
     def push(self, frames):

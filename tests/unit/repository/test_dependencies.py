@@ -22,8 +22,8 @@ LIGHT = [
     line for line in (REPOSITORY / "requirements-light.txt").read_text("utf-8").splitlines() if not line.startswith("#")
 ]
 
-INSTALLED_SEPARATELY = {"ptlflow"}
-"""Installed with --no-deps, because it would pull in a second OpenCV."""
+INSTALLED_SEPARATELY = {"ptlflow", "triton"}
+"""ptlflow would pull in a second OpenCV. PyTorch installs the Triton that it needs, and the kernels are optional."""
 
 
 def normalize(requirement):

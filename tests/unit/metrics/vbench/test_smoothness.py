@@ -69,7 +69,7 @@ def test_undefined_score_has_a_reason(checkpoint, frames, words):
 
 
 def test_frames_that_are_not_finite_have_no_value(monkeypatch, checkpoint):
-    monkeypatch.setattr(InterpolationPass, "between", lambda self, before, after: torch.full(before.shape, torch.nan))
+    monkeypatch.setattr(InterpolationPass, "interpolate", lambda self, frames: torch.full(frames[1:].shape, torch.nan))
     score = score_in_chunks(MotionSmoothness(checkpoint), make_moving_frames(3), 3)
     assert score.value is None
     assert "not finite" in score.reason

@@ -5,12 +5,17 @@ from types import SimpleNamespace
 import pytest
 import torch
 
+from metrics import score_frames
 from metrics.flow.raft import RAFT_MINI, build_raft
 from metrics.flow.raft_network import RaftNetwork
+from metrics.motion.mawe import Mawe
 from metrics.ops import backends
 from metrics.ops.cuda.convolution import SplitConvolution
 from metrics.ops.cuda.correlation import CorrelationPyramid
 from metrics.runtime.precision import inference
+from tests.support.fake_cuda import simulated_gpu
+from tests.support.moving_texture import make_moving_frames
+from tests.support.small_metrics import RAFT
 from tests.support.triton_interpreter import interpreted_kernels
 
 triton = pytest.importorskip("triton")
@@ -92,3 +97,19 @@ def test_convolutions_beyond_32_bit_offsets(taps):
     maps, weight = torch.randn(17, 1080, 1920, 64, device="cuda"), torch.randn(64, 64, taps, taps, device="cuda")
     layer = SplitConvolution(weight, None, 1, (taps // 2, taps // 2), False, create_flag().cuda())
     assert torch.equal(layer(maps)[-1:], layer(maps[-1:]))
+
+
+@pytest.mark.slow
+def test_mawe_on_the_simulated_gpu_runs_through_the_kernels(monkeypatch, capsys):
+    def score(device):
+        metric = Mawe(flow="mini", flow_weights=RAFT, size=64, device=device)
+        return score_frames(make_moving_frames(2, 80), 8, metrics=metric)["mawe"].value
+
+    expected = score("cpu")
+    monkeypatch.setattr("metrics.flow.raft_streaming.PAIRS_PER_BATCH", 1)
+    monkeypatch.setattr(backends, "has_fast_tensor_cores", lambda device: True)
+    monkeypatch.setattr(backends, "load_cuda_backend", backends.load_cuda_backend.__wrapped__)
+    with simulated_gpu(), interpreted_kernels() as launches:
+        assert score("cuda") == pytest.approx(expected, rel=1e-3)
+    assert "look_up" in launches
+    assert capsys.readouterr().err == ""
