@@ -221,7 +221,7 @@ class _StandaloneAccumulator:
         if not len(frames):
             return
         self._num_frames += len(frames)
-        chunk = Chunk(frames)
+        chunk = Chunk(np.ascontiguousarray(frames))
         for feature_pass in self._passes.values():
             chunk.feed(feature_pass)
 

@@ -23,8 +23,10 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import cached_property
+from inspect import ismethod
 from types import MappingProxyType
 from typing import Any, Literal, get_args
+from weakref import WeakMethod
 
 import numpy as np
 
@@ -285,7 +287,8 @@ class ClipStream:
 
     def __init__(self, clip_format: ClipFormat, consume: Callable[[Clip], None], *, on_gpu: bool = False) -> None:
         self._format = clip_format
-        self._consume = consume
+        # A reference cycle would keep the last clips, their uploads and the threads until the garbage collector runs.
+        self._get_consumer: Callable[[], Any] = WeakMethod(consume) if ismethod(consume) else lambda: consume
         self._on_gpu = on_gpu
         self._cutter = ClipCutter(clip_format)
         self._cutter.encodes_ahead = on_gpu
@@ -303,9 +306,9 @@ class ClipStream:
         clips = self._cutter.push(frames, self._num_frames)
         self._num_frames += len(frames)
         for clip in clips:
-            self._consume(clip)
+            self._get_consumer()(clip)
 
     def flush(self) -> None:
         """Process the leftover frames. Call this once, after the last `update`."""
         for clip in self._cutter.last_clips:
-            self._consume(clip)
+            self._get_consumer()(clip)

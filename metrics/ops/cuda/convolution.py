@@ -14,7 +14,7 @@ QUAD = 4
 TILE_DEPTH = 32
 """The input channels that the kernel multiplies in one step."""
 
-MAX_TILE_OUTPUTS = 256
+MAX_TILE_OUTPUTS = 128
 
 SPLIT_PIXELS = 128
 """The pixels whose channels one block of threads splits in advance."""
@@ -24,8 +24,6 @@ REPAIR_BLOCKS, REPAIR_TILE = 64, 64
 
 WEIGHT_EXPONENT = 10
 """Each filter is scaled until its largest weight is just below 2 to this power, so that low parts do not underflow."""
-
-EXTRA: dict = {}
 
 
 class Tile(NamedTuple):
@@ -115,7 +113,6 @@ class SplitConvolution:
                 num_warps=tile.warps,
                 num_stages=tile.stages,
                 **kernels.OPTIONS,
-                **EXTRA,
             )
             kernels.repeat_after_overflow[(REPAIR_BLOCKS,)](
                 *arguments, REPAIR_TILE, REPAIR_TILE, TILE_DEPTH, num_stages=1, **kernels.OPTIONS

@@ -96,7 +96,7 @@ def convolve(
     first, second, high_weights, low_weights, scales, biases, result, overflow,
     first_quads, first_pitch, second_pitch, quads, output_quads, pixels, height, width, rows, columns,
     taps_y, taps_x, pad_y, pad_x, stride, floor, parts,
-    TILE_PIXELS: tl.constexpr, TILE_OUTPUTS: tl.constexpr, TILE_DEPTH: tl.constexpr, OUTSIDE: tl.constexpr = False,
+    TILE_PIXELS: tl.constexpr, TILE_OUTPUTS: tl.constexpr, TILE_DEPTH: tl.constexpr,
 ):  # fmt: skip
     """Convolve the concatenation of two channels-last maps, and set `overflow` if a sum is not finite.
 
@@ -124,10 +124,8 @@ def convolve(
             high, low = tl.load(places, inside, 0.0), tl.load(places + TILE_DEPTH, inside, 0.0)
         high_weight = tl.load(high_weights + step * TILE_DEPTH + weight_offsets)
         low_weight = tl.load(low_weights + step * TILE_DEPTH + weight_offsets)
-        if OUTSIDE:
-            total += tl.dot(high, high_weight, tl.dot(high, low_weight, tl.dot(low, high_weight)))
-        else:
-            total = tl.dot(high, high_weight, tl.dot(high, low_weight, tl.dot(low, high_weight, total)))
+        # Tensor cores truncate their sums, which would bias a long one. They therefore sum only one step.
+        total += tl.dot(high, high_weight, tl.dot(high, low_weight, tl.dot(low, high_weight)))
         block += 1
         dx += (block == blocks).to(tl.int32)
         dy += (dx == taps_x).to(tl.int32)

@@ -333,3 +333,12 @@ def test_threads_encode_a_bounded_number_of_clips_ahead_with_the_same_pixels(mon
     assert threading.current_thread() not in threads
     assert count == 5 - 2
     np.testing.assert_array_equal(ahead, cut(on_gpu=False)[1])
+
+
+def test_the_last_clips_are_freed_without_the_garbage_collector():
+    accumulator = Flickering(clip_seconds=2).begin("", FPS)
+    accumulator.update(make_video())
+    accumulator.compute()
+    (cutter,) = (weakref.ref(stream._cutter) for stream in accumulator._passes.values())
+    del accumulator
+    assert cutter() is None

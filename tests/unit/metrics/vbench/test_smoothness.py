@@ -97,3 +97,11 @@ def test_invalid_weight_files_are_rejected_without_running_code(tmp_path, capsys
     assert capsys.readouterr().out == ""
     with pytest.raises(WeightsError, match="fetch vbench"):
         MotionSmoothness().begin("", 8.0)
+
+
+def test_frames_may_be_a_reversed_view(checkpoint):
+    rgb = make_moving_frames(3, 128)[..., ::-1]
+    metric = MotionSmoothness(checkpoint)
+    accumulator = metric.begin("", 8.0)
+    accumulator.update(rgb)
+    assert accumulator.compute().value == score_in_chunks(metric, rgb.copy(), 3).value
