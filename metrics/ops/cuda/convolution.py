@@ -33,11 +33,10 @@ class Tile(NamedTuple):
     outputs: int
     warps: int
     stages: int
-    splits_first: bool = True
 
 
-def choose_tile(outputs: int, taps: int) -> Tile:
-    """Return the tile for this many output channels."""
+def choose_tile(outputs: int) -> Tile:
+    """Return the tile for this many output channels. The sizes are not tuned on a GPU."""
     if outputs <= 16:
         return Tile(128, 16, 4, 3)
     if outputs <= 32:
@@ -94,7 +93,7 @@ class SplitConvolution:
             first_quads, quads = first.shape[3] // QUAD, math.ceil(self._channels / QUAD)
         output_quads, pixels = math.ceil(self._outputs / QUAD), count * rows * columns
         result = first.new_empty(count, rows, columns, QUAD * output_quads) if out is None else out
-        tile = choose_tile(self._outputs, taps_y * taps_x)
+        tile = choose_tile(self._outputs)
         sources = (first_quads, _find_pitch(first) // QUAD, _find_pitch(second) // QUAD, quads)
         arguments = (
             *(first, second, self._high, self._low, self._scales, self._biases, result, self._overflow, *sources),
@@ -102,7 +101,7 @@ class SplitConvolution:
         )
         with torch.cuda.device(result.get_device()):  # Triton launches on the current GPU.
             parts = None
-            if tile.splits_first and not self._joins_rows:
+            if not self._joins_rows:  # Those taps overlap, so they have no blocks of their own.
                 input_pixels, blocks = count * height * width, math.ceil(QUAD * quads / TILE_DEPTH)
                 parts = first.new_empty(input_pixels, blocks, 2, TILE_DEPTH, dtype=torch.float16)
                 kernels.split[(math.ceil(input_pixels / SPLIT_PIXELS) * blocks,)](

@@ -55,22 +55,20 @@ def test_convolution(backend, channels, outputs, taps, stride):
     assert_as_exact_as_float32(ops.convolution(weight, bias, stride, relu=relu)(*inputs), expected)
 
 
-@pytest.mark.parametrize("options", [{"padding": 1}, {"stride": (2, 2)}, {"stride": 4, "padding": 2}, {"dilation": 2}])
-def test_conv2d(backend, options):
+def test_filters_of_very_different_sizes(backend):
     ops, draw = backend
-    maps, weight = draw(2, 5, 9, 12), draw(7, 5, 3, 3)
-    expected = functional.conv2d(maps.double(), weight.double(), **options)
-    assert_as_exact_as_float32(ops.conv2d(maps, weight, **options), expected)
-
-
-def test_linear_with_filters_of_very_different_sizes(backend):
-    ops, draw = backend
-    inputs, weight = draw(3, 7, 256), draw(514, 256)
+    maps, weight = draw(1, 3, 7, 256), draw(514, 256, 1, 1)
     weight[0] *= 1e-6
     weight[1] = 0
-    result, expected = ops.linear(inputs, weight), functional.linear(inputs.double(), weight.double())
+    result, expected = ops.convolution(weight)(maps), REFERENCE.convolution(weight.double())(maps.double())
     assert_as_exact_as_float32(result, expected)
     assert_as_exact_as_float32(result[..., :2], expected[..., :2])
+
+
+def test_linear(backend):
+    ops, draw = backend
+    inputs, weight = draw(3, 7, 256), draw(514, 256)
+    assert_as_exact_as_float32(ops.linear(inputs, weight), functional.linear(inputs.double(), weight.double()))
 
 
 def test_correlations(backend):

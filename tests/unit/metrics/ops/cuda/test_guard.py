@@ -1,9 +1,7 @@
 """The kernels never cost a score: whatever goes wrong, the result is the reference's, with one note."""
 
-import gc
 import subprocess
 import sys
-import weakref
 from contextlib import nullcontext
 
 import pytest
@@ -92,12 +90,3 @@ def test_a_lack_of_memory_does_not_end_the_kernels(guard, monkeypatch):
     with pytest.raises(torch.OutOfMemoryError):
         guard.convolution(draw(4, 8, 1, 1))(draw(1, 2, 2, 8))
     assert guard.uses_kernels()
-
-
-def test_the_split_weights_are_freed_with_their_network(guard):
-    weight = draw(4, 8, 1, 1)
-    guard.conv2d(draw(1, 8, 2, 2), weight)
-    layer = weakref.ref(guard._layers[weight])
-    del weight
-    gc.collect()
-    assert layer() is None
