@@ -40,7 +40,12 @@ from metrics.decoding.source_checks import absolute_path
 CORE_COLUMNS = ("path", "prompt", "method", "seed")
 """The columns that every release reads by these names. All other columns are copied to `VideoEntry.extra`."""
 
-MANIFEST_SCHEMA = TableSchema("manifest", (*CORE_COLUMNS, "score_prompt", "fps", "style", *SCHEDULE_COLUMNS), ("path",))
+SEAMS_COLUMN = "seam_frames"
+"""The column with a video's chunk boundaries. In a report's `videos.csv`, `seams` is the metric."""
+
+MANIFEST_SCHEMA = TableSchema(
+    "manifest", (*CORE_COLUMNS, "score_prompt", "fps", "style", SEAMS_COLUMN, *SCHEDULE_COLUMNS), ("path",)
+)
 
 WIDE_MANIFEST_SCHEMA = replace(MANIFEST_SCHEMA, required=("prompt", "method"))
 """The schema of a manifest in wide format, with one column of videos per model, seed or prompt."""
@@ -83,6 +88,7 @@ class VideoEntry:
         in_list_order: True if the prompt was inferred only from the order of the files.
         switches: `texts` with its times in frames, once `bench.planning.external` has read the video's header.
         prompt_extra: the further columns of the prompt list, by name.
+        seams: the chunk boundaries that the manifest states.
     """
 
     path: str
@@ -106,6 +112,7 @@ class VideoEntry:
     switches: Switches = field(default=Switches(), compare=False)
     has_unread_prompts: bool = field(default=False, compare=False)
     prompt_extra: Mapping[str, str] = field(default_factory=dict, compare=False)
+    seams: tuple[int, ...] = ()
 
     @property
     def all_extra(self) -> tuple[tuple[str, str], ...]:
@@ -162,7 +169,7 @@ def _parse_row(row: Row, extra: Mapping[str, str]) -> VideoEntry:
     """Convert a row to a video entry. The path stays as written."""
     values = {}
     for name, value in row.known.items():
-        if name in ("prompt", *SCHEDULE_COLUMNS):
+        if name in ("prompt", SEAMS_COLUMN, *SCHEDULE_COLUMNS):
             continue
         if isinstance(value, bool) or not isinstance(value, str | int | float):
             raise ConfigError(f"{row.where}: `{name}` must be a string, not {value!r}")
@@ -183,7 +190,16 @@ def _parse_row(row: Row, extra: Mapping[str, str]) -> VideoEntry:
         fps=parse_frame_rate(values.get("fps", ""), f"{row.where}: `fps`"),
         texts=schedule if len(schedule) > 1 else (),
         style=values.get("style", ""),
+        seams=_parse_seams(row.known.get(SEAMS_COLUMN, ""), row.where),
     )
+
+
+def _parse_seams(value: object, where: str) -> tuple[int, ...]:
+    """Return the frames in a list, or in a cell such as `16,24` or `[16, 24]`."""
+    numbers = [normalize_integer(word) for word in re.findall(r"[^\s,;\[\]]+", str(value))]
+    if not all(re.fullmatch(r"[1-9][0-9]{0,8}", number) for number in numbers):
+        raise ConfigError(f"{where}: `{SEAMS_COLUMN}` must be positive frame numbers, such as [16, 24], not {value!r}")
+    return tuple(sorted({int(number) for number in numbers}))
 
 
 # -- Locating the files ------------------------------------------------------------------------------------------------

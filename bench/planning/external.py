@@ -216,7 +216,7 @@ def _build_cells(
             hashed.sha256,
             hashed.marks,
             num_frames=options.num_frames,
-            seams=options.seams,
+            seams=options.seams if options.rate else assignment.video.seams or options.seams,
             extra=assignment.video.all_extra,
             max_damaged=options.max_damaged,
             fps=assignment.video.fps or options.fps,
