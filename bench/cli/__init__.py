@@ -14,7 +14,7 @@ import click
 from bench._system.console import print_stderr
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench._system.portability import configure_output_streams, expand_arguments, join_arguments, path_encoding_errors
-from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, report, run, score, validate, verify
+from bench.cli import audit, breaks, check, compare, doctor, export, fetch, judge, report, run, score, validate, verify
 from bench.cli import list as list_
 from bench.cli.command_advice import LateInterrupt
 from bench.cli.help import CommandGroup
@@ -38,7 +38,7 @@ from bench.execution.thread_pools import choose_command_limit
 
 COMMANDS_BY_PURPOSE = {
     "Evaluate videos": (run.run, score.score, breaks.breaks),
-    "Analyze results": (report.report, compare.compare, judge.judge),
+    "Analyze results": (report.report, compare.compare, judge.judge, export.export),
     "Set up": (list_.list_, doctor.doctor, fetch.fetch),
     "Check correctness": (check.check, verify.verify, audit.audit, validate.validate),
 }

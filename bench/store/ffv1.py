@@ -107,6 +107,12 @@ def read_video(path: Path, chunk: int = 16) -> Iterator[Frames]:
             yield np.stack(batch)
 
 
+def decode_video(path: Path) -> Iterator[Any]:
+    """Yield the frames of a stored video as PyAV frames, without converting them."""
+    with _open_decoder(path) as decoded_frames:
+        yield from decoded_frames
+
+
 def _convert_to_rgb(decoded_frames: Iterator[Any]) -> Iterator[Frames]:
     from av.video.reformatter import VideoReformatter
 

@@ -1,0 +1,49 @@
+"""The `export` command: write the generated videos of a run as MP4 files."""
+
+from contextlib import closing
+from pathlib import Path
+
+import click
+
+from bench._system.console import count_noun, escape_text, print_output
+from bench._system.urls import require_local_output
+from bench.cli.help import Command
+from bench.errors import ConfigError, StoreError
+
+
+@click.command(
+    cls=Command,
+    short_help="Write the generated videos as MP4 files.",
+    examples=["export results/table1 --out videos", "export results/table1 --methods ours --lossless --out exact"],
+)
+@click.argument("run", required=False)
+@click.option("--out", required=True, metavar="DIR", help="The output directory.")
+@click.option("--methods", default="", metavar="A,B", help="As in `report`.")
+@click.option("--prompts", default="", metavar="LIST|shared", help="As in `report`.")
+@click.option("--lossless", is_flag=True, help="Keep every pixel, with FFV1 instead of H.264. Browsers cannot play it.")
+def export(run: str | None, out: str, methods: str, prompts: str, lossless: bool) -> None:
+    """Write the videos that the report of RUN counts as MODEL/PROMPT-INDEX.mp4.
+
+    RUN defaults to the latest folder under results/. To resume, repeat the command.
+    """
+    from bench.reporting.terminal.steps import StepProgress
+    from bench.reporting.video_export.folder import MANIFEST_FILE, PROMPTS_SUFFIX
+    from bench.reporting.video_export.write import export_videos
+    from bench.store.bundles import is_bundle, is_unpacked_bundle
+    from bench.store.run_to_report import find_run_to_report
+    from bench.store.store import open_store
+
+    require_local_output(out)
+    run = run or str(find_run_to_report(Path("results")))
+    if is_bundle(run) or is_unpacked_bundle(store := open_store(run)):
+        raise ConfigError(f"{escape_text(run)}: a bundle has no videos. Pass the results folder that `run` wrote")
+    with closing(StepProgress("reading the results")) as progress:
+        summary = export_videos(store, Path(out), methods, prompts, progress, lossless=lossless)
+    if num_videos := summary.num_written + summary.num_kept:
+        kept = f", of which {summary.num_kept} were already there" if summary.num_kept else ""
+        print_output(f"{escape_text(out)}: {count_noun(num_videos, 'video')} exported{kept}.")
+        print_output(f"Their prompts are in {MANIFEST_FILE} for `score`, and in MODEL{PROMPTS_SUFFIX} for VBench.")
+    if summary.errors:
+        problem = f"{count_noun(len(summary.errors), 'video')} could not be exported. Fix the causes, and export again:"
+        raise StoreError("\n".join([problem, *summary.errors]))
+    store.raise_if_corrupt()

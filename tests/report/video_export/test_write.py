@@ -1,0 +1,146 @@
+"""`export` writes the videos that a report counts, and touches no other file."""
+
+import json
+from dataclasses import replace
+from fractions import Fraction
+from pathlib import Path
+
+import av
+import numpy as np
+import pytest
+
+from bench.config.prompt import Prompt
+from bench.inputs.manifest import read_manifest
+from bench.store.ffv1 import VideoWriter
+from bench.store.file_operations import file_digest
+from bench.store.store import Store
+from generators.api import TextChange
+from metrics.decoding.reader import read_frames
+from tests.support.protocol_runs import build_report
+from tests.support.stores import info, record
+
+pytestmark = pytest.mark.usefixtures("workdir")
+
+PROMPTS = (
+    Prompt("fox", "A fox"),
+    Prompt("sign", '=A sign: "café"'),
+    Prompt("sky", "rain", changes=(TextChange(2, "sun"),), cuts=(2,)),
+)
+FPS = Fraction(30000, 1001)
+FRAMES = np.full((4, 17, 33, 3), (220, 40, 90), np.uint8)
+
+PLUGIN = """
+from dataclasses import dataclass
+
+import numpy as np
+
+from generators.api import method
+
+
+@method(name="scroll", title="Scroll", paper="", license="none", continues_start=False, reads_start=False)
+@dataclass
+class Scroll:
+    def generate(self, request, start):
+        image = np.random.default_rng(request.seed).integers(0, 256, (request.height, request.width, 3), np.uint8)
+        yield from np.split(np.stack([np.roll(image, index, 1) for index in range(request.num_frames)]), 2)
+"""
+
+
+@pytest.fixture
+def store():
+    store = Store("run")
+    store.open(replace(info("run", ["oak", "elm"], prompts=PROMPTS, frames=4), settings={}))
+    for method in ("oak", "elm"):
+        for prompt in PROMPTS:
+            save_video(store, record(method, prompt, 0.0, frames=4, fps=float(FPS), height=17, width=33, seams=(2,)))
+    return store
+
+
+def save_video(store, video, frames=FRAMES):
+    path = store.video_path(video)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with VideoWriter(path, video.fps) as writer:
+        writer.write(frames)
+    store.save(replace(video, video_sha256=file_digest(path), video_bytes=path.stat().st_size))
+
+
+def find_record(store, method, prompt):
+    return next(own for own in store.load_records()[0] if (own.method, own.prompt.id) == (method, prompt))
+
+
+def list_videos():
+    return sorted(path.relative_to("out").as_posix() for path in Path("out").glob("*/*.mp4"))
+
+
+def test_the_default_is_tagged_h264_with_the_frame_rate_and_an_even_size(store, run_command):
+    run_command("export run --out out --methods oak")
+    path = Path("out/oak/A fox-0.mp4")
+    with av.open(path) as container:
+        stream = container.streams.video[0]
+        codec = stream.codec_context
+        assert (codec.name, codec.pix_fmt, stream.average_rate) == ("h264", "yuv420p", FPS)
+        assert (codec.colorspace, codec.color_primaries, codec.color_trc, codec.color_range) == (6, 1, 1, 1)
+    assert path.read_bytes().index(b"moov") < path.read_bytes().index(b"mdat")
+    frames = np.concatenate(list(read_frames(path)))
+    assert frames.shape == (4, 18, 34, 3)
+    assert np.abs(frames - FRAMES[0, 0, 0].astype(int)).max() <= 2
+
+
+def test_the_lists_have_every_full_prompt_and_a_models_folder_has_only_videos(store, run_command):
+    run_command("export run --out out --methods oak")
+    prompts = json.loads(Path("out/oak.prompts.json").read_text(encoding="ascii"))
+    assert prompts == {"A fox-0.mp4": "A fox", "=A sign café-0.mp4": PROMPTS[1].text, "rain sun-0.mp4": "rain | sun"}
+    assert {path.name for path in Path("out/oak").iterdir()} == prompts.keys()
+    videos = read_manifest(Path("out/manifest.jsonl"))
+    assert [(video.method, video.prompt, video.seams) for video in videos] == [("oak", p.text, (2,)) for p in PROMPTS]
+    assert [(text.at, text.text, text.cut) for text in videos[2].texts] == [("0", "rain", False), ("2", "sun", True)]
+
+
+def test_a_second_export_writes_only_what_is_missing_and_keeps_every_other_file(store, run_command):
+    run_command("export run --out out")
+    untouched = Path("out/elm/A fox-0.mp4").stat().st_ino
+    Path("out/oak/A fox-0.mp4").write_text("edited")
+    Path("out/oak/rain sun-0.mp4").unlink()
+    save_video(store, find_record(store, "elm", "sky"), 255 - FRAMES)
+    assert "6 videos exported, of which 3 were" in run_command("export run --out out").text
+    assert Path("out/elm/A fox-0.mp4").stat().st_ino == untouched
+    assert [path.read_text() for path in Path("out").glob("*/*saved*")] == ["edited"]
+    assert next(read_frames(Path("out/elm/rain sun-0.mp4")))[0, 0, 0, 0] < 50
+
+    Path("fox.txt").write_text("A fox\n")
+    assert "2 other videos" in run_command("export run --out out --methods elm --prompts fox.txt --lossless").text
+    assert np.array_equal(next(read_frames(Path("out/elm/A fox-0.mp4"))), FRAMES)
+    assert (len(list_videos()), len(read_manifest(Path("out/manifest.jsonl")))) == (7, 6)
+
+
+def test_missing_videos_are_named_and_stop_no_other(store, run_command):
+    store.video_path(find_record(store, "oak", "fox")).write_bytes(b"corrupt")
+    store.record_path(find_record(store, "oak", "sky")).unlink()
+    store.save(replace(find_record(store, "elm", "fox"), joined_from="table"))
+    store.record_path(find_record(store, "elm", "sky")).unlink()
+    store.save(record("elm", PROMPTS[2], 0.0, frames=4, status="failed", reason="boom", scores={}))
+    text = run_command("export run --out out", code=4).text
+    for words in ("Oak, prompt fox, seed 0", "pending video (sky, seed 0)", "failed video (sky, seed 0): boom"):
+        assert words in text
+    assert text.count("Joined rows") == 1
+    assert list_videos() == ["elm/=A sign café-0.mp4", "oak/=A sign café-0.mp4"]
+
+
+def test_a_bundle_and_scored_videos_are_refused(store, run_command):
+    assert "a bundle has no videos" in run_command("export run.zip --out out", code=2).text
+    for video in store.load_records()[0]:
+        store.save(replace(video, source=f"/videos/{video.key}.mp4"))
+    assert "were only scored" in run_command("export run --out out", code=2).text
+    assert not Path("out").exists()
+
+
+@pytest.mark.slow
+def test_scoring_a_lossless_export_gives_the_same_table(run_command):
+    Path("scroll.py").write_text(PLUGIN)
+    options = "--profile mini --metrics flickering,scuts,seams --executor serial"
+    run_command(f"run {options} --plugin scroll.py --methods scroll --prompts 1 --seeds 3,7 --frames 12 --out run")
+    run_command("export run --lossless --out out")
+    run_command(f"score out/manifest.jsonl {options} --out again")
+    stored, again = ({row.method: row.scores for row in build_report(Store(name)).rows} for name in ("run", "again"))
+    assert again == stored
+    assert stored["scroll"]["seams"].n == 2
