@@ -1,16 +1,18 @@
 """Save the options of a report in its folder, so that `judge` can write the same report again.
 
-Options that name files are not repeated, because a folder may come from someone else. A report loads the plugins that
+Options that name files are not saved, because a folder may come from someone else. A report loads the plugins that
 this user has passed before in any case.
 """
 
+from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
 
 import msgspec
 import numpy as np
 
-from bench._system.console import log_message
+from bench._system.console import join_words
+from bench.errors import ConfigError
 from bench.report_content.sections.report_options import SHARED_PROMPTS, ReportOptions
 from bench.store.report_list import FILE_LIST, read_file_list
 
@@ -31,17 +33,31 @@ def encode_options(options: ReportOptions) -> dict[str, object]:
 
 
 def read_saved_options(folder: Path) -> ReportOptions:
-    """Return the options of the report in a folder, or the defaults if it has none."""
-    fields = read_file_list(folder)
-    if fields.get("has_imports"):
-        log_message("warning: the report is written without its imported scores. Repeat `report --import` to add them.")
-    if fields.get("has_columns"):
-        log_message("warning: the report is written without your own columns. Repeat `report --columns` to add them.")
-    if fields.get("has_prompt_list") or fields.get("prompts", SHARED_PROMPTS) != SHARED_PROMPTS:
-        log_message("warning: the report is written with all prompts. Repeat `report --prompts` to select them.")
-        fields = {**fields, "prompts": ""}
+    """Return the options of the report in a folder, or the defaults if it has no valid ones."""
     try:
-        return msgspec.convert({name: fields[name] for name in fields if name not in FILE_OPTIONS}, ReportOptions)
+        return _decode_options(read_file_list(folder))
+    except msgspec.ValidationError:
+        return ReportOptions()  # `require_saved_options` reports this.
+
+
+def require_saved_options(folder: Path) -> None:
+    """Raise ConfigError with the reason if `read_saved_options` does not give all options of a folder's report."""
+    fields = read_file_list(folder)
+    is_used = {
+        "imported scores": fields.get("has_imports"),
+        "--columns": fields.get("has_columns"),
+        "--prompts": fields.get("has_prompt_list") or fields.get("prompts", "") not in ("", SHARED_PROMPTS),
+    }
+    if unsaved := [option for option in is_used if is_used[option]]:
+        raise ConfigError(f"it was written with {join_words(unsaved)}, and does not store the names of your files")
+    try:
+        _decode_options(fields)
     except msgspec.ValidationError as cause:
-        log_message(f"warning: {folder / FILE_LIST} is corrupt ({cause}), so the report gets the default options.")
-        return ReportOptions()
+        raise ConfigError(f"{FILE_LIST} is corrupt ({cause})") from cause
+
+
+def _decode_options(fields: Mapping[str, object]) -> ReportOptions:
+    kept = {name: value for name, value in fields.items() if name not in FILE_OPTIONS}
+    if kept.get("prompts") != SHARED_PROMPTS:
+        kept["prompts"] = ""
+    return msgspec.convert(kept, ReportOptions)

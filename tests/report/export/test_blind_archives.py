@@ -140,17 +140,15 @@ def test_outdated_options_and_revealing_lengths_get_a_warning(store, capsys):
     (page.parent / FILE_LIST).write_text(json.dumps({"methods": "gone", "review_prompts": 1}))
     Path("judged.csv").write_text("a,b,answer\nwalrus-p0,zebra-p0,a\n")
     assert call("judge", "judged.csv", "--run", "secret") == 0
-    assert "options no longer apply" in capsys.readouterr().err
-    assert read_saved_options(page.parent) == ReportOptions(review_prompts=1)
+    assert "is left unchanged: --methods gone" in capsys.readouterr().err
 
 
-def test_a_report_folder_cannot_make_judge_load_or_write_other_files(capsys):
+def test_a_report_folder_cannot_make_judge_load_or_write_other_files():
     named_files = {"plugins": ["evil.py"], "imports": ["a.json"], "bundle": "a.zip"}
     saved = encode_options(replace(OPTIONS, **named_files))
     assert saved.keys().isdisjoint(named_files)
     Path(FILE_LIST).write_text(json.dumps(saved | named_files))
     assert read_saved_options(Path()) == OPTIONS
-    assert "without its imported scores" in capsys.readouterr().err
 
 
 def test_options_may_be_numpy_scalars_or_none():

@@ -8,9 +8,13 @@ import pytest
 from bench.analysis.records.sources import gather
 from bench.human_eval.exports import list_counted_answers
 from bench.human_eval.judgements import JUDGEMENT_FORMAT, load_exports, load_saved_judgements
+from bench.reporting.export.csv_text import format_csv
+from bench.reporting.export.data_files import tabulate_results
+from bench.reporting.folder import ReportFolder
 from bench.store.reviews import REVIEW_FORMAT
 from tests.support import stores
 from tests.support.commands import call
+from tests.support.protocol_runs import build_report
 from tests.support.reports import save_judgements
 
 
@@ -73,3 +77,18 @@ def test_an_export_replaces_the_one_from_its_path_unless_it_is_older(store, firs
     for export in (first, second):
         save_judgements(Path(write_export("Ann", *export)), gather([store]), store.path)
     assert sorted(int(answer.id, 16) for answer in list_counted_answers(load_exports(gather([store])))) == counted
+
+
+@pytest.mark.parametrize("change", ["", "has_columns", "has_prompt_list", "has_imports", "edit", "score", "methods"])
+def test_a_report_is_written_again_only_if_nothing_but_the_answers_changes(store, run_command, change):
+    with ReportFolder(Path("out/report")) as folder:
+        folder.write_text("table1.csv", format_csv(tabulate_results(build_report(store))))
+        folder.write_text("paper-table.tex", "table")
+        folder.remove_stale_files({change: "gone"})
+    if change == "edit":
+        Path("out/report/paper-table.tex").write_text("edited")
+    if change == "score":
+        store.save(stores.record("oak", stores.PROMPTS[0], 9.0))
+    Path("answers.csv").write_text("a,b,answer\noak-fox-24,elm-fox-24,b\n")
+    assert ("Open index.html" in run_command("judge answers.csv --run out").text) == (not change)
+    assert len(load_saved_judgements(gather([store]))[0]) == 1

@@ -1,0 +1,45 @@
+"""Check that `judge` can write a report again without changing anything but the people's answers."""
+
+import csv
+from io import StringIO
+from pathlib import Path
+
+from bench._system.console import muted_messages
+from bench.analysis.loader import LoadedResults
+from bench.errors import ConfigError
+from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report_options import ReportOptions, select_frames
+from bench.reporting.export.csv_text import NUMBER_PATTERN, format_csv
+from bench.reporting.export.data_files import tabulate_results
+from bench.reporting.saved_options import require_saved_options
+from bench.store.file_operations import read_bytes
+from bench.store.report_list import find_report_digests, read_digests
+from generators.paths import is_file
+
+MEANS_FILE = "table1.csv"
+
+
+def require_unchanged_tables(folder: Path, loaded: LoadedResults, options: ReportOptions) -> None:
+    """Raise ConfigError with the reason if these results and saved options would not give the tables in a folder."""
+    require_saved_options(folder)
+    for name, digests in read_digests(folder).items():
+        present = find_report_digests(folder, name) if name.endswith((".tex", ".md")) else set()
+        if present and present.isdisjoint(digests):
+            raise ConfigError(f"{name} was edited")
+    with muted_messages():  # Writing the report logs the same notes.
+        report = build_full_report(select_frames(loaded, options), options)
+    if is_file(folder / MEANS_FILE):
+        stored = read_bytes(folder / MEANS_FILE).decode(errors="replace")
+        if _read_means(stored) != _read_means(format_csv(tabulate_results(report))):
+            raise ConfigError("its rows or means differ from those of the given results folders")
+
+
+def _read_means(text: str) -> list[dict[str, str]]:
+    """Return the title and the means of each row of `MEANS_FILE`, without the digits that depend on the machine."""
+    rows = []
+    for row in csv.DictReader(StringIO(text.removeprefix("\ufeff"), newline=""), restkey="", restval=""):
+        means = {
+            name: value for name, value in row.items() if name.endswith("_mean") and NUMBER_PATTERN.fullmatch(value)
+        }
+        rows.append({"title": row.get("title", "")} | {name: f"{float(value):.6g}" for name, value in means.items()})
+    return rows
