@@ -130,7 +130,7 @@ def build_rows(
         own_events = [event for event in events if event.method == row.method]
         findings = list_findings(row, model, own_events, compare_with_others(motion, row.method, rivals))
         texts = tuple(finding.text for finding in findings)
-        table_1_findings = tuple(select_for_table_1(row, model, findings))
+        table_1_findings = tuple(select_for_table_1(row, model, findings, own_events))
         other_events = tuple(name for name in map(name_counted_event, own_events) if name not in texts)
         rows.append(ScorecardRow(row, model, motion.get(row.method), texts, table_1_findings, other_events))
     return tuple(rows)

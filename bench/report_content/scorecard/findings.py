@@ -119,7 +119,9 @@ def list_findings(
     return findings
 
 
-def select_for_table_1(row: TableRow, model: ModelStability | None, findings: Sequence[Finding]) -> list[Finding]:
+def select_for_table_1(
+    row: TableRow, model: ModelStability | None, findings: Sequence[Finding], events: Sequence[ModelEvent]
+) -> list[Finding]:
     """Return the findings that Table 1 shows: all missing and broken videos, and one fault of most videos.
 
     A trivial baseline or the ground truth gets no fault.
@@ -132,6 +134,9 @@ def select_for_table_1(row: TableRow, model: ModelStability | None, findings: Se
         return [*lacks, faults[0]._replace(brief=faults[0].brief + OMISSION_SIGN)]
     if model is not None:  # Most videos may fail although no single cause is that frequent.
         faults.append(_count_fault("", "failures", len(model.failed), len(model.videos), "videos that fail any check"))
+    for event in sorted(events, key=lambda event: -event.videos / event.total):
+        videos = "videos with this fault at the same frames, whether or not it fails them"
+        faults.append(_count_fault("", f"regular {event.fault.verb}", event.videos, event.total, videos))
     widespread = [fault for fault in faults if fault.is_widespread]
     return [*lacks, *widespread[:1]]
 
@@ -153,7 +158,7 @@ def _find_main_faults(model: ModelStability | None, event: ModelEvent | None) ->
         return [cause]
     if event.videos == num_failed and _is_main_cause(event, model):
         return [cause._replace(text=name_counted_event(event))]
-    # In Table 1, the count of the event would be taken for the number of videos that fail.
+    # Table 1 prefers a count of the videos that fail. See `select_for_table_1`.
     return [cause, Finding(name_counted_event(event), "")]
 
 

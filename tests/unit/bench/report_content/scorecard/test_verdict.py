@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import re
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -324,7 +325,17 @@ def test_a_cell_shows_that_it_omits_findings_and_the_details_name_them():
 def test_table_1_shows_that_most_videos_have_a_further_fault(is_widespread, cell):
     (row,) = stability_report({"a": [stability_scores(2.0)] * 2}).scorecard.rows
     findings = [Finding("", "blur 2/2", is_widespread=True), Finding("", "stagnant", is_widespread=is_widespread)]
-    assert [finding.brief for finding in select_for_table_1(row.model, row.stability, findings)] == [cell]
+    assert [finding.brief for finding in select_for_table_1(row.model, row.stability, findings, [])] == [cell]
+
+
+@pytest.mark.parametrize(("num_videos", "cells"), [(34, ["regular jumps 34/50"]), (25, [])])
+def test_table_1_names_an_event_of_most_videos_even_if_it_fails_few_of_them(num_videos, cells):
+    (row,) = stability_report({"a": [stability_scores(2.0), HOLDS, HOLDS]}).scorecard.rows
+    events = [
+        SimpleNamespace(fault=SimpleNamespace(verb="jumps"), videos=count, total=50) for count in (20, num_videos)
+    ]
+    findings = select_for_table_1(row.model, row.stability, [Finding("", "jumps 16/50")], events)
+    assert [finding.brief for finding in findings] == cells
 
 
 @pytest.mark.parametrize("videos", [{"a": [HOLDS]}, {"a": [HOLDS] * 2}, {"a": [HOLDS] * 2, "b": [HOLDS] * 2}])
