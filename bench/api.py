@@ -340,7 +340,8 @@ def report(
         methods: The models to show, in order, each as "NAME" or "NAME=TITLE". Defaults to all.
         metrics: The metrics to show, in the same form.
         prompts: Limit every row to the prompts of a list or, with "shared", to those that all models have.
-        drift: Show drift in the results table under one definition, such as "start_end_15".
+        drift: Show drift in the results table under one definition, such as "start_end_15". With a metric, as in
+            "imaging_quality:std_2s", add only that drift, beside the scores.
         scale: "vbench" normalizes the results table as VBench's totals do.
         sort: The metric or total to sort the models by.
         bundle: A .zip file to pack the results into, without the videos.
@@ -358,6 +359,7 @@ def report(
         title: The heading of the page. Defaults to the name of the results folder.
         baseline: A model to test all others against, for `ablation.tex`. `comparisons.csv` then has only these pairs.
         columns: A table with the column model, whose other columns are added to the main table and the ablation.
+            The column cite has BibTeX keys.
         highlight: A model to emphasize in the figures.
         filmstrip: The prompt to show in `filmstrip.pdf` and `over-time.pdf`: its id, some of its words, or a video's
             file name.

@@ -75,7 +75,7 @@ def _parse_lengths(
     type=click.Path(path_type=Path),
     metavar="FILE",
     help="Add your own columns, such as parameters and FPS, to the main table and the ablation. FILE is a table with "
-    "the column model. A header that ends in ↑ or ↓ gets marks.",
+    "the column model. A header that ends in ↑ or ↓ gets marks. The column cite has BibTeX keys.",
 )
 @click.option(
     "--prompts",
@@ -93,9 +93,10 @@ def _parse_lengths(
 @click.option(
     "--drift",
     default="",
-    metavar="NAME",
+    metavar="[METRIC:]NAME",
     help="Show how much each score changes over a video, instead of the score. NAME is a definition of drift, such as "
-    "start_end_15, which compares the first and the last 15 % of the frames.",
+    "start_end_15, which compares the first and the last 15 % of the frames. With METRIC, add only its drift, beside "
+    "the scores.",
 )
 @click.option(
     "--scale", type=click.Choice(["vbench"]), callback=none_to_empty, help="Normalize scores as VBench's totals do."
@@ -152,7 +153,7 @@ def _parse_lengths(
     default="",
     metavar="PROMPT",
     help="The prompt to show in filmstrip.pdf and over-time.pdf: its id, some of its words, or a video's file name. "
-    "Default: the first.",
+    "Default: the first that most models have a video of.",
 )
 @grouped_option(
     OUTPUT,

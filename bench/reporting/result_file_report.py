@@ -21,6 +21,8 @@ from bench.inputs.result_files.file_sources import SECONDS, find_file_sources
 from bench.inputs.result_files.model_advice import ModelAdvisor
 from bench.inputs.result_files.model_files import assign_models, load_files
 from bench.report_content.sections.ablation import build_ablation
+from bench.report_content.sections.build import require_drift_values
+from bench.report_content.sections.drift_column import find_drift_metric
 from bench.report_content.sections.prompt_filter import advise_on_shared_prompts, select_prompts
 from bench.report_content.sections.protocol_results.clip_curves import build_clip_curves
 from bench.report_content.sections.protocol_results.values import get_import_scale
@@ -97,7 +99,7 @@ def write_result_file_report(
     protocol = get_protocol(profile)
     if protocol is None:
         raise ConfigError(f"--profile {profile_name} defines no table. Available: {', '.join(packaged_protocols())}")
-    if options.drift:
+    if options.drift and options.drift_metric is None:
         profile = with_drift_table(profile, protocol, options.drift, is_length_known=bool(lengths))
     loaded = load_files(find_file_sources(folders, options.imports, lengths))
     files = assign_models(loaded, names)
@@ -113,7 +115,7 @@ def write_result_file_report(
         if length is not None and not all(map(get_num_clips, by_length[length].records)):
             _require_length_in_paths([*folders, *options.imports])  # No clips confirm that the videos have this length.
         if options.drift:
-            by_length[length] = _add_drifts(by_length[length], options.drift, length)
+            by_length[length] = _add_drifts(by_length[length], protocol, options, length)
     by_length = select_in_all_lengths(by_length, options.methods)
     by_length = {
         length: select_prompts(LoadedResults(own), options.prompts).stored for length, own in by_length.items()
@@ -124,6 +126,7 @@ def write_result_file_report(
             f"--profile {profile.name}: the selected models and metrics have no value in its table. Remove --methods "
             f"and --metrics, or select among its columns: {', '.join(profile.table['columns'])}"
         )
+    require_drift_values(report, options)
     report = load_own_columns(report, options.columns)
     report = replace(report, highlight=find_highlighted_model(report, options.highlight))
     report = replace(report, ablation=build_ablation(report, options))
@@ -174,9 +177,10 @@ def _require_length_in_paths(arguments: Sequence[str]) -> None:
         )
 
 
-def _add_drifts(sources: Sources, drift: str, seconds: float | None) -> Sources:
+def _add_drifts(sources: Sources, protocol: Protocol, options: ReportOptions, seconds: float | None) -> Sources:
     assert sources.imported is not None
-    imported = add_clip_drifts(sources.imported, drift, seconds)
+    dimension = find_drift_metric(sources.info, protocol, options)
+    imported = add_clip_drifts(sources.imported, options.drift_definition, seconds, dimension)
     return replace(sources, records=imported.records, imported=imported)
 
 
@@ -233,8 +237,8 @@ def _draw_curves(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
 
 def _format_files(report: Report, title: str, figures: Mapping[str, SavedFigure]) -> dict[str, str]:
     texts = {
-        **format_table_files(build_paper_protocol_table(report)),
-        **(format_table_files(build_ablation_table(report)) if report.ablation else {}),
+        **format_table_files(build_paper_protocol_table(report), report),
+        **(format_table_files(build_ablation_table(report), report) if report.ablation else {}),
         "protocol.csv": format_csv(tabulate_protocol(report)),
         "scores.csv": format_csv(data_files.tabulate_mean_scores(report)),
         "comparisons.csv": format_csv(data_files.tabulate_comparisons(report)),

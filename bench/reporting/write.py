@@ -18,7 +18,7 @@ from bench.analysis.records.training_runs import MAX_NAMED_RUNS
 from bench.analysis.scores import build_tidy_scores
 from bench.errors import ConfigError
 from bench.report_content.sections.ablation import build_ablation
-from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.build import build_full_report, require_drift_values
 from bench.report_content.sections.fidelity_summary import fidelity_table
 from bench.report_content.sections.lengths import add_shorter_lengths
 from bench.report_content.sections.missing_table_1 import explain_missing_table_1
@@ -35,7 +35,7 @@ from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
 from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
-from bench.reporting.figures.frames_over_time import VideoCurves, select_video_curves
+from bench.reporting.figures.frames_over_time import VideoCurves, omit_trivial_baselines, select_video_curves
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import explain_missing_glyphs
@@ -61,6 +61,7 @@ from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.renderers.tex_characters import find_rejected_characters
 from bench.reporting.saved_options import encode_options
 from bench.reporting.tables.ablation_table import build_ablation_table
+from bench.reporting.tables.citations import add_citations
 from bench.reporting.tables.cost_tables import build_cost_tables
 from bench.reporting.tables.display import (
     arrange_for_display,
@@ -104,6 +105,7 @@ def write_report_files(
         if not table_1_note:
             raise
         raise ConfigError(f"{error}\nnote: {table_1_note}") from error
+    require_drift_values(report, options)
     report = add_shorter_lengths(report, unshortened, options)
     report = load_own_columns(report, options.columns)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
@@ -153,7 +155,8 @@ def write_report_files(
                 for_page = replace(for_page, review=bundle.anonymize_summary(for_page.review, sources))
             with muted_messages():  # The first page has logged the same messages.
                 page = None if options.compact else render(replace(for_page, own_columns=()), video_links={})
-                texts = _build_captioned_files(replace(report, own_columns=())) if report.own_columns else {}
+                shared = replace(report, own_columns=(), citations={})
+                texts = _build_captioned_files(shared) if options.columns else {}
             bundle.write_bundle(sources, folder, tables, page, options.bundle, texts)
     return path / "index.html"
 
@@ -176,6 +179,7 @@ def _select_filmstrip_curves(
     report: Report, videos: Sequence[Record], loaded: LoadedResults, options: ReportOptions
 ) -> VideoCurves | None:
     """Return the curves of `over-time.pdf`. If no metric of `--metrics` has one, those of the default page are used."""
+    videos = omit_trivial_baselines(report, videos, options.methods)
     curves = select_video_curves(arrange_for_display(report), videos)
     if curves is not None or not options.metrics or not videos:
         return curves
@@ -319,29 +323,33 @@ def build_text_files(report: Report) -> dict[str, str]:
     scores = build_appendix_table(report, columns, "scores")
     texts = {
         "table1.txt": format_summary(report),
-        "scores.tex": to_latex(
-            [scores, *build_first_seconds_tables(report), *build_review_tables(report, "scores-review")]
+        "scores.tex": _format_latex(
+            [scores, *build_first_seconds_tables(report), *build_review_tables(report, "scores-review")], report
         ),
-        "paper-table.tex": to_latex([build_paper_table(report)]),
+        "paper-table.tex": _format_latex([build_paper_table(report)], report),
         "drift.md": format_drift_markdown(report),
     }
     if report.has_table_1:
-        texts |= format_table_files(build_paper_table_1(report))
+        texts |= format_table_files(build_paper_table_1(report), report)
     if report.ablation is not None:
-        texts |= format_table_files(build_ablation_table(label_toy_models(report)))
+        texts |= format_table_files(build_ablation_table(label_toy_models(report)), report)
     if report.protocol is not None:
-        texts |= format_table_files(build_paper_protocol_table(report))
+        texts |= format_table_files(build_paper_protocol_table(report), report)
     if report.stability:
         stability = build_appendix_table(report, select_stability_columns(report.columns), "stability")
-        texts["stability.tex"] = to_latex([stability, *build_review_tables(report, "stability-review")])
+        texts["stability.tex"] = _format_latex([stability, *build_review_tables(report, "stability-review")], report)
     if costs := build_cost_tables(report):
-        texts["costs.tex"] = to_latex(costs)
+        texts["costs.tex"] = _format_latex(costs, report)
     return texts
 
 
-def format_table_files(table: Table) -> dict[str, str]:
+def format_table_files(table: Table, report: Report) -> dict[str, str]:
     """Return a table as LaTeX and as Markdown, by file name."""
-    return {f"{table.name}.tex": to_latex([table]), f"{table.name}.md": to_markdown(table)}
+    return {f"{table.name}.tex": _format_latex([table], report), f"{table.name}.md": to_markdown(table)}
+
+
+def _format_latex(tables: Sequence[Table], report: Report) -> str:
+    return to_latex([add_citations(table, report) for table in tables])
 
 
 def build_video_links(sources: Sources, folder: Path) -> dict[str, str]:

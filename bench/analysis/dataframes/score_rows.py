@@ -21,7 +21,6 @@ Columns:
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from itertools import product
 from typing import Any
 
 import numpy as np
@@ -37,6 +36,7 @@ from bench.analysis.records.clip_counts import ResultFileRecord
 from bench.analysis.temporal.windows import VBENCH, VIDEO, WINDOW_READINGS, Window
 from bench.analysis.titles import display_title
 from bench.errors import PluginError, wrap_errors
+from bench.inputs.result_files.imports import is_imported
 from bench.store.records import Record, StoredScore
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
@@ -163,13 +163,19 @@ def _scale_like_vbench(metric: str, score: StoredScore) -> float | None:
 
 
 def _list_clip_drifts(records: Sequence[Record], names: Sequence[str], readings: Collection[str]) -> list[ScoreBlock]:
-    """Return the drifts of videos that are known only from result files. The parts of their scores have them."""
+    """Return the drifts that were computed from the clips in result files. The parts of imported scores have them."""
     blocks = []
-    videos = [video for video, record in enumerate(records) if isinstance(record, ResultFileRecord)]
-    for name, drift in product(names if videos else (), filter(DRIFTS.__contains__, readings)):
-        drifts = [records[video].scores.get(name, StoredScore(None)).parts.get(drift) for video in videos]
-        if any(value is not None for value in drifts):
-            blocks.append(ScoreBlock(name, drift, videos, [Window(0, 0, 0)], np.array([drifts], dtype=np.float64)))
+    for name in names if DRIFTS.keys() & readings else ():
+        parts = {}
+        for video, record in enumerate(records):
+            score = record.scores.get(name, StoredScore(None))
+            if isinstance(record, ResultFileRecord) or is_imported(score):
+                parts[video] = score.parts
+        for drift in filter(DRIFTS.__contains__, readings):
+            drifts = [own.get(drift) for own in parts.values()]
+            if any(value is not None for value in drifts):
+                values = np.array([drifts], dtype=np.float64)
+                blocks.append(ScoreBlock(name, drift, list(parts), [Window(0, 0, 0)], values))
     return blocks
 
 

@@ -1,11 +1,13 @@
 """Read the user's own columns for `report --columns`, such as each model's parameters and throughput."""
 
+import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from bench._system.console import abbreviate, escape_text, to_one_line
+from bench.analysis.ranking.typed_numbers import is_missing
 from bench.analysis.records.selection import find_shown_model
 from bench.errors import ConfigError
 from bench.inputs.tables.columns import TableSchema
@@ -15,6 +17,11 @@ from metrics.names import Titles
 SCHEMA = TableSchema("--columns", columns=("method",), required=("method",))
 
 DIRECTIONS: Mapping[str, Literal["lower", "higher"]] = {"↓": "lower", "↑": "higher"}
+
+CITE_HEADER = "cite"
+
+BIBTEX_KEY = re.compile(r"\w[\w:./+-]*")
+"""A key is the only text of a user that LaTeX gets unescaped, so it must have no special character."""
 
 
 @dataclass(frozen=True)
@@ -32,8 +39,15 @@ class OwnColumn:
     texts: Mapping[str, str]
 
 
-def read_own_columns(path: Path, shown: Titles, known: Titles) -> tuple[OwnColumn, ...]:
-    """Return the columns of a file with one row per model, in the file's order.
+class OwnColumns(NamedTuple):
+    """The printed columns of a file in its order, and the BibTeX keys of each model, like `OwnColumn.texts`."""
+
+    columns: tuple[OwnColumn, ...]
+    citations: Mapping[str, tuple[str, ...]]
+
+
+def read_own_columns(path: Path, shown: Titles, known: Titles) -> OwnColumns:
+    """Read a file with one row per model.
 
     Args:
         path: The file, in any format of a manifest.
@@ -41,27 +55,42 @@ def read_own_columns(path: Path, shown: Titles, known: Titles) -> tuple[OwnColum
         known: All models, including those that the table does not show, with their stored titles.
 
     Raises:
-        ConfigError: The file is invalid or has no values, or a row names no model, an unknown or a repeated one.
+        ConfigError: The file is invalid or has no values, or a row has an invalid model or BibTeX key.
     """
     texts: dict[str, dict[str, str]] = {}
+    citations: dict[str, tuple[str, ...]] = {}
     seen: set[str] = set()
     for row in read_table(path, SCHEMA).rows:
         method = _find_model(row, shown, known, seen)
         seen.add(method)
         model_header = SCHEMA.map_columns(list(row.columns), row.where)["method"]
         for header, value in row.columns.items():
-            if isinstance(value, list | dict):
+            if header.strip().casefold() == CITE_HEADER:
+                citations[method] = _parse_keys(value, row.where)
+            elif isinstance(value, list | dict):
                 raise ConfigError(f"{row.where}: {header!r} has several values. Write one number or text")
-            if header != model_header:
+            elif header != model_header:
                 column = texts.setdefault(to_one_line(header).strip(), {})
                 if value is not None and (text := to_one_line(str(value)).strip()):
                     column[method] = text
-    if not any(texts.values()):
+    if not any(texts.values()) and not any(citations.values()):
         raise ConfigError(
             f"--columns {escape_text(str(path))}: has no values. Write a header such as `model,Params,FPS ↑`, and a "
             "row for each model"
         )
-    return tuple(_build_column(header, own) for header, own in texts.items() if own)
+    return OwnColumns(tuple(_build_column(header, own) for header, own in texts.items() if own), citations)
+
+
+def _parse_keys(value: object, where: str) -> tuple[str, ...]:
+    """Return the keys in a list, or in a cell that separates them with commas or semicolons."""
+    cells = [str(cell) for cell in (value if isinstance(value, list) else [value]) if cell is not None]
+    keys = [key.strip() for cell in cells for key in re.split("[,;]", cell) if not is_missing(key.strip())]
+    if invalid := [key for key in keys if not BIBTEX_KEY.fullmatch(key)]:
+        raise ConfigError(
+            f"{where}: {invalid[0]!r} in the column `{CITE_HEADER}` is not a BibTeX key. Write only keys, such as "
+            "yin2025causvid, with commas between them. A key consists of letters, digits and _ : . / + -"
+        )
+    return tuple(dict.fromkeys(keys))
 
 
 def _find_model(row: Row, shown: Titles, known: Titles, seen: Collection[str]) -> str:

@@ -115,18 +115,21 @@ def _list_columns(
 ) -> Iterator[AblationColumn]:
     """Yield the columns of `--metrics`, or else those of the protocol or of Table 1, or else all ranking metrics."""
     metrics = [column for column in report.columns if selection or has_any_mean([baseline, *variants], column)]
+    drift = report.drift_columns
+    metrics = [column for column in metrics if column not in drift]
     if report.leads_with_protocol and report.protocol is not None:
         yield from _list_protocol_columns(report.protocol, report.results, baseline, variants)
         shown = {*report.protocol.columns, *(column.metric for column in report.protocol.columns.values())}
         named = list_selected_names(selection, list_column_titles(report.info)) - shown
         metrics = [column for column in metrics if column_metric(column.name) in named]
+        drift = ()  # The protocol's table has it.
     elif not selection:
         ranking_metrics = [column for column in metrics if column.better != "neither"]
         metrics = list(find_table_1_columns(report.results, report.columns)) if report.has_table_1 else ranking_metrics
 
-    results = report.results
-    table = results.scores_with({column_reading(column.name) for column in metrics})
-    for metric in metrics:
+    results = report.drift.results if report.drift else report.results
+    table = results.scores_with({column_reading(column.name) for column in (*metrics, *drift)})
+    for metric in (*metrics, *drift):
         scores = {}
         for method in _list_comparable(metric, baseline, variants):
             pair = (baseline.method, method)

@@ -13,7 +13,7 @@ from dataclasses import replace
 
 import pandas as pd
 
-from bench._system.console import log_message
+from bench._system.console import escape_text, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.break_rows import describe_detector_agreement, describe_encoding_cuts
 from bench.analysis.loader import LoadedResults
@@ -27,9 +27,17 @@ from bench.analysis.records.common_duration import describe_uncut
 from bench.analysis.records.plugins import describe_changed_directions
 from bench.analysis.records.selection import select_metrics
 from bench.analysis.results import Results
-from bench.analysis.temporal.windows import VIDEO, column_metric
+from bench.analysis.temporal.windows import VIDEO, column_metric, column_reading
 from bench.config.training_steps import parse_step_name
+from bench.errors import ConfigError
 from bench.report_content.scorecard.review_summary import summarize_review
+from bench.report_content.sections.drift_column import (
+    DriftColumn,
+    add_imported_drifts,
+    build_protocol_column,
+    find_drift_column,
+    find_drift_metric,
+)
 from bench.report_content.sections.main_columns import (
     find_table_1_columns,
     find_variants,
@@ -56,6 +64,8 @@ from bench.report_content.sentences.inherited_settings import describe_inherited
 from bench.report_content.sentences.joined_clips import describe_joined_clips
 from bench.report_content.sentences.notes import Note, make_remarks, make_warnings, pair_warnings
 from bench.store.bundles import LISTING_FILE
+from bench.store.external_videos import stated_rate
+from metrics.aggregation.drift import DRIFTS, why_undefined
 from metrics.api import MetricInfo
 from metrics.failures.jumps import CUT_DETECTORS
 from metrics.failures.rules import find_degradation_metric
@@ -164,22 +174,26 @@ def build_full_report(loaded: LoadedResults, options: ReportOptions) -> Report:
 
 def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Sequence[str]) -> Report:
     """Build a report on the common duration of the videos. `missing` has the notes on plugins that were not loaded."""
+    protocol = find_protocol(loaded.whole)
+    if drift_metric := find_drift_metric(loaded.whole.info, protocol, options):
+        loaded = add_imported_drifts(loaded, drift_metric, options.drift_definition)
     sources, common, catalog = loaded.whole, loaded.common, loaded.catalog
     all_results = loaded.tabulate(common.sources)
     whole_results = loaded.tabulate(sources) if common.note else all_results
-    protocol = find_protocol(sources)
     results = all_results
     column_titles: dict[str, str] = {}
     if options.metrics:
         folders = [str(store) for store in sources.stores if not (store.path / LISTING_FILE).exists()]  # No bundles
         info, column_titles = select_metrics(all_results.info, protocol, options.metrics, folders)
         results = loaded.tabulate(replace(all_results.sources, info=info))
-    reading = options.drift or options.scale or VIDEO
+    reading = VIDEO if drift_metric else options.drift or options.scale or VIDEO
     sort_column = find_protocol_column(protocol, all_results.info, options.sort)
     sort = "" if sort_column else find_sort_name(options.sort, results, reading)
     variants = () if options.methods else find_variants(catalog)  # The variants that the user chooses compete.
     report = build_short_report(results, reading, sort, all_results=all_results, variants=variants)
     report = _apply_user_order(replace(report, variants=find_variants(catalog)), options)
+    if drift_metric and (drift := find_drift_column(all_results, results.info, drift_metric, options)):
+        report = _add_drift_column(report, drift)
     if common.note:
         uncut_results = loaded.tabulate(replace(whole_results.sources, info=results.info))
         report = replace(report, duration_note=common.note, uncut_results=uncut_results)
@@ -188,7 +202,8 @@ def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Seq
     notes += make_warnings(*describe_joined_clips(common.sources), in_caption=True)
     notes += make_warnings(*sources.hidden_notes)
     if protocol is not None:
-        table = protocol_table(protocol, whole_results, report.rows, column_titles, all_results)
+        added = build_protocol_column(report.drift, protocol, column_titles) if report.drift else {}
+        table = protocol_table(protocol, whole_results, report.rows, column_titles, all_results, added)
         table = keep_named_totals(table, column_titles) if options.metrics else table
         report = _sort_by_column(report, table, sort_column) if sort_column else replace(report, protocol=table)
         notes += make_warnings(*table.caveats, in_caption=True)
@@ -202,6 +217,38 @@ def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Seq
     notes += make_remarks(*describe_detector_agreement(results.records), metrics=CUT_DETECTORS)
     notes += make_remarks(*describe_encoding_cuts(results.records), metrics=("scuts",))
     return replace(report, notes=(*notes, *report.notes), review=summarize_review(results, report.rows))
+
+
+def _add_drift_column(report: Report, drift: DriftColumn) -> Report:
+    """Return a report with a last column, which is tested as in the table of all drifts."""
+    column = drift.info
+    drifts = {row.method: row for row in table_rows(drift.results, [column])}
+    rows = []
+    for row in report.rows:
+        own = drifts[row.method]
+        rows.append(replace(row, scores={**row.scores, **own.scores}, decimals={**own.decimals, **row.decimals}))
+    tests = _compare_on_all_columns(drift.results, column_reading(column.name), shown=[column])
+    rankings = rank_columns(rows, [column], tests)
+    return replace(
+        report,
+        drift=drift,
+        columns=(*report.columns, column),
+        rows=separate_marks(rows, rankings),
+        comparisons=pd.concat([report.comparisons, tests], ignore_index=True) if len(tests) else report.comparisons,
+        rankings={**report.rankings, **rankings},
+    )
+
+
+def require_drift_values(report: Report, options: ReportOptions) -> None:
+    """Raise ConfigError if the column of `--drift METRIC:DEFINITION` would be empty."""
+    if options.drift_metric is None or any(has_any_mean(report.rows, column) for column in report.drift_columns):
+        return
+    problem = "this metric has no scores over time. Choose one of those in a report's drift.md"
+    if report.drift is not None and (finished := [own for own in report.results.records if own.status == "ok"]):
+        longest = max(finished, key=lambda record: record.num_frames)
+        cause = why_undefined(DRIFTS[options.drift_definition], longest.num_frames, stated_rate(longest))
+        problem = f"no video has this drift: {cause}. Choose another definition"
+    raise ConfigError(f"--drift {escape_text(options.drift)}: {problem}")
 
 
 def _sort_by_column(report: Report, table: ProtocolTable, column: str) -> Report:

@@ -10,7 +10,7 @@ score of a model give:
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from bench.analysis.temporal.windows import column_name
+from bench.analysis.temporal.windows import column_name, column_reading
 from bench.report_content.sections.report import Report
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
@@ -41,13 +41,14 @@ def _find_missing_results(record: Record, report: Report) -> Iterator[MissingRes
         yield MissingResult(record.method, "video", record.status, record.reason)
         return
     undefined_columns = {column for column, value in report.values[record.key].items() if value is None}
+    reading = column_reading(report.drift.info.name) if report.drift else report.reading
     for metric, score in record.scores.items():
         if score.value is None:
             status = "undefined" if score.status == "ok" else score.status
             yield MissingResult(record.method, metric, status, score.reason)
         # In a table of drifts, a video can have a score but be too short for the drift's windows.
-        column = column_name(metric, report.reading)
-        if report.reading in DRIFTS and column in undefined_columns:
-            cause = why_undefined(DRIFTS[report.reading], record.num_frames, stated_rate(record))
-            reason = f"{metric} has no drift by {report.reading}: {cause}"
+        column = column_name(metric, reading)
+        if reading in DRIFTS and column in undefined_columns:
+            cause = why_undefined(DRIFTS[reading], record.num_frames, stated_rate(record))
+            reason = f"{metric} has no drift by {reading}: {cause}"
             yield MissingResult(record.method, column, "undefined", reason)

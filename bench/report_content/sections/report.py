@@ -23,13 +23,14 @@ from bench.analysis.ranking.stability_order import ModelStability
 from bench.analysis.records.imported_lengths import mention_imports
 from bench.analysis.records.training_runs import group_consecutive_runs, list_training_runs
 from bench.analysis.results import Results
-from bench.analysis.temporal.windows import VIDEO, column_name
+from bench.analysis.temporal.windows import VIDEO, column_metric, column_name, column_reading
 from bench.config.profile import DEFAULT_PROFILE
 from bench.report_content.scorecard.build import build_scorecard
 from bench.report_content.scorecard.card import Scorecard
 from bench.report_content.scorecard.review_summary import ReviewSummary
 from bench.report_content.sections import fidelity_summary
 from bench.report_content.sections.ablation_content import Ablation
+from bench.report_content.sections.drift_column import DriftColumn
 from bench.report_content.sections.main_columns import (
     find_table_1_columns,
     has_own_main_table,
@@ -79,6 +80,8 @@ class Report:
         ablation: The tests against the user's baseline, or None without one.
         highlight: The method that the figures emphasize, or empty.
         own_columns: The user's columns for the main table and the ablation.
+        citations: The BibTeX keys of each model, by method or by the title of a published model.
+        drift: The drift that stands beside the scores, or None. It is the last of `columns`.
         clip_curves: The curves of the protocol's imported columns, or None.
         duration_note: The caveat that the videos were cut to their common duration, or empty.
         uncut_results: The results before that cut, or None if there was no cut.
@@ -108,6 +111,8 @@ class Report:
     ablation: Ablation | None = None
     highlight: str = ""
     own_columns: tuple[OwnColumn, ...] = ()
+    citations: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    drift: DriftColumn | None = None
     clip_curves: WindowCurves | None = None
     duration_note: str = ""
     uncut_results: Results | None = None
@@ -130,6 +135,15 @@ class Report:
     def protocol_reports(self) -> tuple[Report, ...]:
         """The report behind each block of the protocol's table, the shortest first."""
         return self.protocol_blocks or (*self.shorter, self)
+
+    @property
+    def drift_columns(self) -> tuple[MetricInfo, ...]:
+        """The one of `columns` that is the drift beside the scores, if there is one."""
+        return tuple(column for column in self.columns if self.drift and column.name == self.drift.info.name)
+
+    def explain_column(self, name: str, title: str) -> str:
+        """Return the legend of a column of this table or of its protocol. Only the drift beside the scores has one."""
+        return self.drift.explain(title) if self.drift and column_reading(name) != VIDEO else ""
 
     @property
     def with_whole_videos(self) -> Report:
@@ -216,12 +230,13 @@ class Report:
         has_failure_times = any(map(is_time_to_failure, self.columns))
         if self.has_table_1 or (has_failure_times and (self.leads_with_stability or self.leads_with_protocol)):
             return ()
-        scored = [column for column in self.columns if any(row.scores[column.name].n for row in self.rows)]
+        columns = [column for column in self.columns if column not in self.drift_columns]
+        scored = [column for column in columns if any(row.scores[column.name].n for row in self.rows)]
         if scored and self.has_column_order:
             return scored
         if any(column.name == MAWE for column in scored):
             scored = [column for column in scored if column.name != MAWE_SCRIPT]
-        return omit_diagnostics(scored or self.columns)[:MAX_SCORECARD_COLUMNS]
+        return omit_diagnostics(scored or columns)[:MAX_SCORECARD_COLUMNS]
 
     @property
     def detector_notes(self) -> list[str]:
@@ -317,14 +332,13 @@ class Report:
         values = {}
         for record in records:
             values[record.key] = {name: score.value for name, score in record.scores.items()}
-        if self.reading == VIDEO:
-            return values
-        scores = self.results.scores
-        shown = scores.loc[scores["reading"] == self.reading, ["video", "metric", "value"]]
-        for video, metric, value in shown.itertuples(index=False):
-            record = records[video]
-            if metric in record.scores:
-                values[record.key][column_name(metric, self.reading)] = None if pd.isna(value) else value
+        for name in (column.name for column in self.columns if column_reading(column.name) != VIDEO):
+            metric = column_metric(name)
+            scores = (self.drift.results if self.drift else self.results).scores
+            shown = scores[(scores["reading"] == column_reading(name)) & (scores["metric"] == metric)]
+            for video, value in shown[["video", "value"]].itertuples(index=False):
+                if metric in records[video].scores:
+                    values[records[video].key][name] = None if pd.isna(value) else value
         return values
 
     @cached_property

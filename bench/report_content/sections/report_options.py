@@ -62,6 +62,17 @@ class ReportOptions:
             accepts_changes=self.accept_changes,
         )
 
+    @property
+    def drift_metric(self) -> str | None:
+        """The metric of `--drift METRIC:DEFINITION` as typed, or None if no drift is added beside the scores."""
+        metric, colon, _ = self.drift.rpartition(":")
+        return metric.strip() if colon else None
+
+    @property
+    def drift_definition(self) -> str:
+        """The definition in either form of `--drift`."""
+        return self.drift.rpartition(":")[2].strip()
+
     def with_lengths(self, frames: Sequence[int], seconds: Sequence[float]) -> ReportOptions:
         """Return these options with any number of lengths, in any order."""
         shorter = sorted({*(frames or seconds)})[:-1]

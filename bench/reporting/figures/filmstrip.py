@@ -172,13 +172,15 @@ def draw_filmstrip(
     if all(_has_fingerprint(folder, name, fingerprint) for name in files) and all(map(folder.keep_existing, files)):
         return
     axis = TimeAxis(videos)
+    plotted = curves.videos if curves else []
+    plot_axis = TimeAxis(plotted or videos)
     ends = {video.method: (video.num_frames - 1) / axis.get_rate(video) for video in videos}
     times = choose_times([*ends.values()], _count_frames_per_row(videos), whole=not axis.is_timed)
     strip_indices, axis_indices = {}, {}
     for video in videos:
         method = video.method
         strip_indices[method] = [round(time * axis.get_rate(video)) for time in times if time <= ends[method]]
-        axis_indices[method] = [] if curves is None else axis.list_frames(video)
+        axis_indices[method] = plot_axis.list_frames(video) if video.key in {own.key for own in plotted} else []
     indices = [{*strip_indices[method], *axis_indices[method]} for method in ends]
     read_frames = partial(_read_frames, report, previews, folder)
     with ThreadPoolExecutor(count_usable_cores()) as pool:  # Ctrl-C while this waits cancels the other videos.
@@ -191,7 +193,9 @@ def draw_filmstrip(
             figure = _draw_rows(report, rows, labels, _wrap_prompt(videos[0].prompt.text))
             save_pdf(figure, FILMSTRIP_FILE, folder, keywords=keywords)
         if curves is not None and (rows := _select_frames(decoded, axis_indices)):
-            figure = draw_over_time(report, [video for video in videos if video.method in rows], axis, rows, curves)
+            figure = draw_over_time(
+                report, [video for video in videos if video.method in rows], plot_axis, rows, curves
+            )
             save_pdf(figure, OVER_TIME_FILE, folder, embed_fonts=True, keywords=keywords)
 
 
@@ -210,9 +214,13 @@ def _hash_remote_inputs(report: Report, videos: Sequence[Record], curves: VideoC
     if not any(store.is_remote for store in report.results.sources.stores):
         return None
     models = [(row.method, row.title, choose_line_style(report, row.method)) for row in report.rows]
-    frames = [(video.key, video.video_sha256, video.num_frames, stated_rate(video)) for video in videos]
+    frames = [(video.key, video.prompt, video.video_sha256, video.num_frames, stated_rate(video)) for video in videos]
     failures = [read_record_stability(video) for video in videos]
-    lines = curves and (curves.metric, {method: own["mean"].tolist() for method, own in curves.curves.items()})
+    lines = curves and (
+        curves.metric,
+        [video.key for video in curves.videos],
+        {method: own["mean"].tolist() for method, own in curves.curves.items()},
+    )
     shown = (current_release(), report.highlight, models, frames, failures, lines)
     return hashlib.sha256(repr(shown).encode()).hexdigest()
 

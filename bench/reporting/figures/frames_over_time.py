@@ -5,12 +5,15 @@ from __future__ import annotations
 import statistics
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
+from bench._system.console import to_one_line
+from bench.analysis.records.selection import list_selected_names
 from bench.analysis.temporal.survival_times import read_record_stability
 from bench.analysis.titles import with_display_title
+from bench.config.prompt import Prompt
 from bench.report_content.sections.report import Report
 from bench.report_content.sentences.outcomes import name_cause
 from bench.reporting.figures.model_curves import ModelCurves, group_curves, has_line
@@ -18,6 +21,7 @@ from bench.reporting.figures.model_labels import count_lines, measure_text, wrap
 from bench.reporting.figures.style import (
     LINE_HEIGHT,
     TEXT_WIDTH,
+    can_draw,
     choose_line_style,
     choose_marked_points,
     create_figure,
@@ -30,7 +34,8 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from generators.api import Frames
 from metrics.api import MetricInfo
-from metrics.stability import STABLE_TIME
+from metrics.failures.time_to_failure import TIME_TO_FAILURE, read_checks
+from metrics.stability import DEGRADATION, STABLE_TIME
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -49,7 +54,13 @@ MAX_ROW_HEIGHT, ROWS_HEIGHT = 0.5, 3.2
 
 MIN_FRAMES, MAX_FRAMES = 4, 16
 
-FAILURE_COLOR = "#e11d2e"
+FAILURE_COLOR, UNCHECKED_COLOR = "#c81324", "0.35"
+
+FINDING_HEIGHT, MARKER_SIZE = 0.15, 4.0
+"""The height of the text above a row in inches, and the size of its arrowhead in points."""
+
+MAX_PROMPT_LINES, OMISSION = 3, " …”"
+"""A longer prompt is shortened, and gets this ending."""
 
 
 @dataclass(frozen=True)
@@ -58,6 +69,17 @@ class VideoCurves:
 
     metric: MetricInfo
     curves: ModelCurves
+    videos: Sequence[Record]
+
+
+def omit_trivial_baselines(report: Report, videos: Sequence[Record], methods: str) -> list[Record]:
+    """Return the videos without those of trivial baselines, unless `--methods` names them or no others are left."""
+    titles = [(row.method, row.title) for row in report.rows]
+    named = list_selected_names(methods, titles)
+    if named and "all" not in named:
+        return list(videos)
+    trivial = {row.method for row in report.rows if row.block == "floors"} - named
+    return [video for video in videos if video.method not in trivial] or list(videos)
 
 
 def select_video_curves(report: Report, videos: Sequence[Record]) -> VideoCurves | None:
@@ -70,7 +92,7 @@ def select_video_curves(report: Report, videos: Sequence[Record]) -> VideoCurves
     by_metric = group_curves(report, windows.assign(mean=windows["measured"], low=np.nan, high=np.nan))
     for name, metric in report.by_name.items():
         if name != STABLE_TIME and has_line(by_metric.get(name, {})):
-            return VideoCurves(with_display_title(metric), by_metric[name])
+            return VideoCurves(with_display_title(metric), by_metric[name], videos)
     return None
 
 
@@ -119,23 +141,38 @@ def draw_over_time(
         title = find_row(report, method).title
         labels[method] = wrap_label(title, LABEL_WIDTH - SAMPLE_WIDTH - 3 * GAP, is_bold=method == report.highlight)
         heights[method] = max(_measure_picture(axis, frames[method][0])[1], LINE_HEIGHT * count_lines(labels[method]))
-    height = sum(heights.values()) + GAP * len(videos) + TITLE_HEIGHT + PLOT_HEIGHT + TICKS_HEIGHT
+    findings = {video.method: _describe_checks(video) for video in videos}
+    gaps = {method: GAP + (FINDING_HEIGHT if finding else 0) for method, finding in findings.items()}
+    prompt = _format_prompt(videos[0].prompt)
+    rows_height = sum(heights.values()) + sum(gaps.values())
+    bottom = rows_height + TITLE_HEIGHT + PLOT_HEIGHT + TICKS_HEIGHT
+    height = bottom + LINE_HEIGHT * count_lines(prompt) + 2 * GAP
     figure = create_figure(TEXT_WIDTH, height)
+    figure.text(LABEL_WIDTH / TEXT_WIDTH, 1 - GAP / height, prompt, va="top", linespacing=1.1)
 
     def add_axes(bottom: float, axes_height: float) -> Axes:
         return figure.add_axes(
             (LABEL_WIDTH / TEXT_WIDTH, bottom / height, AXIS_WIDTH / TEXT_WIDTH, axes_height / height)
         )
 
-    bottom = height
     for video in videos:
-        bottom -= GAP + heights[video.method]
+        bottom -= gaps[video.method] + heights[video.method]
         row = add_axes(bottom, heights[video.method])
         _draw_frames(row, axis, frames[video.method], heights[video.method])
         _label_row(row, report, video.method, labels[video.method])
-        _mark_failure(row, axis, video)
+        if finding := findings[video.method]:
+            _draw_finding(row, axis, video, finding)
     _draw_curves(add_axes(TICKS_HEIGHT, PLOT_HEIGHT), report, videos, axis, shown)
     return figure
+
+
+def _format_prompt(prompt: Prompt) -> str:
+    """Return the escaped lines that name a prompt. Its id replaces a text that is unknown, or that no font can draw."""
+    text = to_one_line(" → ".join(prompt.texts)).strip()
+    if not text or not can_draw(text):
+        return wrap_label(f"Prompt: {prompt.id}" if can_draw(prompt.id) else "Prompt", AXIS_WIDTH)
+    lines = wrap_label(f"“{text}”", AXIS_WIDTH - measure_text(OMISSION)).split("\n")
+    return "\n".join(lines[:MAX_PROMPT_LINES]) + (OMISSION if lines[MAX_PROMPT_LINES:] else "")
 
 
 def _measure_picture(axis: TimeAxis, frame: Frames) -> tuple[float, float]:
@@ -165,28 +202,56 @@ def _label_row(row: Axes, report: Report, method: str, label: str) -> None:
     row.text(sample[0] - GAP / AXIS_WIDTH, 0.5, label, ha="right", va="center", weight=weight, transform=row.transAxes)
 
 
-def _mark_failure(row: Axes, axis: TimeAxis, video: Record) -> None:
-    """Draw a line at a video's first failure, with its cause and its time."""
+class _Finding(NamedTuple):
+    """The text above a row, and the second of the failure that it names, or None if it names a missing check."""
+
+    text: str
+    onset: float | None = None
+
+
+def _describe_checks(video: Record) -> _Finding | None:
+    """Return a video's first failure, or else the checks that it lacks. Return None if it passed all of them."""
     stability = read_record_stability(video)
-    if stability is None or stability.onset is None:
-        return
-    label = escape_label(f"{name_cause(stability)} at {stability.onset:.1f} s")
-    position = min(stability.onset * video.fps / axis.get_rate(video), axis.end)
-    row.axvline(position, color="white", linewidth=2.6, solid_capstyle="butt", clip_on=False)
-    row.axvline(position, color=FAILURE_COLOR, linewidth=1.4, solid_capstyle="butt", clip_on=False)
-    fits_right = measure_text(label) + 2 * GAP < AXIS_WIDTH * (1 - position / axis.end)
+    if stability is None:
+        return _Finding("not checked for failures")
+    if stability.onset is not None:
+        return _Finding(f"{name_cause(stability)} at {stability.onset:.1f} s", stability.onset)
+    if not stability.has_time or not read_checks(video.scores.get(TIME_TO_FAILURE.name)):
+        return _Finding("not checked for all kinds of failure")
+    return None if stability.has_degradation_score else _Finding("not checked for degradation")
+
+
+def _draw_finding(row: Axes, axis: TimeAxis, video: Record, finding: _Finding) -> None:
+    """Write a finding above a row's frames. A failure gets an arrowhead that points at its time."""
+    from matplotlib.transforms import offset_copy
+
+    label, position, offset, color = escape_label(finding.text), 0.0, 0.0, UNCHECKED_COLOR
+    if finding.onset is not None:
+        position, color = min(finding.onset * video.fps / axis.get_rate(video), axis.end), FAILURE_COLOR
+        above = offset_copy(row.get_xaxis_transform(), row.get_figure(root=True), y=MARKER_SIZE / 2 + 1, units="points")
+        row.plot([position], [1], "v", color=color, markersize=MARKER_SIZE, transform=above, clip_on=False)
+        fits_right = measure_text(label) + 4 * GAP < AXIS_WIDTH * (1 - position / axis.end)
+        offset = MARKER_SIZE if fits_right else -MARKER_SIZE
     row.annotate(
         label,
-        (position, 0),
+        (position, 1),
         xycoords=row.get_xaxis_transform(),
-        xytext=(1.5 if fits_right else -1.5, 1),
+        xytext=(offset, 0.5),
         textcoords="offset points",
-        ha="left" if fits_right else "right",
+        ha="right" if offset < 0 else "left",
         va="bottom",
-        color="white",
-        bbox={"facecolor": FAILURE_COLOR, "linewidth": 0, "pad": 1},
+        color=color,
         annotation_clip=False,
     )
+
+
+def _require_two_ticks(axes: Axes) -> None:
+    """Label 1, 2 and 5 times each power of ten if a logarithmic axis contains fewer than two such powers."""
+    from matplotlib.ticker import LogLocator
+
+    low, high = axes.get_ylim()
+    if axes.get_yscale() == "log" and sum(low <= tick <= high for tick in axes.get_yticks()) < 2:
+        axes.yaxis.set_major_locator(LogLocator(subs=(1, 2, 5)))
 
 
 def _draw_curves(axes: Axes, report: Report, videos: Sequence[Record], axis: TimeAxis, shown: VideoCurves) -> None:
@@ -197,6 +262,9 @@ def _draw_curves(axes: Axes, report: Report, videos: Sequence[Record], axis: Tim
             axes.plot(times, windows["mean"], markevery=marked, **choose_line_style(report, video.method))
     axes.locator_params(axis="y", nbins=4)
     fit_metric_axis(axes, shown.metric, shown.curves)
+    _require_two_ticks(axes)
+    if shown.metric.name == DEGRADATION:
+        axes.set_yticklabels([f"{text.get_text()} {level}" for level, text in enumerate(axes.get_yticklabels())])
     unit = describe_window_unit(shown.metric)
     axes.set_title(escape_label(format_header(shown.metric) + (f" ({unit})" if unit else "")))
     axes.set(xlim=(0, axis.end), xlabel="time (s)" if axis.is_timed else "frame")

@@ -9,13 +9,14 @@ Intervals and other details follow their row in small print:
 
 import re
 from collections.abc import Iterator, Sequence
+from functools import partial
 from itertools import zip_longest
 
 from bench.report_content.sentences.signs import LEGEND, LOWER_BOUND
 from bench.reporting.renderers.caption import divide_sentences
 from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable
 from bench.reporting.renderers.tex_source import escape_latex, render_tex_tables
-from bench.reporting.tables.table import Cell, Column, Row, Table
+from bench.reporting.tables.table import Cell, Citation, Column, Row, Table
 
 MARKS = {"best": r"\textbf{{{}}}", "second": r"\underline{{{}}}", "": "{}"}
 
@@ -32,7 +33,6 @@ def _convert(table: Table) -> TexTable:
         groups.append((heading, [line for row in rows for line in _list_lines(row, table.columns)]))
 
     sentences = divide_sentences(table)
-    marks = table.explain_marks(MARKS["best"], MARKS["second"])
     return TexTable(
         caption=_join_sentences(sentences.caption),
         headers=[column.header for column in columns],
@@ -40,13 +40,21 @@ def _convert(table: Table) -> TexTable:
         notes=sentences.comments,
         label=table.name,
         units=[column.unit for column in columns] if any(column.unit for column in columns) else (),
-        legend=f"{marks} {' '.join(map(_format_legend, table.legend))}".strip(),
+        legend=_write_legend(table, range(len(columns))),
+        write_legend=partial(_write_legend, table),
         repeated_caption=_join_sentences(sentences.repeated),
         remarks=_join_sentences(sentences.below),
         attached=[index for index, column in enumerate(columns) if column.is_attached],
         first_header=names.header,
         alignments="".join("l" if column.is_text else "r" for column in columns),
     )
+
+
+def _write_legend(table: Table, columns: Sequence[int]) -> str:
+    """Return the legend of the names and of some other columns, which are counted from 0."""
+    part = table.select_columns([0, *(1 + column for column in columns)])
+    marks = part.explain_marks(MARKS["best"], MARKS["second"])
+    return f"{marks} {' '.join(map(_format_legend, part.legend))}".strip()
 
 
 def _join_sentences(sentences: Sequence[str]) -> str:
@@ -73,9 +81,17 @@ def _list_lines(row: Row, columns: Sequence[Column]) -> Iterator[TexRow]:
             yield SmallPrint(rf"{{\scriptsize {_typeset(text)}}}" if text else "" for text in texts)
 
 
+def _cite(text: str, citation: Citation | None) -> str:
+    """Escape a text, and insert its citation."""
+    if citation is None:
+        return escape_latex(text)
+    title, rest = text[: citation.position], text[citation.position :]
+    return rf"{escape_latex(title)}~\cite{{{','.join(citation.keys)}}}{escape_latex(rest)}"
+
+
 def _format_cell(cell: Cell, column: Column) -> str:
     if column.is_text:
-        return MARKS[cell.mark].format(escape_latex(f"{cell.text} {cell.signs}".rstrip()))
+        return MARKS[cell.mark].format(_cite(f"{cell.text} {cell.signs}".rstrip(), cell.citation))
 
     bound = rf"{escape_latex(LOWER_BOUND)}\," if cell.is_lower_bound else ""
     # A sign takes no width, so that the digits align. In the table's own font, a raised one would be too small.

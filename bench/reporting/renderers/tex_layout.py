@@ -6,7 +6,7 @@ text of at least 7 pt. A table that is too wide is split into several tables in 
 
 import re
 import textwrap
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from itertools import accumulate, pairwise
 from string import ascii_uppercase
@@ -19,6 +19,9 @@ COLUMN_WIDTH, PAGE_WIDTH = 58, 107
 
 DENSE_PAGE_WIDTH = 122
 """The digits that fit across both columns at 8 pt."""
+
+TIGHT_PAGE_WIDTH = 131
+"""The digits that a table may have if that avoids a split. It then shrinks almost to the smallest text size."""
 
 MIN_SCALE, MIN_SMALL_PRINT_SCALE = 0.85, 0.97
 """A table that would shrink further spans both columns, or is split. The second value applies to a table with small
@@ -43,6 +46,8 @@ CHARACTER_WIDTHS = {
 _MARKUP_PATTERN = re.compile(r"\\[A-Za-z]+|[\\{}$]")
 """Commands and delimiters, which take no space in print."""
 
+_CITATION_PATTERN = re.compile(r"~\\cite\{(.*?)\}")
+
 TexRow = Sequence[str]
 """The cells of a table row, as LaTeX source."""
 
@@ -55,7 +60,7 @@ class SmallPrint(tuple[str, ...]):
 
 @dataclass(frozen=True)
 class TexTable:
-    """A LaTeX table. If it is too wide, its headers are wrapped, it is scaled down a little, and finally it is split.
+    """A LaTeX table. If it is too wide, its headers are wrapped, it is scaled down and tightened, and finally split.
 
     Attributes:
         caption: The caption, as LaTeX source.
@@ -71,6 +76,7 @@ class TexTable:
         alignments: "l" or "r" for each of `headers`. Empty if all are aligned right.
         remarks: The sentences that follow the legend, in a split table only below its first part. As LaTeX source.
         attached: The indices of the `headers` that stay beside the column before them if the table is split.
+        write_legend: Returns the `legend` of a part of a split table, given the indices of its `headers`.
     """
 
     caption: str
@@ -86,11 +92,34 @@ class TexTable:
     alignments: str = ""
     remarks: str = ""
     attached: Collection[int] = ()
+    write_legend: Callable[[Sequence[int]], str] | None = None
 
 
 def fit_to_page(table: TexTable) -> list[TexTable]:
     """Return a table in a readable layout, in several parts if necessary."""
-    return _split_table(_wrap_headers(table))
+    parts = _split_table(_wrap_headers(table))
+    if len(parts) > 1 and _fits(tight := _tighten(table), TIGHT_PAGE_WIDTH):
+        return [tight]
+    return parts
+
+
+def _tighten(table: TexTable) -> TexTable:
+    """Return a table across both columns, whose headers are no wider than their cells or their longest word."""
+    headers, units = ([_fill(text, 0) for text in texts] for texts in (table.headers, table.units))
+    _, *widths = _estimate_columns(replace(table, headers=headers, units=units))
+    headers, units = ([*map(_fill, texts, widths, strict=False)] for texts in (table.headers, table.units))
+    return replace(table, headers=headers, units=units, spans_page=True)
+
+
+def _fill(text: str, width: float) -> str:
+    """Break a text at spaces and after hyphens, into lines of at most `width` digits."""
+    lines: list[str] = []
+    for word in re.split(r"(?<=\s)|(?<=\w{3}-)(?=\w{3})", text.replace("\n", " ")):
+        if lines and _measure((lines[-1] + word).strip()) <= width:
+            lines[-1] += word
+        else:
+            lines.append(word)
+    return "\n".join(line.strip() for line in lines)
 
 
 def fits_one_column(table: TexTable) -> bool:
@@ -167,7 +196,8 @@ def _select_columns(table: TexTable, columns: Sequence[int]) -> TexTable:
     units = [table.units[column] for column in columns] if table.units else []
     headers = [table.headers[column] for column in columns]
     alignments = "".join(table.alignments[column : column + 1] for column in columns)
-    return replace(table, headers=headers, units=units, groups=groups, alignments=alignments)
+    legend = table.legend if table.write_legend is None else table.write_legend(columns)
+    return replace(table, headers=headers, units=units, groups=groups, alignments=alignments, legend=legend)
 
 
 def _estimate_width(table: TexTable, gap: float) -> float:
@@ -183,8 +213,14 @@ def _estimate_columns(table: TexTable) -> list[float]:
     for _, rows in table.groups:
         for row in rows:
             scale = SMALL_PRINT_SCALE if isinstance(row, SmallPrint) else 1.0
-            widths.append([scale * _measure(_MARKUP_PATTERN.sub("", cell)) for cell in row])
+            widths.append([scale * _measure(_to_printed_text(cell)) for cell in row])
     return [max(column) for column in zip(*widths, strict=True)]
+
+
+def _to_printed_text(source: str) -> str:
+    """Return about what LaTeX prints for a cell. A citation becomes a number in brackets for each key."""
+    cited = _CITATION_PATTERN.sub(lambda match: " " + "[00]" * len(match[1].split(",")), source)
+    return _MARKUP_PATTERN.sub("", cited)
 
 
 def _measure(text: str) -> float:

@@ -42,9 +42,11 @@ def build_ablation_table(report: Report) -> Table:
     headers = [MODEL_COLUMN]
     for column in ablation.columns:
         info = column.info
-        headers.append(Column(display_title(info), info.better, shorten_unit(info), definition=info.definition))
+        title = display_title(info)
+        legend = report.explain_column(info.name, title)
+        headers.append(Column(title, info.better, shorten_unit(info), definition=info.definition, legend=legend))
         if info.better != "neither":
-            headers.append(Column(f"Δ {display_title(info)}", unit=shorten_unit(info), is_attached=True))
+            headers.append(Column(f"Δ {title}", unit=shorten_unit(info), is_attached=True))
     groups = {
         heading: [_format_row(ablation, block, replace(row, title=titles[row.method])) for row in block.rows]
         for heading, block in zip(_name_blocks(ablation.blocks), ablation.blocks, strict=True)

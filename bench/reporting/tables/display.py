@@ -34,7 +34,7 @@ def arrange_for_display(report: Report) -> Report:
 def order_columns(report: Report) -> list[MetricInfo]:
     """Return the columns as people read them. A scorecard's start with the time to failure, unless the user chose."""
     if report.leads_with_stability and not report.has_column_order:
-        return sorted(report.columns, key=_get_column_position)
+        return sorted(report.columns, key=lambda column: (column in report.drift_columns, _get_column_position(column)))
     return list(report.columns)
 
 

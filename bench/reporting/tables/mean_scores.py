@@ -63,7 +63,12 @@ def tabulate_means(
     marked = "mean of the ranked models" if any(row.ok and row.unranked for row in rows) else "mean"
     if any(row.is_below_rule for row in rows):
         marked += "; the rows below a heading do not compete"
-    headers = [Column(display_title(own), own.better, definition=own.definition) for own in columns]
+    headers = []
+    for own in columns:
+        title = display_title(own)
+        headers.append(
+            Column(title, own.better, definition=own.definition, legend=report.explain_column(own.name, title))
+        )
     return Table(
         name="",
         title="",

@@ -1,17 +1,20 @@
 """Add the columns of `report --columns` to a table, between the models' names and their scores."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 
 import pandas as pd
 
 from bench.analysis.dataframes.videos import EXTRA_PREFIX
+from bench.analysis.inline_code import without_backticks
 from bench.analysis.ranking.marks import Ranking
 from bench.analysis.ranking.own_columns import OwnColumn, read_own_columns
 from bench.analysis.ranking.rows import TableRow
+from bench.analysis.ranking.typed_numbers import UnreadableNumberError, read_numbers
 from bench.report_content.sections.report import Report
-from bench.reporting.export.csv_text import NUMBER_PATTERN
+from bench.report_content.sentences.notes import Note, make_warnings
 from bench.reporting.tables.table import MISSING, Cell, Column, Row, Table
 from metrics.api import MetricInfo
 
@@ -24,29 +27,31 @@ def load_own_columns(report: Report, path: Path | None) -> Report:
     shown = [(row.method, row.title) for block in report.protocol_reports for row in block.rows]
     published = [(row.title, row.title) for row in report.protocol.lines if not row.method] if report.protocol else []
     known = [*sources.stored_titles, *((video.row, video.title) for video in sources.hidden), *published]
-    return replace(report, own_columns=read_own_columns(path, shown, known))
+    columns, citations = read_own_columns(path, shown, known)
+    return replace(report, own_columns=columns, citations=citations)
 
 
 def add_own_columns(table: Table, report: Report) -> Table:
     """Return a table with a report's own columns."""
-    own = [column for column in report.own_columns if any(_identify(row) in column.texts for row in table.rows)]
+    own = [column for column in report.own_columns if any(identify_row(row) in column.texts for row in table.rows)]
     if not own:
         return table
-    keys, ranked = [*map(_identify, table.rows)], _list_ranked(report)
-    by_column = [_format_cells(column, keys, ranked) for column in own]
+    keys, ranked = [*map(identify_row, table.rows)], _list_ranked(report)
+    by_column, notes = zip(*(_format_cells(column, keys, ranked) for column in own), strict=True)
 
     def extend(row: Row) -> Row:
-        return replace(row, cells=[row.cells[0], *(cells[_identify(row)] for cells in by_column), *row.cells[1:]])
+        return replace(row, cells=[row.cells[0], *(cells[identify_row(row)] for cells in by_column), *row.cells[1:]])
 
     groups = {heading: [*map(extend, rows)] for heading, rows in table.groups.items()}
     headers = [Column(column.title, column.better) for column in own]
     marked = table.marked
     if not any(cell.mark for row in table.rows for cell in row.cells):
         marked = "stated value"
-    return replace(table, columns=[table.columns[0], *headers, *table.columns[1:]], groups=groups, marked=marked)
+    columns = [table.columns[0], *headers, *table.columns[1:]]
+    return replace(table, columns=columns, groups=groups, marked=marked, notes=[*table.notes, *chain(*notes)])
 
 
-def _identify(row: Row) -> str:
+def identify_row(row: Row) -> str:
     """Return the method of a row, or the title of a published model."""
     return row.key or row.cells[0].text
 
@@ -61,17 +66,31 @@ def _list_ranked(report: Report) -> set[str]:
     return {row.method for row in rows} - excluded
 
 
-def _format_cells(column: OwnColumn, keys: Sequence[str], ranked: Collection[str]) -> dict[str, Cell]:
+def _format_cells(
+    column: OwnColumn, keys: Sequence[str], ranked: Collection[str]
+) -> tuple[dict[str, Cell], list[Note]]:
+    """Return the cell of each row, and a note if a competing row's cell prevents the marks."""
     texts = {key: column.texts.get(key, "") for key in keys}
-    numbers = {key: float(text) for key, text in texts.items() if NUMBER_PATTERN.fullmatch(text)}
-    competing = [(key, number) for key, number in numbers.items() if key in ranked and column.better != "neither"]
+    competitors = [key for key in texts if key in ranked and column.better != "neither"]
+    _, sort_values = _try_reading(texts.values())
+    problem, numbers = _try_reading(texts[key] for key in competitors)
+    competing = [(key, numbers[texts[key]]) for key in competitors if texts[key] in numbers]
     order = sorted(competing, key=lambda item: item[1], reverse=column.better == "higher")
     best = [key for key, number in order if number == order[0][1]]
     ranking = Ranking(MetricInfo("own", column.title, "", column.better, "1"), order, best)
-    return {
-        key: Cell(text, ranking.get_mark(key), value=numbers.get(key)) if text else MISSING
+    cells = {
+        key: Cell(text, ranking.get_mark(key), value=(sort_values or numbers).get(text)) if text else MISSING
         for key, text in texts.items()
     }
+    return cells, make_warnings(problem and without_backticks(f"{column.title} has no marks, because {problem}."))
+
+
+def _try_reading(texts: Iterable[str]) -> tuple[str, dict[str, float]]:
+    """Return why some cells cannot be ordered, or else "" and their numbers."""
+    try:
+        return "", read_numbers(texts)
+    except UnreadableNumberError as error:
+        return str(error), {}
 
 
 def add_own_fields(frame: pd.DataFrame, keys: Sequence[str], report: Report) -> pd.DataFrame:

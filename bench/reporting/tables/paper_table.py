@@ -40,9 +40,10 @@ def build_paper_table(report: Report) -> Table:
 
 
 def _build_block(report: Report) -> Table:
-    columns = select_scored_columns(arrange_for_display(report))
+    arranged = arrange_for_display(report)
+    columns = select_scored_columns(arranged)
     if not report.has_column_order:
-        columns = tuple(column for column in columns if column.better != "neither") or columns
+        columns = tuple(own for own in columns if own.better != "neither" or own in arranged.drift_columns) or columns
     table = tabulate_means(report, columns)
     names, *headers = table.columns
     headers = [replace(header, unit=shorten_unit(column)) for header, column in zip(headers, columns, strict=True)]

@@ -65,7 +65,10 @@ def build_protocol_table(report: Report, *, with_published: bool = False) -> Tab
         title=describe_protocol(report),
         columns=[
             MODEL_COLUMN,
-            *(Column(own.title, longest.better.get(name, "neither")) for name, own in columns.items()),
+            *(
+                Column(own.title, longest.better.get(name, "neither"), legend=report.explain_column(name, own.title))
+                for name, own in columns.items()
+            ),
         ],
         groups=groups,
         answer=answer,

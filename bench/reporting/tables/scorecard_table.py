@@ -26,32 +26,35 @@ def build_scorecard_table(report: Report) -> Table:
     """Return the table of `Report.scorecard`."""
     scorecard = report.scorecard
     rows = {row.model.method: row for row in scorecard.rows}
-    table = tabulate_means(report, scorecard.columns)
+    is_main = not report.has_table_1 and not report.leads_with_protocol
+    drift = report.drift_columns if is_main else ()
+    table = tabulate_means(report, (*scorecard.columns, *drift))
     notes = table.notes
     if scorecard.shows_failures:
         table = table.add_column(FAULTY_COLUMN, {method: Cell(row.failed_text) for method, row in rows.items()})
     if not scorecard.columns:
         ranking = report.rankings.get(TIME_TO_FAILURE.name, Ranking(TIME_TO_FAILURE))
         table = table.add_column(TIME_COLUMN, format_times(rows, ranking))
-        notes = list(list_notes(report, list(filter(is_time_to_failure, report.columns))))
+        notes = list(list_notes(report, [*filter(is_time_to_failure, report.columns), *drift]))
+    if drift:  # It follows the columns that the verdict is about.
+        position = 1 + len(scorecard.columns)
+        table = table.select_columns([*range(position), *range(position + 1, len(table.columns)), position])
     if report.review is not None:
         reviewed = {method: Cell(f"{row.failed_text}, {row.time_text}") for method, row in report.review.rows.items()}
         table = table.add_column(REVIEW_COLUMN, reviewed)
     table = add_motion(table, scorecard)
     table = table.add_column(FINDING_COLUMN, {key: Cell(row.finding_text) for key, row in rows.items() if row.findings})
 
-    if not report.has_table_1 and not report.leads_with_protocol:
-        table = add_own_columns(table, report)
-
     abridged = [row for row in scorecard.rows if ", ".join(row.all_findings) != row.finding_text]
     findings = [f"All findings of {row.model.title}: {', '.join(row.all_findings)}." for row in abridged]
-    return replace(
+    table = replace(
         table,
         name="scorecard",
-        title="Failures" if report.has_table_1 or report.leads_with_protocol else "",
+        title="" if is_main else "Failures",
         answer=scorecard.verdict,
         notes=order_notes([*notes, *make_remarks(*findings), *scorecard.notes]),
     )
+    return add_own_columns(table, report) if is_main else table
 
 
 def format_times(rows: Mapping[str, ScorecardRow], ranking: Ranking) -> dict[str, Cell]:

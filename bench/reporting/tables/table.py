@@ -12,12 +12,19 @@ Example:
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from bench.report_content.sentences.notes import Note
 from bench.report_content.sentences.signs import LEGEND, LOWER_BOUND
 
 ARROWS = {"lower": "↓", "higher": "↑", "neither": ""}
+
+
+class Citation(NamedTuple):
+    """Valid BibTeX keys, and the number of characters of a cell's text that precede them."""
+
+    keys: tuple[str, ...]
+    position: int
 
 
 @dataclass(frozen=True)
@@ -34,6 +41,7 @@ class Cell:
         value: The number by which the page sorts the column.
         curve: The heights of a small line that precedes the text, from 0 to 1.
         link: The part of the page to which the text links, such as "#failures-ours".
+        citation: The papers that a name cites. Only LaTeX prints them.
     """
 
     text: str = ""
@@ -45,6 +53,7 @@ class Cell:
     value: float | None = None
     curve: tuple[float, ...] = ()
     link: str = ""
+    citation: Citation | None = None
 
     @property
     def small_print(self) -> str:
@@ -163,6 +172,14 @@ class Table:
             for heading, rows in self.groups.items()
         }
         return replace(self, columns=[*self.columns, column], groups=groups)
+
+    def select_columns(self, positions: Sequence[int]) -> Table:
+        """Return the table with the columns at some positions, in that order."""
+        groups = {
+            heading: [replace(row, cells=[row.cells[position] for position in positions]) for row in rows]
+            for heading, rows in self.groups.items()
+        }
+        return replace(self, columns=[self.columns[position] for position in positions], groups=groups)
 
     def explain_marks(self, best: str, second: str) -> str:
         """Return the sentence on the marks, given templates that set a word like each of them. Empty without any."""

@@ -19,6 +19,8 @@ from bench.reporting.tables.own_column_cells import add_own_columns
 from bench.reporting.tables.scorecard_table import FINDING_COLUMN
 from bench.reporting.tables.table import Cell, Column, Table
 
+DRIFT_TITLE = "CLIP drift"
+
 
 def build_table_1(report: Report, *, detailed: bool = False, linked: Collection[str] = ()) -> Table:
     """Return Table 1 for the screen or, if `detailed`, for the page. The findings of the `linked` methods are links."""
@@ -40,29 +42,32 @@ def _get_analysis(report: Report) -> Table1Analysis:
 
 def _tabulate(report: Report, *, detailed: bool = False) -> Table:
     analysis = _get_analysis(report)
-    table = tabulate_means(report, analysis.columns, detailed=detailed, is_table_1=True)
+    table = tabulate_means(report, (*analysis.columns, *report.drift_columns), detailed=detailed, is_table_1=True)
     toys = "toy models, " if any(row.is_toy and row.ok for row in report.rows) else ""
-    return replace(
-        add_own_columns(table, report),
+    table = replace(
+        table,
         name="table1",
         title=f"Table 1 ({toys}{describe_scope(report.results)})",
         answer=analysis.answer,
         status=describe_unfinished(report.rows, report.results),
         notes=order_notes([*table.notes, *analysis.notes]),
     )
+    return add_own_columns(table, report)
 
 
 def _add_drifts(table: Table, report: Report) -> Table:
+    if any(column.title == DRIFT_TITLE for column in report.drift_columns):  # The user has chosen its definition.
+        return table
     analysis = _get_analysis(report)
     drifts = analysis.curves.drifts
     heights = scale_curves(drifts)
     start = " generated one" if find_shared_seconds(report.results) else ""
-    legend = f"CLIP drift: the last of a video's {analysis.drift_windows} minus the first{start}."
+    legend = f"{DRIFT_TITLE}: the last of a video's {analysis.drift_windows} minus the first{start}."
     cells = {
         method: Cell(format_drift(curve), value=curve[-1] - curve[0], curve=tuple(heights[method]))
         for method, curve in drifts.items()
     }
-    return table.add_column(Column("CLIP drift", legend=legend), cells)
+    return table.add_column(Column(DRIFT_TITLE, legend=legend), cells)
 
 
 def _add_findings(table: Table, report: Report, linked: Collection[str]) -> Table:

@@ -105,6 +105,7 @@ def list_summary_tables(report: Report, requested: Collection[str] = (), *, deta
 
     columns = select_scored_columns(arrange_for_display(report))
     wanted = [column for column in columns if column.name in requested or not column.is_built_in]
+    shown |= {column.name for column in report.drift_columns}  # Every main table has it.
     further = [column for column in wanted if column.name not in shown]
     if details and not shown.issuperset(column.name for column in columns):
         further = list(columns)

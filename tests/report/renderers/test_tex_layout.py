@@ -10,7 +10,10 @@ from bench.analysis.loader import load_results
 from bench.config.profile import load_profile, packaged_profiles
 from bench.report_content.sections.build import build_full_report
 from bench.report_content.sections.report_options import ReportOptions
+from bench.report_content.sentences.signs import SIGNIFICANT
+from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.tex_layout import SmallPrint, TexTable, fit_to_page
+from bench.reporting.tables.table import MODEL_COLUMN, Cell, Column, Row, Table
 from bench.reporting.write import build_text_files
 from tests.support.scored_runs import BUILT_IN_METRICS, write_scored_run
 
@@ -100,3 +103,17 @@ def test_a_split_table_keeps_every_unit_under_its_header():
     parts = fit_to_page(TexTable("Caption.", headers, [("", [["ours", *headers]])], units=headers))
     assert len(parts) > 1
     assert [part.units for part in parts] == [part.headers for part in parts]
+
+
+def test_narrower_headers_avoid_a_split():
+    headers = ["Throughput ↑"] * 10
+    (table,) = fit_to_page(TexTable("Caption.", headers, [("", [["ours", *["1.0"] * 10]])], units=["(s)"] * 10))
+    assert table.headers == ["Throughput\n↑"] * 10
+
+
+def test_each_part_of_a_split_table_explains_only_its_own_signs():
+    cells = [Cell("ours"), *[Cell("1.0")] * 19, Cell("1.0", signs=SIGNIFICANT)]
+    table = Table("wide", "Wide", [MODEL_COLUMN, *[Column("Throughput")] * 20], {"": [Row("ours", cells)]})
+    _, *parts = to_latex([table]).split(r"\toprule")
+    assert [r"\parbox" in part for part in parts] == [False] * (len(parts) - 1) + [True]
+    assert len(parts) > 1

@@ -15,7 +15,8 @@ from bench.reporting.tables.ablation_table import build_ablation_table
 from bench.reporting.tables.own_column_cells import load_own_columns
 from bench.reporting.tables.paper_table import build_paper_table
 from bench.reporting.tables.table_1 import build_paper_table_1
-from tests.support.protocol_runs import draw_scores, write_long_files, write_protocol_run
+from bench.store.own_files import TEXT_EXTENSIONS
+from tests.support.protocol_runs import NAMES, draw_scores, write_long_files, write_protocol_run
 from tests.support.table_1 import build_from_videos, make_scored_videos
 
 pytestmark = pytest.mark.usefixtures("workdir", "blank_figures")
@@ -37,18 +38,21 @@ def contest():
 
 
 @pytest.mark.parametrize("build", [build_paper_table_1, build_paper_table, build_ablation_table])
-def test_values_are_printed_as_typed_and_only_plain_numbers_of_ranked_rows_compete(contest, build):
-    rows = "alpha,007,9.50,4\nBeta,1.3B,23.10,50\ngamma,,2,1\ndelta,N/A,~99,4\nloop,2,100,0\n"
+def test_values_are_printed_as_typed_and_a_ranked_rows_unreadable_cell_prevents_the_marks(contest, build):
+    rows = 'alpha,007,9.50†,4\nBeta,1.3B,"2,310",50\ngamma,,2,1\ndelta,N/A,n/a,~4\nloop,2,OOM,0\n'
     table = build(load_own_columns(contest, write_columns(f"model,Params,FPS ↑,Steps↓\n{rows}")))
     assert [column.header for column in table.columns[1:4]] == ["Params", "FPS ↑", "Steps ↓"]
     assert len(table.columns) == len(build(contest).columns) + 3
     assert {row.key: [(cell.text, cell.mark) for cell in row.cells[1:4]] for row in table.rows} == {
-        "alpha": [("007", ""), ("9.50", "second"), ("4", "second")],
-        "beta": [("1.3B", ""), ("23.10", "best"), ("50", "")],
-        "gamma": [("–", ""), ("2", ""), ("1", "best")],
-        "delta": [("N/A", ""), ("~99", ""), ("4", "second")],
-        "loop": [("2", ""), ("100", ""), ("0", "")],
+        "alpha": [("007", ""), ("9.50†", "second"), ("4", "")],
+        "beta": [("1.3B", ""), ("2,310", "best"), ("50", "")],
+        "gamma": [("–", ""), ("2", ""), ("1", "")],
+        "delta": [("N/A", ""), ("n/a", ""), ("~4", "")],
+        "loop": [("2", ""), ("OOM", ""), ("0", "")],
     }
+    assert [note for note in table.warnings if "no marks" in note] == [
+        "Steps has no marks, because “~4” is not a number."
+    ]
 
 
 @pytest.mark.parametrize(
@@ -57,6 +61,7 @@ def test_values_are_printed_as_typed_and_only_plain_numbers_of_ranked_rows_compe
         ("model,FPS\nalpha,1\nalhpa,2\n", "row 3: unknown model 'alhpa'"),
         ("model,FPS\nalpha,1\nAlpha,2\n", "row 3: 'Alpha' already has a row"),
         ("model\nalpha\n", "has no values"),
+        ("model,cite\nalpha,a}\\input{b\n", "row 2: .* is not a BibTeX key"),
     ],
 )
 def test_an_invalid_file_is_refused(contest, text, problem):
@@ -85,3 +90,17 @@ def test_a_bundle_has_none_of_the_columns(compact):
         assert "Bluebird" in Path("paper", name).read_text(encoding="utf-8")
     with zipfile.ZipFile("run.zip") as bundle:
         assert not [name for name in bundle.namelist() if b"Bluebird" in bundle.read(name)]
+
+
+def test_only_latex_cites_and_the_citation_follows_the_title():
+    folders = [write_long_files("eval/base"), write_long_files("eval/ours", NAMES[:6])]
+    columns = write_columns('model,Cite\nbase,-\nours,"yin_2025, DBLP:conf/cvpr/Yin25"\n')
+    bench.report(*folders, profile="vbench-long-quality", columns=columns, baseline="base", out="paper")
+    texts = {
+        path.name: path.read_text(encoding="utf-8")
+        for path in Path("paper").glob("[!.]*.*")
+        if path.suffix in TEXT_EXTENSIONS
+    }
+    assert {name for name, text in texts.items() if "yin" in text} == {"protocol.tex", "ablation.tex"}
+    assert texts["protocol.tex"].count(r"\cite") == 1
+    assert r"ours~\cite{yin_2025,DBLP:conf/cvpr/Yin25} (6" in texts["protocol.tex"]

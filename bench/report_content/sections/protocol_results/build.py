@@ -9,6 +9,7 @@ Example:
 import math
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from types import MappingProxyType
 
 from msgspec import structs
 
@@ -152,6 +153,7 @@ def protocol_table(
     rows: Sequence[TableRow],
     column_titles: Mapping[str, str],
     common: Results | None = None,
+    added: Mapping[str, Column] = MappingProxyType({}),
 ) -> ProtocolTable:
     """Build the table of a protocol.
 
@@ -161,7 +163,9 @@ def protocol_table(
         rows: The measured models, in order. Those without videos are left out.
         column_titles: The titles of the columns to show, by name. Empty for all columns that have a value.
         common: The results on the common duration of the videos, which the tests cover. Defaults to `results`.
+        added: Further columns, by name. They come last, and the protocol requires nothing of them.
     """
+    original, protocol = protocol, replace(protocol, columns={**protocol.columns, **added})
     has_videos = results.sources.has_videos
     finished_rows = [row for row in rows if row.ok]
     if not has_videos and all(row.is_excluded_for(Cause.NO_SHARED_PROMPTS) for row in finished_rows):
@@ -177,9 +181,9 @@ def protocol_table(
     titles_by_deviation: dict[str, list[str]] = {}
     for row in measured:
         records = results.finished(row.method)
-        required, counts = protocol, None
+        required, counts = original, None
         if not has_videos:
-            required, counts = count_file_names(_keep_counts(protocol, records), results, row.columns, models)
+            required, counts = count_file_names(_keep_counts(original, records), results, row.columns, models)
         others = find_deviations(required, results.info, records, row.values, row.imported, counts)
         for deviation in (*describe_other_suite(protocol, row.columns), *others):
             titles_by_deviation.setdefault(deviation, []).append(row.title)
@@ -187,7 +191,8 @@ def protocol_table(
     for deviation, titles in titles_by_deviation.items():
         applies_to_all = len(titles) == len(finished_rows)
         deviations.append(deviation if applies_to_all else f"{', '.join(titles)}: {deviation}")
-    columns = _select_columns(protocol, measured, column_titles)
+    columns = _select_columns(original, measured, column_titles)
+    columns |= {name: column for name, column in added.items() if any(name in row.values for row in measured)}
     better = find_directions(protocol, results.info.metrics)
     ranking = None
     if not is_table_1(protocol):

@@ -16,7 +16,7 @@ from bench.analysis.protocols.deviations import find_dimension, has_dimension_ta
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import Array
 from bench.analysis.stats.total_shares import WeightedSum
-from bench.analysis.temporal.windows import VIDEO
+from bench.analysis.temporal.windows import VIDEO, column_metric
 from bench.config.prompt import DIMENSION_PREFIX
 from bench.config.protocol import MOVING, Column, Protocol
 from bench.inputs.result_files.imports import PARTLY_REPLACED, ImportedResults, is_imported, is_measured
@@ -90,7 +90,8 @@ def read_model_values(protocol: Protocol, results: Results, method: str) -> dict
 def _read_values(protocol: Protocol, results: Results, method: str, name: str) -> ColumnValues | None:
     """Return a model's values in one column: measured, or else from a result file, or else from a bundle."""
     column = protocol.columns[name]
-    videos = select_videos(results, method, name if protocol.own_prompts else "")
+    own_name = column_metric(name)  # An added drift covers the same videos as its score.
+    videos = select_videos(results, method, own_name if protocol.own_prompts and own_name in protocol.columns else "")
     scored = _read_column(results, column, without_other_suites(results, videos, column.metric))
     scores = [record.scores.get(column.metric) for record in results.finished(method)]
     if scored is not None and any(map(is_measured, scores)):
