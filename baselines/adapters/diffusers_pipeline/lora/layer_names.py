@@ -43,6 +43,11 @@ WAN: Rules = {
 }
 
 HUNYUAN_VIDEO: Rules = {
+    # ComfyUI renames these layers when it loads the model, and saves an extracted LoRA under its own names
+    r"(blocks_\d+_(img_|txt_)?mlp)_0$": r"\1_fc1",
+    r"(blocks_\d+_(img_|txt_)?mlp)_2$": r"\1_fc2",
+    "_(mod|modulation)_lin$": r"_\1_linear",
+    "_norm_(q)uery_norm$|_norm_(k)ey_norm$": r"_\1\2_norm",
     # The blocks with two streams, and with one
     "^double_blocks": "transformer_blocks",
     "^single_blocks": "single_transformer_blocks",
