@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import errno
 import json
+import lzma
 import re
 import weakref
 import zipfile
+import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -33,6 +36,9 @@ Beyond it, a bundle may unpack to `MAX_COMPRESSION_RATIO` times its size. Real r
 """
 
 MAX_COMPRESSION_RATIO = 25
+
+DISK_ERRORS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EROFS, errno.EACCES)
+"""The errors that come from the folder into which a bundle is unpacked."""
 
 LISTING_FILE = "bundle.json"
 """The file in a bundle that lists the hashes of all other files."""
@@ -99,7 +105,7 @@ def unpack(bundle: Path, into: Path, records_only: bool = False) -> Store:
             if sum(entry.file_size for entry in archive.infolist()) > size_limit:
                 raise StoreError(f"{bundle}: unpacks to more than {size_limit / 2**20:.0f} MiB, too much for its size")
             names = [name for name in archive.namelist() if not records_only or RECORD_FILES.search(name)]
-            archive.extractall(unpacked, names)  # extractall never writes outside the target folder.
+            _extract(archive, names, unpacked, bundle)
         extracted = {path.relative_to(unpacked): path for path in list_files_below(unpacked)}
         files = {name: path for name, path in extracted.items() if all(map(is_visible, name.parts))}
         listings = sorted((name for name in files if name.name == LISTING_FILE), key=lambda name: len(name.parts))
@@ -123,6 +129,19 @@ def unpack(bundle: Path, into: Path, records_only: bool = False) -> Store:
             f"{bundle}: not a report bundle ({cause}). Create one with `report --bundle FILE.zip`"
         ) from cause
     return Store(folder)
+
+
+def _extract(archive: zipfile.ZipFile, names: Sequence[str], folder: Path, bundle: Path) -> None:
+    """Extract some files. Raise StoreError if the archive is damaged inside, or if the disk cannot take them."""
+    try:
+        archive.extractall(folder, names)  # It never writes outside the target folder.
+    except (OSError, EOFError, zipfile.BadZipFile, zlib.error, lzma.LZMAError) as cause:
+        if isinstance(cause, OSError) and cause.errno in DISK_ERRORS:
+            raise StoreError(
+                f"{bundle}: cannot unpack it in {folder.parent} ({cause.strerror}). Free some space there, or set "
+                "TMPDIR to another folder"
+            ) from cause
+        raise StoreError(f"{bundle}: the file is damaged ({cause}). Get a new copy of the bundle.") from cause
 
 
 def _describe_file(name: str) -> str:

@@ -6,6 +6,7 @@ An output is recognized by its content, so a CI job can restore it from a cache 
 import json
 import re
 import zipfile
+import zlib
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
@@ -117,6 +118,6 @@ def _find_conflict(path: Path, kind: OutputKind, made: Path, inputs: Iterable[st
         return "this command reads the file, and would overwrite it"
     try:
         is_replaceable = _is_empty(path) or kind.recognize(path)
-    except ValueError, zipfile.BadZipFile:
+    except ValueError, zipfile.BadZipFile, zlib.error:
         is_replaceable = False
     return "" if is_replaceable else f"this file exists, and is not an output of `{kind.command} {kind.option}`"
