@@ -5,18 +5,23 @@ from __future__ import annotations
 import glob
 import hashlib
 import importlib.resources
+import json
 import os
 import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Collection, Iterator, Sequence
+import warnings
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from fnmatch import fnmatch
 from pathlib import Path, PurePosixPath
 
 from generators.weights.completeness import list_missing_files
 from generators.weights.entries import Weights, weights_table
 from generators.weights.integrity import WEIGHT_EXTENSIONS, find_damaged_files
+
+MODEL_CARD_ENDINGS = (".md", ".gif", ".jpg", ".mp4", ".png", ".webp", ".gitattributes", "LICENSE")
+"""The endings of the files in a repository that no model loads."""
 
 
 class MissingWeightsError(Exception):
@@ -111,19 +116,51 @@ def _list_snapshots(entry: Weights) -> list[Path]:
 
 
 def _list_branch_snapshots(repository: str, revision: str) -> list[Path]:
-    """Return a revision's folder in the Hub cache, and then the earlier downloads that may stand in for it.
+    """Return a revision's folder in the Hub cache, and then the earlier downloads that have its weights.
 
-    Any program that downloads one file of a new commit moves the branch to a nearly empty snapshot. An earlier snapshot
-    stands in unless it belongs to another branch, the new one has other weights, or `fetch` has begun to update it.
+    Any program that downloads one file of a new commit moves the branch to a nearly empty snapshot. The client's list
+    of that commit shows whether an earlier snapshot has the same weights. Without the list, an earlier snapshot stands
+    in only if it belongs to no other branch, and if the cache holds no other version of its weights.
     """
     current = hub_snapshot(repository, revision)
     if current.name == revision or incomplete_marker(current).exists():
         return [current]
+    earlier = [folder for folder in current.parent.glob("*/") if folder != current]
+    earlier.sort(key=lambda folder: folder.stat().st_mtime, reverse=True)
+    earlier = [folder for folder in earlier if _list_weight_files(current) <= _list_weight_files(folder)]
+    if listing := _read_commit_listing(current):
+        return [current, *(folder for folder in earlier if _agrees_with_listing(folder, listing))]
     references = [file for file in (current.parents[1] / "refs").rglob("*") if file.is_file()]
     named = {file.read_text(encoding="utf-8", errors="replace").strip() for file in references}
-    earlier = [folder for folder in current.parent.glob("*/") if folder.name not in named]
-    earlier.sort(key=lambda folder: folder.stat().st_mtime, reverse=True)
-    return [current, *(folder for folder in earlier if _list_weight_files(current) <= _list_weight_files(folder))]
+    earlier = [folder for folder in earlier if folder.name not in named]
+    weights = {file for folder in earlier for file in _list_weight_files(folder)}
+    return [current, *earlier] if len(weights) == len(dict(weights)) else [current]
+
+
+def _read_commit_listing(snapshot: Path) -> dict[str, str]:
+    """Return the name of each file's blob in a commit, or nothing if the client has not stored a valid list.
+
+    Source: huggingface_hub, `_tree_cache.py`.
+    """
+    try:
+        files = json.loads((snapshot.parents[1] / "trees" / f"{snapshot.name}.json").read_bytes())["files"]
+        return {name: file.get("lfs_sha256") or file["blob_id"] for name, file in files.items()}
+    except FileNotFoundError, ValueError, KeyError:  # The client ignores such a list too.
+        return {}
+
+
+def _agrees_with_listing(snapshot: Path, listing: Mapping[str, str]) -> bool:
+    """Return whether the files in a snapshot, apart from its model card, are those of another commit."""
+    own = _read_commit_listing(snapshot)  # Without links, as on Windows, a file does not show its blob.
+    names = [name for name in list_repository_files(snapshot) if not name.endswith(MODEL_CARD_ENDINGS)]
+    return all((own.get(name) or _read_blob_name(snapshot / name)) == listing.get(name) for name in names)
+
+
+def _is_unfinished(snapshot: Path, subpath: str) -> bool:
+    """Return whether a folder of a snapshot has none of the weights that its commit has there."""
+    names = [name for name in _read_commit_listing(snapshot) if PurePosixPath(name).is_relative_to(subpath)]
+    weights = [name for name in names if name.endswith(WEIGHT_EXTENSIONS)]
+    return bool(weights) and not any((snapshot / name).exists() for name in weights)
 
 
 def _list_weight_files(folder: Path) -> set[tuple[str, Path]]:
@@ -294,6 +331,7 @@ def _resolve_hub(name: str, weights_dir: str, explicit_revision: str, replaced: 
         if would_outrank_own_copy and replaced is None:
             break
         if entry is None or not list_missing_files(folder, entry, replaced or (), subpath):
+            _warn_of_stand_in(folder, repository, revision)
             return folder / subpath
         partial_copies.append(folder)
     if partial_copies:
@@ -306,6 +344,21 @@ def _resolve_hub(name: str, weights_dir: str, explicit_revision: str, replaced: 
     else:
         remedy = f"run `{_hf_download_command(repository, subpath, revision, weights_dir)}`"
     raise MissingWeightsError(f"{problem} (revision {revision}) on this machine: {remedy}", entry)
+
+
+def _warn_of_stand_in(folder: Path, repository: str, revision: str) -> None:
+    """Name the commit of a snapshot that stands in for a branch, if the cache cannot show that their weights agree."""
+    if folder.parent.name != "snapshots":
+        return
+    current = hub_snapshot(repository, revision)
+    is_earlier = folder != current and folder.parent == current.parent and current.name != revision
+    if is_earlier and not _read_commit_listing(current):
+        command = _hf_download_command(repository, "", revision, "")
+        warnings.warn(
+            f"{repository} is loaded from the earlier commit {folder.name[:7]}, because the cache lacks the weights of "
+            f"{revision} ({current.name[:7]}). To update them, run `{command}`",
+            stacklevel=1,
+        )
 
 
 def _is_fetched(subpath: str, entry: Weights) -> bool:
@@ -345,4 +398,6 @@ def _existing_folders(
         cached = [folder for name in repositories for folder in _list_branch_snapshots(name, revision)]
     if len(cached) > 1:  # No pattern shows that a subfolder or an unlisted repository lacks its weights.
         cached.sort(key=lambda folder: (folder / subpath).is_dir() and not _list_weight_files(folder / subpath))
+    if entry is None:
+        cached = [folder for folder in cached if not _is_unfinished(folder, subpath)]
     return [folder for folder in (*below, *cached) if folder.is_dir()]

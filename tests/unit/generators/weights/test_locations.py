@@ -280,8 +280,45 @@ def test_weights_stay_if_another_program_moves_their_branch(tmp_path: Path, is_l
     entry = replace(locations.find_entry(SVD), repository=SVD if is_listed else "me/tuned")
     snapshot = create_in_cache(tmp_path / "hub", entry)
     move_branch(snapshot, "unet/config.json")
-    assert resolve_weights(f"hub:{entry.repository}/{subpath}") == snapshot / subpath
+    with pytest.warns(UserWarning, match="the earlier commit 0000000"):
+        assert resolve_weights(f"hub:{entry.repository}/{subpath}") == snapshot / subpath
     assert find_weights(entry) == snapshot
+
+
+def download_commit(cache: Path, commit: str, blobs: dict[str, str], arrived: list[str], *, is_listed: bool) -> Path:
+    """Leave what the Hub's client leaves of a commit of me/tuned. `blobs` has the hash of each file."""
+    repository = cache / "models--me--tuned"
+    snapshot = repository / "snapshots" / (commit * 40)
+    for folder in (snapshot, *(repository / part for part in ("blobs", "refs", "trees"))):
+        folder.mkdir(parents=True, exist_ok=True)
+    for name in arrived:
+        (repository / "blobs" / blobs[name]).touch()
+        (snapshot / name).symlink_to(repository / "blobs" / blobs[name])
+    if is_listed:
+        files = {name: {"size": 0, "blob_id": "0", "lfs_sha256": blob} for name, blob in blobs.items()}
+        (repository / "trees" / f"{snapshot.name}.json").write_text(json.dumps({"format_version": 1, "files": files}))
+    (repository / "refs" / "main").write_text(snapshot.name)
+    return snapshot
+
+
+@pytest.mark.parametrize("changed", ["README.md", "model.pt", "config.json"])
+def test_the_list_of_a_commit_decides_whether_an_earlier_snapshot_has_its_weights(tmp_path: Path, changed: str) -> None:
+    blobs = {"README.md": "1", "config.json": "2", "model.pt": "3"}
+    earlier = download_commit(tmp_path / "hub", "a", blobs, list(blobs), is_listed=False)
+    download_commit(tmp_path / "hub", "b", blobs | {changed: "4"}, ["README.md"], is_listed=True)
+    if changed == "README.md":
+        assert resolve_weights("hub:me/tuned") == earlier
+    else:
+        with pytest.raises(MissingWeightsError, match="hf download me/tuned"):
+            resolve_weights("hub:me/tuned")
+
+
+def test_without_that_list_two_versions_of_the_weights_leave_no_stand_in(tmp_path: Path) -> None:
+    for commit in "ab":
+        download_commit(tmp_path / "hub", commit, {"model.pt": commit}, ["model.pt"], is_listed=False)
+    download_commit(tmp_path / "hub", "c", {"README.md": "1"}, ["README.md"], is_listed=False)
+    with pytest.raises(MissingWeightsError):
+        resolve_weights("hub:me/tuned/model.pt")
 
 
 @pytest.mark.parametrize("evidence", ["new weights", "another branch", "unfinished fetch"])
