@@ -76,6 +76,9 @@ PROXY_VARIABLES = ("ALL_PROXY", "HTTP_PROXY", "HTTPS_PROXY")
 TIMEOUT_SECONDS = 30.0
 """Timeout for the requests that the download libraries would otherwise send without one."""
 
+MAX_TIMEOUT_SECONDS = 86_400.0
+"""Sockets reject a timeout of more than 24 days, which `HF_HUB_ETAG_TIMEOUT` may hold to mean "never"."""
+
 
 def fetch_weights(entry: Weights, weights_dir: str = "") -> Path:
     """Download an entry's weights with a progress bar and return their path. Complete files are not downloaded again.
@@ -431,12 +434,14 @@ def _find_rejected_proxies() -> list[str]:
 
 @contextmanager
 def _hub_timeout(entry: Weights) -> Iterator[None]:
-    """Apply `TIMEOUT_SECONDS` to hub requests without a timeout; `snapshot_download` has no argument for this."""
+    """Give every request to the Hub a usable timeout; `snapshot_download` has no argument for this."""
     from huggingface_hub import get_session
 
     def add_timeout(request: Any) -> None:
         limits = request.extensions.get("timeout", {})
-        request.extensions["timeout"] = {phase: limit or TIMEOUT_SECONDS for phase, limit in limits.items()}
+        request.extensions["timeout"] = {
+            phase: min(limit or TIMEOUT_SECONDS, MAX_TIMEOUT_SECONDS) for phase, limit in limits.items()
+        }
 
     try:
         hooks = get_session().event_hooks["request"]

@@ -59,6 +59,13 @@ def test_harness_and_metrics_find_the_pinned_commit(tmp_path, monkeypatch, repos
         assert resolve_weights(location) == find_model_folder(location) == folder
 
 
+def test_a_timeout_that_sockets_reject_is_shortened(tmp_path, monkeypatch):
+    entry = replace(find_entry(SIGLIP), files=("config.json",), sha256={})
+    with use_hub(Hub({entry.repository: {"config.json": b"{}"}}), tmp_path):
+        monkeypatch.setattr(constants, "HF_HUB_ETAG_TIMEOUT", 1_500_000_000)
+        assert (fetch_weights(entry) / "config.json").read_bytes() == b"{}"
+
+
 def test_siglip_fetched_for_clip_is_the_commit_that_degradation_needs(tmp_path):
     entry = find_entry(SIGLIP)
     files = dict.fromkeys(entry.files, json.dumps({"model_type": "siglip"}).encode())
