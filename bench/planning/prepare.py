@@ -49,6 +49,7 @@ from bench.planning.joining.inputs import choose_profile, take_table_options
 from bench.planning.joining.joined_table import Table, find_table_to_join, join_in_new_folder
 from bench.planning.joining.metrics import check_table_metrics
 from bench.planning.joining.models import check_results_folder, leave_out_table_models
+from bench.planning.joining.own_videos import keep_own_videos
 from bench.planning.native_formats import describe_cropped_files, with_native_formats
 from bench.planning.planned_run import PlannedRun, default_folder
 from bench.planning.programs import describe_incomplete_programs
@@ -194,6 +195,8 @@ def _prepare_run(
 
     # 3. Adopt the keys of stored videos that are still valid, although a limit, a path or the release has changed.
     grid, catalog, release_notes = adopt_stored_videos(grid, catalog, store)
+    if table is not None:
+        grid = keep_own_videos(table, grid, catalog, store, profile)
     grid = keep_accepted_videos(grid, catalog, store)
     if repair is not None:
         grid = repair.select_cells(grid)

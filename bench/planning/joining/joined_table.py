@@ -119,6 +119,10 @@ def find_table_to_join(source: str, out: Store | None) -> Table | None:
         return None
     records, _ = out.load_records()
     joined = [record for record in records if record.joined_from]
+    samples = {(record.prompt.text, record.seed) for record in joined}
+    own = [record for record in list_shown_records(out) if record.status == "ok" and record.start]
+    if any((record.prompt.text, record.seed) not in samples for record in own):
+        return None
     label = escape_text(f"the table {joined[0].joined_from}, which {out} has joined,")
     return _read_table(label, out, joined, is_results_folder=True)
 

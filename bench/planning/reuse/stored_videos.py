@@ -79,7 +79,7 @@ def _list_variants(grid: Grid, method: str, given: Settings, catalog: Catalog, i
     variants = {_identify_variant(own_grid): own_grid}
     given_limits = {name: value for name, value in given.items() if name in KEY_VALUES}
     for settings in (*stored, given_limits):
-        variant = own_grid if reads_start else _with_start_settings(own_grid, settings, is_program)
+        variant = own_grid if reads_start else with_start_settings(own_grid, settings, is_program)
         variants.setdefault(_identify_variant(variant), variant)
         if is_program:  # A stored key may contain the real limits.
             variant = replace(variant, methods={method: _with_limits(grid.methods[method], settings)})
@@ -104,8 +104,8 @@ def _with_limits(settings: Settings, stored: Settings) -> Settings:
     return {**settings, **limits}
 
 
-def _with_start_settings(grid: Grid, stored: Settings, is_program: bool) -> Grid:
-    """Return the grid of a method that never sees the first chunk, with the stored settings that it does not use."""
+def with_start_settings(grid: Grid, stored: Settings, is_program: bool) -> Grid:
+    """Return the grid with the stored settings of the first chunk and, for a program, the stored number of threads."""
     if not isinstance(stored.get("first_chunk"), Mapping):
         return grid
     section = {name: value for name, value in stored["first_chunk"].items() if not name.startswith("_")}

@@ -152,6 +152,20 @@ def test_joining_a_table_that_has_grown_generates_only_the_new_videos(run, share
 
 
 @pytest.mark.slow
+def test_joining_keeps_the_videos_that_continue_the_same_first_chunks(run):
+    run(f"{TABLE} --methods pan --prompts 2 --metrics scuts")
+    own = f"{TABLE} --methods still --metrics scuts".replace("theirs", "mine")
+    run(f"{own} --prompts 1")
+    (video,) = Path("mine/cells/still").glob("*.mkv")
+    written_ns = video.stat().st_mtime_ns
+    for options in ("--prompts 2 --join theirs", "--prompts 2"):
+        run(f"{own} {options}")
+        assert len(list(Path("mine/cells/still").glob("*.mkv"))) == 2
+        assert video.stem in {record.key for record in Store("mine").records()}
+    assert video.stat().st_mtime_ns == written_ns
+
+
+@pytest.mark.slow
 def test_authors_who_add_a_contributed_row_keep_their_videos_and_can_extend_their_table(run):
     command = f"{TABLE} --methods still --seeds 3 --metrics scuts"
     run(f"{command} --prompts 2")
