@@ -24,6 +24,9 @@ Secrets = dict[str, str]
 ENVIRONMENT = "env"
 """The name of the settings tables whose values are never stored."""
 
+NOT_STORED = "not stored"
+"""The text that is stored in place of such a value."""
+
 MIN_SECRET_LENGTH = 6
 """Shorter values are not redacted, because they would also match ordinary text."""
 
@@ -73,7 +76,7 @@ URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)([^/\s@]+)@")
 HIDDEN = re.compile(r"<hidden-[0-9a-f]{4}>")
 """Replaces a secret in stored settings. Its 16 bits of a hash tell different values apart."""
 
-REFERENCE = re.compile(rf"\$[A-Z_]+|\$?\{{[\w:.]+\}}|{HIDDEN.pattern}|not stored")
+REFERENCE = re.compile(rf"\$[A-Z_]+|\$?\{{[\w:.]+\}}|{HIDDEN.pattern}|{NOT_STORED}")
 """A text that only stands for a value."""
 
 
@@ -114,7 +117,7 @@ def redact_settings(settings: Any) -> Any:
 
     Only a secret that looks like a key is also hidden in other settings. A password may be a word in a path.
     """
-    public = map_texts(settings, lambda name, text: "not stored" if _is_in_env_table(name) else text)
+    public = map_texts(settings, lambda name, text: NOT_STORED if _is_in_env_table(name) else text)
     keys = list(filter(KEY_SHAPE.fullmatch, find_secrets(public)))
 
     def hide(name: str, text: str) -> str:

@@ -159,7 +159,8 @@ def _advise_on_edits(contest: Contest, videos: Sequence[Record]) -> list[str]:
     if places and (command := format_run_command(places[0][0], [record for _, record in places])):
         rerun = f"to generate it again, run `{command} --redo all`"
         return [f"{rerun}; if the edit changes no frame, run `{command} --accept-changes`; {advice[0]}"]
-    return advice
+    rerun = "to generate it again, repeat its command with `--redo all`"
+    return [f"{rerun}; if the edit changes no frame, repeat it with `--accept-changes`; {advice[0]}"]
 
 
 def find_ignored_prompt_changes(contest: Contest) -> Iterator[Match]:

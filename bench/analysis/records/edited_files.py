@@ -11,7 +11,7 @@ from itertools import combinations, groupby
 from pathlib import Path
 
 from bench._system.console import escape_text
-from bench._system.grouping import group_by
+from bench._system.grouping import group_by, list_strings
 from bench._system.portability import join_arguments, make_relative
 from bench.config.importing.file_log import normalize_path
 from bench.config.importing.file_versions import UNKNOWN, has_same_content
@@ -23,6 +23,7 @@ from bench.store.method_files import HOME, EditedFile, MethodFiles
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from bench.store.store import Store
+from generators.supervision.redaction import NOT_STORED, has_hidden
 
 
 def note_edited_files(
@@ -89,12 +90,18 @@ def list_later_edits(own: Sequence[Record], other: Sequence[Record]) -> Iterator
 
 
 def format_run_command(store: Store, records: Sequence[Record]) -> str:
-    """Return the command that plans the stored videos of a model again, or "" if its folder does not describe one."""
+    """Return the command that plans the stored videos of a model again, or "" if its folder does not describe one.
+
+    Variables and secrets are not stored. A command without them would replace the model's videos.
+    """
     example = records[0]
     info = store.info_or_none()
     history = [own for own in info.history if own.method == example.method] if info else []
     files = history[-1].files if history and example.key in history[-1].keys else None
-    if files is None:
+    if info is None or files is None:
+        return ""
+    settings = [history[-1].settings, info.settings.get("metrics", {})]
+    if NOT_STORED in list_strings(settings) or has_hidden(settings):
         return ""
 
     def locate(path: str) -> str:
