@@ -131,6 +131,19 @@ def write_receipt(folder: Path, name: str, commit: str, digest: str) -> None:
     metadata.write_text(f"{commit}\n{digest}\n{time.time()}\n", encoding="utf-8")
 
 
+def find_downloaded_hash(file: Path) -> str:
+    """Return the SHA-256 that the Hub's client has noted for a file, or "" if the file may have changed since.
+
+    A copy of another file may keep an old modification time, so the time of the last status change is compared too.
+    """
+    status = file.stat()
+    for folder in file.parents:
+        receipt = _read_receipt(folder, file.relative_to(folder).as_posix())
+        if receipt is not None and len(receipt.digest) == SHA256_DIGITS:
+            return receipt.digest if max(status.st_mtime, status.st_ctime) <= receipt.timestamp else ""
+    return ""
+
+
 def _locate_receipt(folder: Path, name: str) -> Path:
     return folder / ".cache" / "huggingface" / "download" / f"{name}.metadata"
 

@@ -2,7 +2,7 @@
 
 A file of up to 16 MiB has the fingerprint "HASH". A larger one has "SAMPLES/TIME/HASH": the hash of evenly spaced
 blocks, the modification time, and the hash of the whole file. The hashes are kept in the user's cache, so a
-checkpoint is read only once. A stored fingerprint may also be "SAMPLES/TIME".
+checkpoint is read only once. A stored fingerprint may also be "SAMPLES/TIME", and may begin with tags such as "fresh:".
 """
 
 from __future__ import annotations
@@ -55,6 +55,11 @@ class FileVersion:
         """The fingerprint, or "" if the file cannot be read. The plugin reports that error if it uses the file."""
         return self._compute_fingerprint()
 
+    @property
+    def changed_ns(self) -> int:
+        """The latest time of a status change after which the file is known to have had this content."""
+        return 0 if self._state is None else self._state.changed_ns
+
     def is_current(self) -> bool:
         """Return whether the file still has this content."""
         if self._is_settled and read_state(self.path) == self._state:
@@ -99,6 +104,10 @@ class FileVersion:
 
 
 def _hash_whole_file(file: BinaryIO, size: int) -> str:
+    from generators.weights.local_copies import find_downloaded_hash
+
+    if published := find_downloaded_hash(Path(file.name)):
+        return published[:HASH_DIGITS]
     if size >= ANNOUNCED_BYTES:
         log_message(f"note: hashing {escape_text(Path(file.name).name)} ({size / 1e9:.0f} GB) to identify it")
     file.seek(0)
@@ -141,7 +150,7 @@ class Fingerprint(NamedTuple):
     @classmethod
     def parse(cls, text: str) -> Fingerprint:
         """Split a stored fingerprint."""
-        quick_hash, _, rest = text.partition("/")
+        quick_hash, _, rest = text.rpartition(":")[2].partition("/")
         modified, _, whole_hash = rest.partition("/")
         return cls(quick_hash, int(modified) if modified.removeprefix("-").isdecimal() else None, whole_hash)
 

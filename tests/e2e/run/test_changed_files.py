@@ -1,9 +1,11 @@
 """`run` refuses to reuse finished videos if their checkpoint or code has changed."""
 
+import hashlib
 import os
 import shlex
 import shutil
 import sys
+import time
 from dataclasses import replace
 from pathlib import Path
 
@@ -18,6 +20,7 @@ from bench.identity.current_files import CurrentIdentity
 from bench.identity.named_files import find_program_files
 from bench.store.store import Store
 from generators.weights import required_weights, resolve_weights
+from generators.weights.local_copies import write_receipt
 from tests.support.commands import override
 
 PLUGIN = """
@@ -326,3 +329,14 @@ def test_an_unchanged_large_file_is_read_only_once(samples_only, monkeypatch, tm
     for name in ("_hash_samples", "_hash_whole_file"):
         monkeypatch.setattr(file_versions, name, lambda *_: pytest.fail("read again"))
     assert file_versions.FileVersion(Path("last.ckpt"), samples_only=samples_only).fingerprint == first
+
+
+def test_a_download_has_the_hash_on_its_receipt_until_it_is_replaced(monkeypatch):
+    monkeypatch.setattr(file_versions, "BLOCK_BYTES", 1)
+    file = Path("step-1/unet/model.bin").absolute()
+    file.write_bytes(bytes(1000))
+    write_receipt(Path("step-1"), "unet/model.bin", "commit", "7" * 64)
+    assert file_versions.FileVersion(file).fingerprint.endswith("/" + "7" * 16)
+    time.sleep(0.02)  # The clock of a file system is coarse.
+    os.utime(file, (0, 0))  # `cp -p` leaves an old modification time.
+    assert file_versions.FileVersion(file).fingerprint.endswith(hashlib.sha256(bytes(1000)).hexdigest()[:16])
