@@ -37,7 +37,7 @@ from bench.execution.isolation import isolated_state
 from bench.execution.method_process import MethodProcess, Setup
 from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMethod, MethodRunner
 from bench.execution.retries import RetryingMethod
-from bench.identity.comparison import PLACEHOLDERS, is_checkpoint, strip_location
+from bench.identity.comparison import PLACEHOLDERS, ignore_written, is_checkpoint, strip_location
 from bench.identity.plugin_files import Identity
 from bench.store.score_validation import NO_REASON, validate_score
 from generators.api import Frames, InitialChunk, MethodInfo, Request
@@ -220,7 +220,8 @@ class _MethodTrial:
         """Name the files whose versions the videos record, or return "" if no video was finished."""
         if not self._videos:
             return ""
-        entries = [entry for video in self._videos for entry in video.generation.fingerprints.items()]
+        versions = ignore_written([video.generation.fingerprints for video in self._videos])
+        entries = [entry for version in versions for entry in version.items()]
         names = sorted({strip_location(name) for name, fingerprint in entries if fingerprint not in PLACEHOLDERS})
         checkpoints = list(filter(is_checkpoint, names))
         modules = [name for name in names if name.endswith(".py")]

@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from bench._system.console import abbreviate
+from bench.identity.comparison import ignore_written
 from bench.identity.current_files import CurrentIdentity
 from bench.identity.keys import content_key
 from bench.planning.grid import Grid
@@ -126,7 +127,7 @@ def _has_method_changed(records: Sequence[Record], grid: Grid, work: PreparedWor
     process_key = _identify_process()
     return any(
         (record.method in grid.placement.uses_caller_state and record.redo_id.endswith(process_key))
-        or (record.fingerprints and identities[record.method].list_changes(record.fingerprints))
+        or (record.fingerprints and identities[record.method].list_changes(*ignore_written([record.fingerprints])))
         for record in records
     )
 

@@ -19,6 +19,9 @@ What is watched:
   all count if the method's reads are not visible. See `unloaded_files`.
 - If the method finds a checkpoint by listing a folder or resolving a link, a newer checkpoint there is a change.
 - The accesses of the method's threads and of its Python child processes count like its own.
-- A file that the method writes counts in none of its videos. See `updated_files`.
+- The method's outputs, caches and counters count in none of its videos. Weights that it converts in place count with
+  their new content. See `FileLog.settle_writes` and `comparison.ignore_written`.
+- If a script reports no access and no checkpoint is known, those below its folder count. See `guessed_checkpoints`.
+- Two videos with different weights mix a row, whatever the names of the files. See `different_weights`.
 - A logger's snapshot of the code does not count as a change.
 """

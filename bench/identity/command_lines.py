@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from pathlib import Path
 
+from baselines.adapters.program.installation import LAUNCHERS, PYTHON_COMMANDS
 from bench.identity.environments import find_environment
 
 SHELL_OPTION = re.compile(r"-[a-z]*c")
@@ -28,6 +29,11 @@ def list_path_words(argv: Sequence[str], folder: Path) -> list[str]:
     """Return the possible paths relative to the working directory `folder`, without those of an interpreter."""
     words = dict.fromkeys(_list_words(argv))
     return [word for word in words if find_environment(folder / os.path.expanduser(word)) is None]  # noqa: PTH111
+
+
+def is_python_call(argv: Sequence[str]) -> bool:
+    """Return whether a command starts Python directly, and not through a shell or another program."""
+    return Path(argv[0]).name.startswith((*PYTHON_COMMANDS, *LAUNCHERS))
 
 
 def list_shell_words(text: str) -> Iterator[str]:

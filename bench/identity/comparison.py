@@ -33,6 +33,17 @@ WRITTEN = "written"
 
 PLACEHOLDERS = (IGNORED, WRITTEN)
 
+FRESH = "fresh:"
+"""The tag of a file that changed during a video before it was read. If it did so in every video, it is an output."""
+
+GUESS = "guess"
+"""The tag of a checkpoint that a script may have read. See `bench.identity.guessed_checkpoints`."""
+
+
+def is_guess(fingerprint: str) -> bool:
+    """Return whether a fingerprint has the tag `GUESS`."""
+    return ":" in fingerprint and fingerprint.removeprefix(FRESH).startswith(GUESS)
+
 
 def is_checkpoint(name: str) -> bool:
     """Return whether a file name has an extension of model weights."""
@@ -78,12 +89,16 @@ def _shorten_names(items: tuple[tuple[str, str], ...]) -> Fingerprints:
 
 
 def ignore_written(versions: Sequence[Fingerprints]) -> Sequence[Fingerprints]:
-    """Return the fingerprints of a plugin's results, and ignore each file that it has written for any of them."""
-    written = {strip_location(name) for version in versions for name, value in version.items() if value == WRITTEN}
-    if not written:
+    """Return the fingerprints of a plugin's results, and ignore the files that these show to be its outputs."""
+    entries = {entry for version in versions for entry in version.items() if entry[1] != IGNORED}
+    outputs = {strip_location(name) for name, value in entries if value.startswith(FRESH)}
+    if outputs:
+        outputs -= {strip_location(name) for name, value in entries if not value.startswith(FRESH)}
+    outputs |= {strip_location(name) for name, value in entries if value == WRITTEN}
+    if not outputs:
         return versions
     return [
-        version | {name: IGNORED for name in version if strip_location(name) in written}
+        version | {name: IGNORED for name in version if strip_location(name) in outputs}
         for version in map(dict, versions)
     ]
 
@@ -94,14 +109,20 @@ def list_differences(first: Fingerprints, second: Fingerprints) -> list[str]:
     A file that only one side has cannot be compared, unless it is a checkpoint in a folder that both sides have. Other
     files in a folder may be outputs.
     """
-    first, second = ({strip_location(name): own[name] for name in own} for own in ignore_written([first, second]))
+    return _compare(*ignore_written([first, second]))
+
+
+def _compare(first: Fingerprints, second: Fingerprints) -> list[str]:
+    first, second = ({strip_location(name): own[name] for name in own} for own in (first, second))
     if first == second:
         return []
     shared = {name for name in first.keys() & second.keys() if IGNORED not in (first[name], second[name])}
     folders = (_list_folders(first) | _list_folders(second)) & shared
-    labels = {name: name for name in shared - folders if not has_same_content(first[name], second[name])}
+    labels = {name: name for name in shared - folders if first[name] != second[name]}
+    labels = {name: name for name in labels if not has_same_content(first[name], second[name])}
     for name in first.keys() ^ second.keys():
-        is_compared = is_checkpoint(name) and first.get(name, second.get(name)) != IGNORED
+        fingerprint = first.get(name, second.get(name, IGNORED))
+        is_compared = is_checkpoint(name) and fingerprint != IGNORED and not is_guess(fingerprint)
         if is_compared and any(is_inside(name, folder) for folder in folders):
             labels[name] = f"{name} (new)" if name in second else f"{name} (removed)"
     for folder in folders:
@@ -117,7 +138,7 @@ def list_mixed_files(versions: Iterable[Fingerprints | None]) -> list[str]:
     seen: dict[str, str] = {}
     names = set()
     for fingerprints in ignore_written(list(distinct.values())):
-        names.update(list_differences(seen, fingerprints))
+        names.update(_compare(seen, fingerprints))
         for name, fingerprint in fingerprints.items():
             if seen.get(strip_location(name), IGNORED) == IGNORED:
                 seen[strip_location(name)] = fingerprint
@@ -126,10 +147,18 @@ def list_mixed_files(versions: Iterable[Fingerprints | None]) -> list[str]:
 
 def _list_folders(fingerprints: Fingerprints) -> set[str]:
     """Return the names that contain other names."""
-    parents = {parent for name in fingerprints for parent in PurePosixPath(name).parents}
-    return {name for name in fingerprints if PurePosixPath(name) in parents}
+    lineages = {name: _list_lineage(name) for name in fingerprints}
+    parents = {parent for lineage in lineages.values() for parent in lineage[1:]}
+    return {name for name, lineage in lineages.items() if lineage[0] in parents}
+
+
+@lru_cache(maxsize=2**14)  # With a file for each prompt, a thousand records each repeat hundreds of names.
+def _list_lineage(name: str) -> tuple[str, ...]:
+    """Return a normalized name, followed by its parents."""
+    path = PurePosixPath(name)
+    return tuple(map(str, (path, *path.parents)))
 
 
 def is_inside(name: str, folder: str) -> bool:
     """Return whether a name refers to a file below a folder."""
-    return PurePosixPath(folder) in PurePosixPath(name).parents
+    return _list_lineage(folder)[0] in _list_lineage(name)[1:]

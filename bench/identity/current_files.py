@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
 from pathlib import Path, PurePosixPath
 from typing import Any
 
@@ -12,6 +11,7 @@ from bench.config.importing.file_log import normalize_path
 from bench.config.importing.file_versions import UNKNOWN, has_same_content
 from bench.config.importing.hub_cache import BRANCH_NAME, BranchFile, get_default_cache
 from bench.config.importing.local_imports import is_local
+from bench.config.importing.saved_contents import is_cache_content, remember_content, was_last_saved_by_model
 from bench.config.profile_sections import Settings
 from bench.identity.comparison import (
     IGNORED,
@@ -19,16 +19,16 @@ from bench.identity.comparison import (
     PLACEHOLDERS,
     Fingerprints,
     is_checkpoint,
+    is_guess,
     is_inside,
     list_differences,
     strip_location,
 )
+from bench.identity.guessed_checkpoints import refresh_guess
 from bench.identity.keys import content_key
-from bench.identity.named_files import (
-    CONFIGURATION_EXTENSIONS,
-)
+from bench.identity.named_files import CONFIGURATION_EXTENSIONS
 from bench.identity.plugin_files import IN_HUB_CACHE, IN_WEIGHTS_DIR, WEIGHTS_DIR, Identity, read_versions
-from bench.identity.updated_files import is_updated
+from bench.identity.private_files import tag_secret
 from generators.paths import exists, is_dir
 
 
@@ -48,16 +48,37 @@ class CurrentIdentity(Identity):
         key = frozenset(stored.items())
         if key not in self._changes:
             others = {name: fingerprint for name, fingerprint in stored.items() if name not in self._own_code}
+            others = self._without_settled_guesses(others)
             current = self._compute_current(others)
             names = list_differences(others, current)
             if not any(map(is_checkpoint, current)):
                 names = [name for name in names if not name.endswith(" (removed)")]
-            outputs = {strip_location(name) for name in others if self._is_own_output(name, names)}
+            changed = [name for name in others if strip_location(name) in names]
+            outputs = {strip_location(name) for name in changed if self._is_cache(name, others[name], current)}
             self._changes[key] = [self._show_weights_dir(name) for name in names if name not in outputs]
         return self._changes[key]
 
-    def _is_own_output(self, name: str, changed: Sequence[str]) -> bool:
-        return strip_location(name) in changed and is_updated(self._locate(name))
+    def _is_cache(self, name: str, stored: str, current: Fingerprints) -> bool:
+        """Return whether a changed file is a cache or a counter. If so, the next video must find that out too."""
+        path, now = self._locate(name), current.get(strip_location(name), "")
+        is_cache = is_cache_content(path, stored, now) or was_last_saved_by_model(path)
+        if is_cache and not is_cache_content(path, now):
+            remember_content(path, now)
+        return is_cache
+
+    def _without_settled_guesses(self, stored: Fingerprints) -> dict[str, str]:
+        """Return stored fingerprints without the guesses that `requires` has since ended by naming checkpoints."""
+        required = [self._home / table["path"] for table in self._settings["requires"]] if self._is_program else []
+        required = [normalize_path(path) for path in required]
+        named = [path for path in self.files.values() if is_checkpoint(path.name)]
+        if not any(path.resolve().is_relative_to(folder.resolve()) for path in named for folder in required):
+            return dict(stored)
+        folders = [path.resolve() for path in self.files.values()]
+        return {
+            name: value
+            for name, value in stored.items()
+            if not is_guess(value) or any(map(self._locate(name).resolve().is_relative_to, folders))
+        }
 
     def list_source_changes(self, stored: Fingerprints) -> list[str]:
         """Return the plugin's file, or the Python files of its package, that were edited, added or removed."""
@@ -92,7 +113,8 @@ class CurrentIdentity(Identity):
                 accepted[name] = IGNORED if is_removed else fingerprint
             elif fingerprint not in PLACEHOLDERS and not has_same_content(fingerprint, now):
                 # Both versions of a method's source find its video, so it must differ from neither.
-                accepted[name] = IGNORED if name in self._own_code and not self._is_metric else now
+                is_source = name in self._own_code and not self._is_metric
+                accepted[name] = IGNORED if is_source else tag_secret(self._locate(name), now)
         return accepted | dict.fromkeys(filter(is_checkpoint, current), IGNORED)
 
     def follow_weights_dir(self, stored: Fingerprints, earlier_dir: str) -> Fingerprints:
@@ -124,6 +146,8 @@ class CurrentIdentity(Identity):
         """Return the path that a stored name has now."""
         if name in self.files:
             return self.files[name]
+        if name.startswith("$") and name[1:] in self._variables:
+            return self._locate_variable(name[1:])
         if name.startswith(IN_WEIGHTS_DIR):
             return normalize_path(f"{self._weights_dir or Path.cwd()}{name.removeprefix(IN_WEIGHTS_DIR)}")
         location, _, relative = name.rpartition(LOCATION_SEPARATOR)
@@ -143,6 +167,12 @@ class CurrentIdentity(Identity):
             found = (path.relative_to(folder) for path in folder.glob(name[name.index("/*") + 1 :]))
             current |= {str(PurePosixPath(strip_location(name)).parents[depth - 1] / path): UNKNOWN for path in found}
         files = {strip_location(name): self._locate(name) for name in stored if stored[name] not in PLACEHOLDERS}
+        guesses = {strip_location(name): value for name, value in stored.items() if is_guess(value)}
+        self._current |= {
+            path: refresh_guess(path, guesses[name])
+            for name, path in files.items()
+            if name in guesses and path not in self._current
+        }
         missing = {name: path for name, path in files.items() if path not in self._current}
         self._current |= {path: version.fingerprint for path, version in read_versions(missing).items()}
         self._current |= {path: path.resolve().name for path in missing.values() if is_dir(path)}

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from bench._system.console import abbreviate, escape_text
-from bench.identity.comparison import Fingerprints, list_mixed_files
+from bench._system.grouping import group_by
+from bench.identity.comparison import Fingerprints, is_guess, list_mixed_files, strip_location
+from bench.identity.different_weights import list_different_weights
 from bench.store.records import Record
 
 
@@ -17,19 +19,35 @@ def describe_mixtures(records: Sequence[Record]) -> tuple[str, ...]:
 
 def describe_mixed_videos(records: Iterable[Record], *, advise: bool = True) -> list[str]:
     """Return a warning for each model whose videos come from different versions of a file."""
-    versions: dict[tuple[str, str], list[Fingerprints]] = defaultdict(list)
-    for record in records:
-        if record.fingerprints:
-            versions[record.method, record.title].append(record.fingerprints)
-        if record.status == "ok":
-            versions[record.method, record.title].append({"its toy weights": record.earlier_weights or "current"})
     warnings = []
-    for (_, title), fingerprints in versions.items():
-        if names := list_mixed_files(fingerprints):
+    for (_, title), row in group_by(records, lambda record: (record.method, record.title)).items():
+        toys = ({"its toy weights": record.earlier_weights or "current"} for record in row if record.status == "ok")
+        if names := sorted({*list_mixed_inputs(row), *list_mixed_files(toys)}):
             files = abbreviate(names) if advise else "its code or weights"
             warning = f"The videos of {title} come from different versions of {files}, and its means mix them."
-            warnings.append(escape_text(f"{warning} Generate them again with --redo all." if advise else warning))
+            if advise:
+                guess = explain_guess(names, (record.fingerprints or {} for record in row))
+                warning += " Generate them again with --redo all." + (f" {guess}." if guess else "")
+            warnings.append(escape_text(warning))
     return warnings
+
+
+def list_mixed_inputs(row: Sequence[Record]) -> list[str]:
+    """Return the files in which the videos of one model differ, under the same name or under different ones."""
+    videos = [(record.prompt_key, record.fingerprints) for record in row if record.fingerprints]
+    return list_mixed_files(fingerprints for _, fingerprints in videos) or list_different_weights(videos)
+
+
+def explain_guess(names: Collection[str], versions: Iterable[Fingerprints]) -> str:
+    """Return how to end the guess if one of some changed files counts only because of it, and otherwise ""."""
+    guessed = {strip_location(name) for version in versions for name, value in version.items() if is_guess(value)}
+    if guessed.isdisjoint(names):
+        return ""
+    return (
+        "The model's script hides its reads, as after `export PYTHONPATH=.`, so every checkpoint in its folder counts. "
+        'To end this guess, name its own in the profile: requires = [{ path = "CHECKPOINT" }]. A plugin names it in a '
+        "setting"
+    )
 
 
 def describe_mixed_scores(records: Iterable[Record]) -> list[str]:

@@ -19,22 +19,28 @@ from bench.config.discovery import format_origin, list_code_files
 from bench.config.environment import PACKAGE_ROOT
 from bench.config.importing.conflicts import explain_failed_import, find_conflicts
 from bench.config.importing.file_events import pause_recording, record_until_exit, trace_children
-from bench.config.importing.file_log import WEIGHT_EXTENSIONS, FileLog, normalize_path
-from bench.config.importing.file_versions import FileVersion
+from bench.config.importing.file_log import WEIGHT_EXTENSIONS, FileLog, is_model_file, normalize_path
+from bench.config.importing.file_versions import UNKNOWN, FileVersion
 from bench.config.importing.hub_cache import HUB_PREFIX, get_default_cache
 from bench.config.importing.local_imports import find_local_imports, is_local, list_imports, list_strings
 from bench.config.importing.modules import LIBRARIES, RESERVED_PACKAGES, changed_since_start, get_file
+from bench.config.importing.saved_contents import is_cache_content
 from bench.config.importing.scopes import get_scope, list_program_modules
 from bench.config.profile_sections import Settings
 from bench.errors import ConfigError
+from bench.identity.command_lines import is_python_call
 from bench.identity.comparison import (
+    FRESH,
     IGNORED,
     LOCATION_SEPARATOR,
+    PLACEHOLDERS,
     WRITTEN,
     is_checkpoint,
     strip_location,
 )
+from bench.identity.guessed_checkpoints import Guesses
 from bench.identity.named_files import (
+    MAX_FOLDER_FILES,
     find_hub_files,
     find_metric_weights,
     find_program_files,
@@ -43,10 +49,11 @@ from bench.identity.named_files import (
     list_setting_texts,
     without_outputs,
 )
+from bench.identity.private_files import tag_secret
 from bench.identity.program_libraries import select_program_libraries
 from bench.identity.unloaded_files import Evidence, add_command_files, has_unseen_script
-from bench.identity.updated_files import is_updated, remember_updates
 from generators.paths import is_dir
+from generators.supervision.redaction import ENVIRONMENT
 from metrics.api import MetricInfo
 
 MAX_HASHED_BYTES = 2**37
@@ -83,7 +90,9 @@ class Identity:
         self._log = FileLog(None) if self._scope is None else self._scope.files
         self._started: dict[str, Path] = {}  # The result of `find_files` when the class was constructed.
         self._folder_names: dict[str, str] = {}
-        self._has_unseen_script = False
+        self._unseen_folders: set[Path] = set()  # Those in which a plugin has started a script that reports nothing.
+        self._guesses = Guesses(self._log)
+        self._variables = dict(os.environ)  # A plugin may set others for each video.
         self._checked_folders: list[Path] | None = None
 
     def activate(self) -> AbstractContextManager[None]:
@@ -276,6 +285,8 @@ class Identity:
         versions = read_versions(self._started)
         # Large files are hashed now, because training may overwrite them while the first video is generated.
         self._log.named |= {path: version for path, version in versions.items() if version.fingerprint}
+        self._log.stated = {self._started[name] for name in self._started.keys() & self._stated}
+        self._log.has_stages = self._is_program and not is_python_call(self._settings["argv"])
         self._folder_names = {name: path.resolve().name for name, path in self._started.items() if is_dir(path)}
         if outdated := self._list_outdated_code():
             names = abbreviate([name for name, path in self._started.items() if path in outdated] or [outdated[0].name])
@@ -285,16 +296,20 @@ class Identity:
     def finish(self) -> None:
         """Take note of the files that a method or its program has saved after the last video."""
         self._log.read_trace(self._project_folders)
-        remember_updates(self._log)
+        self._log.settle_writes(is_exit=True)
 
     def record_exit(self) -> None:
         """In a method's own process, record the exit handlers too."""
         record_until_exit(self._log)
         weakref.finalize(self, self.finish)  # Unlike `atexit`, this runs after the handlers of the plugin.
 
+    @pause_recording()
     def begin_video(self) -> None:
         """Take note that a loaded method starts its next video."""
         self._log.begin_video()
+        self._guesses.begin_video()
+        if self._is_program and self._settings["cwd"]:  # Training may replace a checkpoint during the first video.
+            self._guesses.search(self._program_folder)
 
     def _list_outdated_code(self) -> list[Path]:
         """Return the edited files of compiled modules and of libraries, which a process loads only once."""
@@ -315,28 +330,52 @@ class Identity:
         log = self._log
         log.read_trace([*self._project_folders, *(command.folder for command in log.commands)])
         for command in log.commands:
-            self._has_unseen_script |= add_command_files(command, log, self._project_folders)
+            if add_command_files(command, log, self._project_folders):
+                self._unseen_folders.add(command.folder)
         log.commands.clear()
-        remember_updates(log)
+        log.settle_writes()
         names = {name: path for name, path in self._started.items() if path in log.named}
+        namesakes = {strip_location(name): name for name in names}
         for path in sorted(log.used.keys() - set(names.values()) - {log.source}):
             name = self._name_in_folder(path) or self._name_used_file(path)
-            namesake = next((other for other in names if strip_location(other) == strip_location(name)), None)
+            namesake = namesakes.get(strip_location(name))
             if namesake is None:
+                namesakes[strip_location(name)] = name
                 names[name] = path
             elif names[namesake] in log.used and names[namesake] != log.source:
                 names[path.as_posix()] = path
             else:  # The plugin has used this file instead of the expected one.
                 del names[namesake]
+                namesakes[strip_location(name)] = name
                 names[name] = path
         fingerprints = self._describe_searches(names) | self._folder_names
         for name in self._folder_names:
             if any(path.is_relative_to(self._started[name]) and is_checkpoint(path.name) for path in log.written):
                 fingerprints[name] = IGNORED
-        for name, path in names.items():
-            is_output = path in log.written or (path in log.used and is_updated(path))
-            fingerprints[name] = WRITTEN if is_output else (log.used.get(path) or log.named[path]).fingerprint
+        fingerprints |= {name: self._describe_file(path) for name, path in (self._name_variables() | names).items()}
         return {name: fingerprints[name] for name in sorted(fingerprints) if fingerprints[name]}
+
+    def _describe_file(self, path: Path) -> str:
+        """Return the fingerprint of a used or named file, with its tags."""
+        log = self._log
+        if path in log.written:
+            return WRITTEN
+        fingerprint = (log.used.get(path) or log.named[path]).fingerprint
+        if path in log.used and is_cache_content(path, fingerprint):
+            return WRITTEN
+        return fingerprint and (FRESH if path in log.fresh else "") + tag_secret(path, fingerprint)
+
+    def _name_variables(self) -> dict[str, Path]:
+        """Return the used weights that an environment variable selects, as "$VARIABLE". The next shell may differ."""
+        weights = set(filter(is_model_file, self._log.list_opened_weights()))
+        own = self._settings[ENVIRONMENT] if self._is_program else ()
+        names = [name for name in self._variables if name not in own] if weights else []
+        return {f"${name}": path for name in names if (path := self._locate_variable(name)) in weights}
+
+    def _locate_variable(self, name: str) -> Path:
+        """Return the file that an environment variable names, as the method sees it."""
+        folder = self._program_folder if self._is_program else Path()
+        return normalize_path(folder / self._variables[name])
 
     def _describe_searches(self, names: Mapping[str, Path]) -> dict[str, str]:
         """Return the entries that make a new checkpoint count in a listed folder, unless a setting names the folder."""
@@ -358,17 +397,38 @@ class Identity:
     def get_loaded_fingerprints(self) -> dict[str, str]:
         """Like `get_fingerprints`, but ignore the named files that a finished video has shown to be unused."""
         fingerprints = self.get_fingerprints()
-        if self._is_program:
-            is_blind = not self._log.used or has_unseen_script(self._stated, self._program_folder, self._log)
-        else:
-            is_blind = self._scope is None
+        log, unseen_folders = self._log, set(self._unseen_folders)
+        if self._is_program and has_unseen_script(self._stated, self._program_folder, log):
+            unseen_folders.add(self._program_folder)
+        is_blind = bool(unseen_folders) or (not log.used if self._is_program else self._scope is None)
         modules = () if self._scope is None else [*self._scope.modules.values(), *sys.modules.copy().values()]
         imported = set(map(get_file, modules))  # The calling program or another plugin may have run them.
         named = {name: path for name, path in self._started.items() if path not in imported}
-        unloaded = Evidence(named, self._stated, self._log, is_blind or self._has_unseen_script).list_unloaded()
-        return {
-            name: IGNORED if name in unloaded and value != WRITTEN else value for name, value in fingerprints.items()
-        }
+        evidence = Evidence(named, self._stated, log, is_blind)
+        for name in evidence.list_unloaded() & fingerprints.keys():
+            fingerprints[name] = WRITTEN if fingerprints[name] == WRITTEN else IGNORED
+        for name in evidence.list_possible_products():
+            fingerprints[name] = fingerprints[name] if fingerprints[name] in PLACEHOLDERS else FRESH + UNKNOWN
+        if self._is_program and not self._settings["cwd"]:  # It works in a temporary folder.
+            unseen_folders.clear()
+        guesses = self._guess_checkpoints(fingerprints, unseen_folders) if is_blind else {}
+        replaced = set(map(strip_location, guesses))
+        return {name: value for name, value in fingerprints.items() if strip_location(name) not in replaced} | guesses
+
+    def _guess_checkpoints(self, fingerprints: Mapping[str, str], unseen_folders: set[Path]) -> dict[str, str]:
+        """Return the checkpoints in large named folders and, if none is known, those below an unseen script."""
+        counted = {name for name, value in fingerprints.items() if value not in PLACEHOLDERS}
+        inputs = [name for name in counted if not fingerprints[name].startswith(FRESH)]
+        paths = (self._started.get(name, PurePosixPath(name)) for name in inputs)
+        folders = set() if any(is_checkpoint(path.name) for path in paths) else unseen_folders
+        for folder in (self._started[name] for name in counted & self._folder_names.keys()):
+            if sum(path.is_relative_to(folder) for path in self._started.values()) > MAX_FOLDER_FILES:
+                folders.add(folder)
+        recorded = {*self._log.used, *self._log.written, *(self._started.get(name) for name in counted)}
+        guessed = {path for folder in folders for path in self._guesses.search(folder)} - recorded
+        guesses = {self._name_used_file(path): self._guesses.compute_fingerprint(path) for path in sorted(guessed)}
+        taken = set(map(strip_location, counted))
+        return {name: value for name, value in guesses.items() if value and strip_location(name) not in taken}
 
     @property
     def _stated(self) -> list[str]:

@@ -4,6 +4,8 @@
 
 from __future__ import annotations
 
+import os
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -20,16 +22,29 @@ from generators.paths import is_dir
 
 NOTE_EXTENSIONS = frozenset({".md", ".rst", ".txt"})
 
+SHELL_SHEBANG = re.compile(rb"#!.*sh\b")
+
 
 def has_unseen_script(words: Iterable[str], folder: Path, log: FileLog) -> bool:
     """Return whether a command names a Python script that has not reported its accesses, as after `python -I`."""
-    words = list(words)
-    for script in [folder / expanduser(word) for word in words if word.endswith(".sh")]:
-        if isfile(script) and script.stat().st_size <= MAX_CONFIGURATION_BYTES:
-            words += list_shell_words(script.read_text("utf-8", errors="replace"))
-    scripts = [folder / expanduser(word) for word in words if word.endswith(".py") and "config" not in word]
+    words = list(dict.fromkeys(words))
+    for word in words:  # The list grows by the words of each shell script.
+        script = folder / expanduser(word)
+        if _is_shell_script(script):
+            inner = dict.fromkeys(list_shell_words(script.read_text("utf-8", errors="replace")))
+            words.extend([word for word in inner if word not in words])
+    names = [word for word in words if word.endswith(".py") and "config" not in word]
+    modules = {name for name in names if name.endswith("/__main__.py") or f"{name[:-3]}/__main__.py" in names}
+    if set(names) - modules and not any(path.suffix == ".py" for path in log.used):
+        return True  # A shell or a container may have found the script in another folder.
+    scripts = [folder / expanduser(name) for name in names]
     seen = {path.resolve() for path in log.used if path.name in {script.name for script in scripts}}
     return any(isfile(script) and is_local(script) and script.resolve() not in seen for script in scripts)
+
+
+def _is_shell_script(path: Path) -> bool:
+    is_readable = isfile(path) and os.access(path, os.R_OK) and path.stat().st_size <= MAX_CONFIGURATION_BYTES
+    return is_readable and (path.suffix == ".sh" or bool(SHELL_SHEBANG.match(path.read_bytes())))
 
 
 def add_command_files(command: CommandLine, log: FileLog, folders: Sequence[Path]) -> bool:
@@ -83,6 +98,13 @@ class Evidence:
             if name.startswith(HUB_PREFIX) or not (may_be_read or is_searched):
                 unloaded.add(name)
         return unloaded
+
+    def list_possible_products(self) -> list[str]:
+        """Return the checkpoints that only a script's text names, and that have changed unseen during the video."""
+        log = self.log
+        names = [name for name, path in self.named.items() if is_checkpoint(path.name) and name not in self.stated]
+        unopened = [name for name in names if self.named[name] in log.named and self.named[name] not in log.used]
+        return [name for name in unopened if not log.named[self.named[name]].is_current()]
 
     @cached_property
     def _folders(self) -> dict[str, Path]:

@@ -17,6 +17,7 @@ from bench.config.settings import matches_settings, score_settings
 from bench.errors import Remedies
 from bench.identity.comparison import WRITTEN, Fingerprints, ignore_written
 from bench.identity.current_files import CurrentIdentity
+from bench.identity.mixtures import explain_guess
 from bench.identity.plugin_files import WEIGHTS_DIR
 from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.reuse.finished_table import conflict, count_videos, list_kept_records, select_samples
@@ -164,7 +165,11 @@ def refuse_changed_files(grid: Grid, catalog: Catalog, store: Store) -> None:
     if videos and not chunks:  # The new videos would continue the old first chunks.
         remedies |= _advise_generating(videos, grid, store, stored)
     remedies["If the change affects no result"] = {"--accept-changes": True}
-    raise conflict(store, f"has {', and '.join(findings)}. A table cannot mix two versions", remedies)
+    changes = [change for own in videos.values() for change in own]
+    versions = (stored.records[change.key].fingerprints or {} for change in changes)
+    guess = explain_guess({name for change in changes for name in change.files}, versions)
+    sentences = [f"has {', and '.join(findings)}", "A table cannot mix two versions", guess]
+    raise conflict(store, ". ".join(filter(None, sentences)), remedies)
 
 
 def _select_videos(method: str, stored: StoredResults) -> list[Change]:

@@ -20,6 +20,7 @@ from bench.analysis.loader import load_results
 from bench.analysis.records.sources import Sources
 from bench.errors import ConfigError
 from bench.reporting.export.bundle import collect_first_chunks, encode_json, round_series, write_zip
+from bench.reporting.export.redact_hashes import redact_hashes
 from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import write_previews
@@ -58,7 +59,7 @@ def publish(run: str, prompts: int, target: Path, showcase: str = "") -> None:
         name: sources.info.provenance[name] for name in ("packages", "python") if name in sources.info.provenance
     }
     files = {"run.json": encode_json(replace(redactor.redact_run_info(sources.info), provenance=versions))}
-    for record in sources.records:
+    for record in redact_hashes(sources.records):
         published = redactor.redact_record(strip_record(record))
         files[f"cells/{record.cell_name}.json"] = encode_json(published, compact=True)
     with TemporaryDirectory() as scratch:

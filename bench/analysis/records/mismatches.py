@@ -27,6 +27,7 @@ from bench.config.profile_sections import Settings
 from bench.config.settings import COLOR_CONVERSION, UNRECORDED_VERSIONS, get_color_conversion
 from bench.formats.common_format import nearly_equal
 from bench.identity.comparison import list_mixed_files
+from bench.identity.private_files import Versions, list_private_versions
 from bench.inputs.result_files.suites import OTHER_SUITES, VBENCH, get_suite
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
@@ -215,12 +216,15 @@ def _list_scores(records: Sequence[Record], metric: str) -> list[tuple[Record, S
         if record.status == "ok" and score is not None and score.status == "ok":
             scored.append((record, score))
     if mixed := list_mixed_files(score.fingerprints for _, score in scored):
-        return [(record, _add_file_hashes(score, mixed)) for record, score in scored]
+        private = list_private_versions([score.fingerprints for _, score in scored])
+        return [(record, _add_file_hashes(score, mixed, private)) for record, score in scored]
     return scored
 
 
-def _add_file_hashes(score: StoredScore, names: Sequence[str]) -> StoredScore:
+def _add_file_hashes(score: StoredScore, names: Sequence[str], private: Versions) -> StoredScore:
     hashes = {name: get_best_hash(score.fingerprints[name]) for name in names if name in score.fingerprints}
+    for name in hashes.keys() & private.keys():
+        hashes[name] = f"version {private[name].index(score.fingerprints[name]) + 1}"
     return replace(score, settings={**score.settings, **hashes})
 
 

@@ -10,7 +10,8 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Iterator, MutableMapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import wraps
 from pathlib import Path
 from typing import Any
 
@@ -66,7 +67,8 @@ class _Recording:
 
     def _add_command(self, argv: Any, cwd: Any, variables: Any) -> None:
         words = list(map(os.fsdecode, argv)) if isinstance(argv, list) else ["sh", "-c", argv]  # Windows passes a line.
-        self._log.commands.append(CommandLine(words, Path(os.fsdecode(cwd or os.curdir)).absolute()))
+        with suppress(FileNotFoundError):  # The working directory was deleted, so the command names no file in it.
+            self._log.commands.append(CommandLine(words, Path(os.fsdecode(cwd or os.curdir)).absolute()))
         if variables is None or isinstance(variables, MutableMapping):  # Wrappers often replace PYTHONPATH.
             enable_tracing(os.environ if variables is None else variables, self._log.trace)
 
@@ -92,6 +94,7 @@ def record_files(log: FileLog, list_folders: Callable[[], Sequence[Path]]) -> It
         _Hook.is_installed = True
     readlink, start = os.readlink, threading.Thread.start
 
+    @wraps(start)
     def audited_start(thread: threading.Thread) -> None:
         sys.audit(THREAD_EVENT, thread)
         start(thread)

@@ -13,16 +13,17 @@ import tempfile
 import time
 import weakref
 from collections.abc import Sequence
-from pathlib import Path
+from pathlib import Path, PurePath
 from threading import Thread
 from typing import NamedTuple
 
 from bench._system.file_state import read_state
-from bench.config.importing.file_versions import UNKNOWN, FileVersion
-from bench.config.importing.hub_cache import BranchFile, find_branch, get_cache_part
+from bench.config.importing.file_versions import UNKNOWN, FileVersion, get_best_hash, has_same_content
+from bench.config.importing.hub_cache import BranchFile, find_branch, get_cache_part, is_client_file
 from bench.config.importing.local_imports import is_local
+from bench.config.importing.saved_contents import list_saved_contents, remember_content
 from generators.paths import exists
-from generators.supervision.startup.sitecustomize import LIST, READ, RESOLVE, RUN, WRITE
+from generators.supervision.startup.sitecustomize import LIST, READ, RESOLVE, RUN, UPDATE, WRITE
 
 LOG_EXTENSIONS = frozenset({".err", ".log", ".out"})
 IMAGE_EXTENSIONS = frozenset({".gif", ".jpg", ".png"})
@@ -32,7 +33,7 @@ UNWATCHED_EXTENSIONS = LOG_EXTENSIONS | {".mkv", ".mp4", ".pyc"}
 OUTPUT_EXTENSIONS = UNWATCHED_EXTENSIONS | IMAGE_EXTENSIONS | {".csv", ".jsonl"}
 """Extensions of the files that training or generation writes. They never count without having been read."""
 
-WEIGHT_EXTENSIONS = frozenset({".ckpt", ".gguf", ".onnx", ".pt", ".pth", ".safetensors"})
+WEIGHT_EXTENSIONS = frozenset({".ckpt", ".gguf", ".onnx", ".pt", ".pt2", ".pth", ".safetensors"})
 """Extensions of the files that count wherever they are."""
 
 CHECKPOINT_EXTENSIONS = WEIGHT_EXTENSIONS | {".bin", ".distcp", ".h5", ".msgpack", ".npz", ".pkl"}
@@ -50,7 +51,7 @@ COMPILED_FORMATS = frozenset({".engine", ".gguf", ".h5", ".onnx"})
 SYSTEM_FOLDERS = ("/etc", "/proc", "/run", "/sys", "/usr/lib", "/usr/share")
 
 MAX_DATA_FILES = 256
-"""The number of files other than code that are recorded. A model reads fewer; a dataset takes too long."""
+"""The number of files other than code and weights that are recorded. A dataset would take too long."""
 
 MAX_SEARCH_DEPTH = 3
 """The number of levels above a checkpoint at which a listed folder counts, as in runs/STEP/transformer/FILE."""
@@ -71,6 +72,13 @@ class CommandLine(NamedTuple):
     folder: Path
 
 
+class Reading(NamedTuple):
+    """The state of a file when it was read."""
+
+    changed_ns: int
+    size: int
+
+
 class FileLog:
     """The files of one plugin.
 
@@ -78,7 +86,11 @@ class FileLog:
         source: The plugin's own file or package, or None for an installed plugin.
         used: The files that it has run or read.
         named: The files that its settings and import statements name, as they were when it was constructed.
-        written: The files that it has written. They are outputs or caches, and no part of its identity.
+        stated: Those of them that the settings themselves name.
+        has_stages: Whether it is started through a shell or another program, which may write files unseen.
+        written: Its outputs, caches and counters, which are no part of its identity.
+        fresh: The used files that changed during the latest video before it read them, as the result of a stage does.
+        started_ns: The time at which that video began.
         searched: For each checkpoint that it has found by listing a folder, such as the newest one, that search.
         listed_folders: The folders that it has listed.
         weights_folders: The forms of its `weights_dir`, whose files count like those of its project.
@@ -92,7 +104,11 @@ class FileLog:
         self.source = source
         self.used: dict[Path, FileVersion] = {}
         self.named: dict[Path, FileVersion] = {}
+        self.stated: set[Path] = set()
+        self.has_stages = False
         self.written: set[Path] = set()
+        self.fresh: set[Path] = set()
+        self.started_ns = self._created_ns = time.time_ns()
         self.searched: dict[Path, Search] = {}
         self.weights_folders: list[Path] = []
         self.listed_folders: set[Path] = set()
@@ -103,8 +119,11 @@ class FileLog:
         weakref.finalize(self, _remove_trace, self.trace)
         self._branch_references: set[Path] = set()
         self._link_targets: dict[Path, Path] = {}
-        self._started_ns = time.time_ns()
         self._is_generating = False
+        self._readings: dict[Path, Reading] = {}
+        self._overwritten: set[Path] = set()  # The used files that were opened for writing, until `settle_writes`.
+        self._new_weights: set[Path] = set()  # Those that this video has written without having read them.
+        self._earlier_fresh: set[Path] = set()
         self._video_outputs: set[Path] = set()  # A program may write every frame, so they are not kept for long.
         self._num_data_files = 0
 
@@ -112,6 +131,8 @@ class FileLog:
         """Replace the recorded events with copies of the events in another log."""
         self.used = dict(other.used)
         self.written = set(other.written)
+        self._readings = dict(other._readings)
+        self._overwritten = set(other._overwritten)
         self.searched = dict(other.searched)
         self.listed_folders = set(other.listed_folders)
         self.branch_files = dict(other.branch_files)
@@ -129,7 +150,7 @@ class FileLog:
     def is_current(self) -> bool:
         """Return whether all files are unchanged. The plugin's own file does not count: it is always run again."""
         versions = (*self.named.values(), *self.used.values())
-        ignored = {self.source, *self.written}
+        ignored = {self.source, *self.written, *self._overwritten, *self.fresh}
         return all(version.is_current() for version in versions if version.path not in ignored)
 
     def add_code(self, path: Path) -> None:
@@ -137,14 +158,16 @@ class FileLog:
         self.used[path] = FileVersion(path)
 
     def list_opened_weights(self) -> list[Path]:
-        """Return the files of weights that the plugin has read, and not written."""
-        return list(filter(holds_weights, self.used.keys() - self.written))
+        """Return the files of weights that the plugin has read, apart from its own products."""
+        return list(filter(holds_weights, self.used.keys() - self.written - self.fresh))
 
     def begin_video(self) -> None:
         """Mark the start of a video. A file that has changed before it cannot be that video's product."""
         self._is_generating = True
         self._video_outputs.clear()
-        self._started_ns = time.time_ns()
+        self._new_weights.clear()
+        self._earlier_fresh, self.fresh = self.fresh, set()
+        self.started_ns = time.time_ns()
 
     def read_trace(self, folders: Sequence[Path]) -> None:
         """Record the accesses that other threads and processes have reported."""
@@ -154,15 +177,15 @@ class FileLog:
         lines = trace.read_bytes().decode().split("\n")[:-1]  # A running child may be writing the last.
         trace.unlink(missing_ok=True)
         for line in dict.fromkeys(lines):
-            kind, changed_ns, name = line.split()
-            self.add_access(kind, Path(os.fsdecode(bytes.fromhex(name))), folders, int(changed_ns))
+            kind, changed_ns, size, name = line.split()
+            self.add_access(kind, Path(os.fsdecode(bytes.fromhex(name))), folders, Reading(int(changed_ns), int(size)))
 
-    def add_access(self, kind: str, path: Path, folders: Sequence[Path], changed_ns: int | None = None) -> None:
+    def add_access(self, kind: str, path: Path, folders: Sequence[Path], reading: Reading | None = None) -> None:
         """Record an access to a file.
 
         Args:
             folders: The plugin's project, in which every file counts.
-            changed_ns: For an access in the past, the time at which the file had last changed.
+            reading: For an access in the past, the state that the file had.
         """
         if kind == RESOLVE:
             self._link_targets[path] = path.resolve()
@@ -170,63 +193,126 @@ class FileLog:
             self.listed_folders.add(path)
         elif get_cache_part(path) == "refs":
             self._branch_references.add(path)
+        elif kind == UPDATE:
+            self.add_access(READ, path, folders, reading)
+            self._add_output(path)
         elif kind == WRITE:
-            is_plain_output = path.suffix in OUTPUT_EXTENSIONS and path not in self.named and path not in self.used
-            (self._video_outputs if is_plain_output else self.written).add(path)
-        elif path not in self.written and path != self.source and (kind == RUN or path.suffix != ".py"):
-            # Tracebacks read the source of any caller, and the loader has recorded the plugin's own.
-            self._add_input(path, [*self.weights_folders, *folders], changed_ns)
+            self._add_output(path)
+        elif path in self._new_weights:  # It may be the result of a stage, or a checkpoint that was just downloaded.
+            self._new_weights.remove(path)
+            self.written.remove(path)
+            self.fresh.add(path)
+            self._add_input(path, folders, reading)
+        elif path in self.written or path in self._overwritten or path == self.source:
+            return
+        elif kind == RUN or path.suffix != ".py":  # Tracebacks read the source of any caller.
+            self._add_input(path, [*self.weights_folders, *folders], reading)
 
-    def _add_input(self, path: Path, folders: Sequence[Path], changed_ns: int | None) -> None:
+    def _add_output(self, path: Path) -> None:
+        if path in self.written:
+            return
+        if path in self._readings and path not in self._earlier_fresh and path not in self.fresh:
+            self._overwritten.add(path)
+        elif path.suffix in OUTPUT_EXTENSIONS and path not in self.named and path not in self.used:
+            self._video_outputs.add(path)
+        else:
+            self.written.add(path)
+            if self._is_generating and is_model_file(path) and path not in self.used:
+                self._new_weights.add(path)
+
+    def _add_input(self, path: Path, folders: Sequence[Path], past: Reading | None) -> None:
         is_new = path not in self.used
         is_known = not is_new or path in self.named
         is_data = path.suffix != ".py"
+        is_checkpoint = path.suffix in CHECKPOINT_EXTENSIONS
         if not is_known and is_data and not self._is_watched(path, folders):
             return
         state = read_state(path) if is_known or is_local(path) else None
         if state is None or not (state.size or is_known):
             return
-        is_recent = (changed_ns or state.changed_ns) >= self._started_ns
-        if not is_known and is_recent and self._may_be_product(path, is_own_access=changed_ns is None):
-            self.written.add(path)
-            return
+        reading = past or Reading(state.changed_ns, state.size)
+        if reading.changed_ns >= self.started_ns and not get_cache_part(path):
+            if not is_known and path not in self.fresh and (not is_checkpoint or path.suffix in COMPILED_FORMATS):
+                self.written.add(path)
+                return
+            is_trained = is_checkpoint and path in self.stated and not (self.has_stages or self.commands)
+            if is_data and self._is_generating and not is_trained:
+                self.fresh.add(path)
         earlier = self.used.get(path) or self.named.get(path)
-        if changed_ns in (None, state.changed_ns):
+        if reading.changed_ns == state.changed_ns:
             self.used[path] = earlier if earlier is not None and earlier.is_current() else FileVersion(path)
-        elif earlier is not None:  # It was overwritten after this access.
+        elif earlier is not None and reading.changed_ns <= earlier.changed_ns:  # It was overwritten after this access.
             self.used[path] = earlier
         else:
-            self.used[path] = FileVersion(path)
-            self.used[path].fingerprint = UNKNOWN
+            self.used[path] = FileVersion(path)  # Two checkpoints that are both gone must still differ.
+            self.used[path].fingerprint = f"{UNKNOWN}-{reading.changed_ns}" if is_model_file(path) else UNKNOWN
+        if is_data:
+            self._readings[path] = reading
+            self._earlier_fresh.discard(path)
         if is_new and is_data:
-            self._num_data_files += not is_known
+            self._num_data_files += not is_known and not holds_weights(path)
             if branch_file := find_branch(path, self._branch_references):
                 self.branch_files[path] = branch_file
-            elif path.suffix in CHECKPOINT_EXTENSIONS:
+            elif is_checkpoint:
                 self._add_origin(path, folders)
+                self._drop_earlier_steps(path)
+
+    def _drop_earlier_steps(self, checkpoint: Path) -> None:
+        """Forget step_1.pt if the plugin reads step_2.pt, which training has saved since the plugin's first video."""
+        if checkpoint in self.fresh or self._readings[checkpoint].changed_ns < self._created_ns:
+            return
+        pattern = re.sub(r"\d+", r"\\d+", re.escape(str(checkpoint)))
+        for path, reading in self._readings.items():
+            if reading.changed_ns < self._created_ns and re.fullmatch(pattern, str(path)):
+                self.used.pop(path, None)
 
     def _is_watched(self, path: Path, folders: Sequence[Path]) -> bool:
         """Return whether a data file counts although no setting leads to it."""
         if path.suffix in IMAGE_EXTENSIONS and not self._is_generating:
             return False  # Beside a metric, the harness may be decoding a folder of frames.
-        has_room = self._num_data_files < MAX_DATA_FILES
+        has_room = self._num_data_files < MAX_DATA_FILES or holds_weights(path)
         return has_room and path not in self._video_outputs and _may_define_model(path, folders)
 
-    def _may_be_product(self, path: Path, *, is_own_access: bool) -> bool:
-        """Return whether compiled code or a program may have written a file that has changed during the video.
+    def settle_writes(self, *, is_exit: bool = False) -> None:
+        """Decide whether each file that the plugin has read and then overwritten is its output.
 
-        PyTorch and `safetensors` report their writes, so a recent checkpoint comes from a training that is going on.
+        Args:
+            is_exit: Whether the last video is finished, and has recorded the file as it was before.
         """
-        if get_cache_part(path):
-            return False
-        if path.suffix not in CHECKPOINT_EXTENSIONS - COMPILED_FORMATS:
-            return True
-        return is_own_access and any(path.name in word for command in self.commands for word in command.argv)
+        while self._overwritten:
+            self._settle_write(self._overwritten.pop(), is_exit=is_exit)
+        if (
+            self.fresh & self.used.keys()
+        ):  # This video has products of its own, so it has not used those of the previous one.
+            for path in self._earlier_fresh - self.written:
+                self.used.pop(path, None)
+        self._earlier_fresh.clear()
+
+    def _settle_write(self, path: Path, *, is_exit: bool) -> None:
+        """Tell a cache or counter from a checkpoint that was converted in place, which counts with its new content."""
+        reading, state = self._readings[path], read_state(path)
+        if state is None or path not in self.used:
+            self.written.add(path)
+            return
+        if state.changed_ns == reading.changed_ns and self.used[path].is_current():
+            return
+        own = [content for content in list_saved_contents(path) if content.changed_ns == reading.changed_ns]
+        before, now = own[-1].digest if own else self.used[path].fingerprint, FileVersion(path)
+        is_unchanged = before == get_best_hash(now.fingerprint) or has_same_content(before, now.fingerprint)
+        has_grown = state.size > reading.size and path not in self.stated
+        is_cache = not is_unchanged and (is_exit or bool(own) or has_grown or "cache" in path.name.lower())
+        remember_content(path, now.fingerprint, state.changed_ns, is_cache=is_cache)
+        if is_cache or not (is_unchanged or is_model_file(path)):
+            remember_content(path, before)
+            self.written.add(path)
+        else:
+            self.used[path] = now
+            self._readings[path] = Reading(state.changed_ns, state.size)
 
     def add_argument(self, path: Path, folders: Sequence[Path]) -> None:
         """Record a file that the plugin has passed to a finished program. It is an output if it has changed since."""
         state = read_state(path)
-        if state is not None and state.changed_ns < self._started_ns:
+        if state is not None and state.changed_ns < self.started_ns:
             self.add_access(RUN if path.suffix == ".py" else READ, path, folders)
 
     def _add_origin(self, checkpoint: Path, folders: Sequence[Path]) -> None:
@@ -246,7 +332,12 @@ class FileLog:
             self.searched[checkpoint] = Search(folder, pattern, tuple(folder.glob(pattern)))
 
 
-def holds_weights(path: Path) -> bool:
+def is_model_file(path: PurePath) -> bool:
+    """Return whether the name of a file shows that it holds weights. Some of their formats also hold other data."""
+    return path.suffix in WEIGHT_EXTENSIONS or (path.suffix in CHECKPOINT_EXTENSIONS and "model" in path.stem)
+
+
+def holds_weights(path: PurePath) -> bool:
     """Return whether a file has an extension of checkpoints or of arrays."""
     return path.suffix in CHECKPOINT_EXTENSIONS or path.suffix == ".npy"
 
@@ -261,13 +352,14 @@ def _may_define_model(path: Path, folders: Sequence[Path]) -> bool:
     """Return whether a file holds weights or a configuration, or is a visible part of the plugin's project."""
     if path.suffix in UNWATCHED_EXTENSIONS or path.parent.suffix in (".dist-info", ".egg-info"):
         return False
-    if path.suffix in WEIGHT_EXTENSIONS or (path.suffix in CHECKPOINT_EXTENSIONS and "model" in path.stem):
+    if is_model_file(path):
         return True
-    if get_cache_part(path) or _is_visible_in_project(path, folders):
+    if get_cache_part(path):
         return True
-    is_in_cache = any(map(CACHE_FOLDER.search, path.parent.parts))
+    is_in_cache = path.name.startswith(".") or any(map(CACHE_FOLDER.search, path.parent.parts))
     is_in_system = any(map(path.is_relative_to, (sys.prefix, *SYSTEM_FOLDERS)))
-    return path.suffix in OUTSIDE_EXTENSIONS and not is_in_cache and not is_in_system
+    counts_anywhere = path.suffix in OUTSIDE_EXTENSIONS and not is_in_cache and not is_in_system
+    return (counts_anywhere or _is_visible_in_project(path, folders)) and not is_client_file(path, folders)
 
 
 def _is_visible_in_project(path: Path, folders: Sequence[Path]) -> bool:

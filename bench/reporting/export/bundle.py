@@ -32,6 +32,7 @@ from bench.human_eval.shared_answers import anonymize_exports
 from bench.report_content.scorecard.review_summary import ReviewSummary
 from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.reporting.export.csv_text import format_csv
+from bench.reporting.export.redact_hashes import redact_hashes
 from bench.reporting.export.redact_paths import PathRedactor, create_redactor
 from bench.reporting.export.workbook import FIXED_TIMESTAMP, WORKBOOK_FILE, write_workbook
 from bench.reporting.figures.contact_sheets import is_contact_sheet
@@ -93,7 +94,7 @@ def write_bundle(
             files[f"report/{name}"] = redactor.redact_file(name, encode_text(text))
     info = replace(sources.info, columns=tuple(name for name in sources.info.columns if name in SHARED_COLUMNS))
     files["run.json"] = encode_json(redactor.redact_run_info(info))
-    for record in sources.records:
+    for record in redact_hashes(sources.records):
         shared = replace(record, extra={name: text for name, text in record.extra.items() if name in SHARED_COLUMNS})
         shared = redactor.redact_record(round_series(shared, COMPACT_DIGITS) if is_compact else shared)
         files[f"cells/{record.cell_name}.json"] = encode_json(shared, compact=is_compact)

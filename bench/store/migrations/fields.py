@@ -1,5 +1,6 @@
 """The steps that fill in or correct a single field."""
 
+from collections.abc import Mapping
 from dataclasses import replace
 
 from bench._system.console import to_one_line
@@ -20,6 +21,8 @@ OUTDATED_PARTS = {
     "0.2.0 (3d66d7f": (OUTDATED_TIMES,),
 }
 """The value of `Record.outdated`, by the start of a release's name."""
+
+HUB_CLIENT_LIST = ".agent_harnesses.json"
 
 
 def add_merged_runs(info: RunInfo) -> RunInfo:
@@ -62,6 +65,19 @@ def add_outdated_parts(record: Record) -> Record:
         if record.release.startswith(release):
             return replace(record, outdated=parts)
     return record
+
+
+def drop_hub_client_list(record: Record) -> Record:
+    """Remove the fingerprint that 0.26.0 took of a list which the Hub's client refreshes daily."""
+
+    def select(fingerprints: Mapping[str, str]) -> dict[str, str]:
+        return {name: value for name, value in fingerprints.items() if not name.endswith(HUB_CLIENT_LIST)}
+
+    stored = [record.fingerprints or {}, *(score.fingerprints for score in record.scores.values())]
+    if not any(name.endswith(HUB_CLIENT_LIST) for fingerprints in stored for name in fingerprints):
+        return record
+    scores = {name: replace(score, fingerprints=select(score.fingerprints)) for name, score in record.scores.items()}
+    return replace(record, fingerprints=record.fingerprints and select(record.fingerprints), scores=scores)
 
 
 def add_profiles(record: Record, run: StoredRun) -> Record:

@@ -26,6 +26,7 @@ RECORD_STEPS: tuple[Callable[[Record], Record], ...] = (
     fields.add_package_versions,
     fields.join_title_lines,
     fields.add_outdated_parts,
+    fields.drop_hub_client_list,
     Record.with_broken_continuation,
     correct_imported_suites,
     mawe_formula.rename_mawe_scores,

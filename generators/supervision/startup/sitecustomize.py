@@ -5,7 +5,7 @@ child appends one line per access to the file that `TRACE_VARIABLE` names, where
 belong to another environment, so this file imports only the standard library, and must run on Python 3.8.
 """
 
-# ruff: noqa: PTH100, PTH116, PTH118, PTH120 - importing pathlib would slow down the start of every child
+# ruff: noqa: PTH100, PTH110, PTH116, PTH118, PTH120 - importing pathlib would slow down the start of every child
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
 TRACE_VARIABLE = "LONGVIDEO_BENCH_FILE_TRACE"
 
-RUN, READ, WRITE, LIST, RESOLVE = "run", "read", "write", "list", "resolve"
-"""The kinds of access: to run code, to read or write a file, to list a folder, and to resolve a link."""
+RUN, READ, WRITE, UPDATE, LIST, RESOLVE = "run", "read", "write", "update", "list", "resolve"
+"""The kinds of access: to run code, to read a file, to write it or to do both, to list a folder, to resolve a link."""
 
 READLINK_EVENT = "longvideo.readlink"
 LISTING_EVENTS = frozenset({"os.listdir", "os.scandir"})
@@ -35,13 +35,19 @@ IMPORT_SYSTEM = ("importlib", "_frozen_importlib", "pkgutil", "generators.weight
 ENVIRONMENT_FOLDERS = ("bin", "conda-meta", "envs", "lib", "lib64", "pyvenv.cfg")
 """The parts of a Python environment. The user's project may be in the same folder."""
 
+SAFETENSORS_MODULES = ("safetensors", "safetensors._safetensors_rust")
+
 COMPILED_ACCESSES = (
-    ("safetensors", "safe_open", 0, os.O_RDONLY),
-    ("safetensors", "serialize_file", 1, os.O_WRONLY),
+    *((module, "safe_open", 0, os.O_RDONLY) for module in SAFETENSORS_MODULES),
+    *((module, "serialize_file", 1, os.O_WRONLY) for module in SAFETENSORS_MODULES),
     ("torch.jit", "load", 0, os.O_RDONLY),
-    ("torch.serialization", "_open_zipfile_writer", 0, os.O_WRONLY),  # `torch.save` calls it.
+    ("torch._C", "PyTorchFileReader", 0, os.O_RDONLY),  # `torch.export.load` uses it.
+    ("torch._C", "PyTorchFileWriter", 0, os.O_WRONLY),  # `torch.save` and `torch.export.save` use it.
 )
 """The callables that open a file in compiled code: their module, their name, the path's position, and the flags."""
+
+IMMUTABLE_TYPE, HEAP_TYPE = 1 << 8, 1 << 9
+"""Two of CPython's `Py_TPFLAGS`. The attributes of a class can be set if it has only the second."""
 
 
 def describe_access(
@@ -58,7 +64,7 @@ def describe_access(
         if not name.endswith(".py"):
             return None
     elif event == "open":  # It has the path, the mode and the flags of `os.open`.
-        kind, name = WRITE if arguments[2] & (os.O_WRONLY | os.O_CREAT) else READ, arguments[0]
+        kind, name = _describe_flags(arguments[2]), arguments[0]
     elif event == "os.rename":
         kind, name = WRITE, arguments[1]
     elif event == READLINK_EVENT:
@@ -69,7 +75,16 @@ def describe_access(
         kind, name = LIST, os.curdir if arguments[0] is None else arguments[0]
     if not isinstance(name, (str, bytes, os.PathLike)):
         return None
-    return kind, os.path.abspath(os.fsdecode(name))
+    try:
+        return kind, os.path.abspath(os.fsdecode(name))
+    except FileNotFoundError:  # The working directory was deleted, so it holds no file.
+        return None
+
+
+def _describe_flags(flags: int) -> str:
+    if flags & (os.O_WRONLY | os.O_TRUNC | os.O_EXCL):
+        return WRITE
+    return UPDATE if flags & os.O_RDWR else READ
 
 
 def _find_calling_module(frame: Any) -> str:
@@ -78,26 +93,62 @@ def _find_calling_module(frame: Any) -> str:
     return "" if frame is None else str(frame.f_globals.get("__name__"))
 
 
+class _AuditedCallable:
+    """Calls an object and then `notify`. In all other respects, it passes for that object.
+
+    A function would not do. As an attribute of a class, it binds as a method, which a built-in function does not.
+    """
+
+    def __init__(self, original: Any, notify: Callable[..., None], module: str) -> None:
+        vars(self).update(__wrapped__=original, __module__=module, __doc__=original.__doc__, _notify=notify)
+
+    def __call__(self, /, *arguments: Any, **options: Any) -> Any:
+        result = self.__wrapped__(*arguments, **options)
+        self._notify(*arguments, **options)
+        return result
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.__wrapped__, name)
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> Any:  # As in `inspect.isbuiltin`.
+        return type(self.__wrapped__)
+
+    def __eq__(self, other: object) -> bool:  # As in `os.readlink in os.supports_dir_fd`.
+        return bool(self.__wrapped__ == other)
+
+    def __hash__(self) -> int:
+        return hash(self.__wrapped__)
+
+    def __repr__(self) -> str:
+        return repr(self.__wrapped__)
+
+    def __reduce__(self) -> str:
+        return str(self.__name__)
+
+    def __instancecheck__(self, instance: object) -> bool:
+        return isinstance(instance, self.__wrapped__)
+
+
 def audit_readlink(readlink: Callable[..., Any]) -> Callable[..., Any]:
     """Return a replacement for `os.readlink`, which `Path.resolve` calls. The model then opens only the target."""
-
-    def audited_readlink(path: Any, *, dir_fd: int | None = None) -> Any:
-        target = readlink(path, dir_fd=dir_fd)
-        sys.audit(READLINK_EVENT, path)
-        return target
-
-    return audited_readlink
+    return _AuditedCallable(readlink, lambda path, **_: sys.audit(READLINK_EVENT, path), "os")
 
 
 def audit_compiled_accesses() -> None:
     """Make the loaded ones of `COMPILED_ACCESSES` raise "open", also in the modules that have imported them by name."""
     for module, name, position, flags in COMPILED_ACCESSES:
         original = _get_namespace(sys.modules.get(module)).get(name)
-        if original is not None and not hasattr(original, "raises_open"):
-            replacement = _audit_calls(original, position, flags)
-            for namespace in map(_get_namespace, sys.modules.copy().values()):
-                if namespace.get(name) is original:
-                    namespace[name] = replacement
+        if original is None or type(original) is _AuditedCallable or hasattr(original.__init__, "raises_open"):
+            continue
+        notify = _create_notifier(position, flags)
+        if isinstance(original, type) and original.__flags__ & (IMMUTABLE_TYPE | HEAP_TYPE) == HEAP_TYPE:
+            _audit_constructor(original, notify)
+            continue
+        replacement = _AuditedCallable(original, notify, module)
+        for namespace in map(_get_namespace, sys.modules.copy().values()):
+            if namespace.get(name) is original:
+                namespace[name] = replacement
 
 
 def _get_namespace(module: object) -> dict[str, Any]:
@@ -105,56 +156,72 @@ def _get_namespace(module: object) -> dict[str, Any]:
     return object.__getattribute__(module, "__dict__") if issubclass(type(module), type(sys)) else {}
 
 
-def _audit_calls(original: Any, position: int, flags: int) -> Any:
-    def call(*arguments: Any, **options: Any) -> Any:
-        sys.audit("open", arguments[position] if position < len(arguments) else options.get("filename"), None, flags)
-        return original(*arguments, **options)
+def _create_notifier(position: int, flags: int) -> Callable[..., None]:
+    def notify(*arguments: Any, **options: Any) -> None:
+        path = arguments[position] if position < len(arguments) else options.get("filename", options.get("f"))
+        sys.audit("open", path, None, flags)
 
-    replacement: Any = call
-    if isinstance(original, type):  # It must remain a class to be valid in type annotations.
-        replacement = type(original.__name__, (), {"__new__": lambda _, *given, **named: call(*given, **named)})
-    replacement.raises_open = True
-    return replacement
+    return notify
+
+
+def _audit_constructor(cls: Any, notify: Callable[..., None]) -> None:
+    """Change a class in place, so that it remains the type of its instances."""
+    original = cls.__init__
+
+    def initialize(self: object, /, *arguments: Any, **options: Any) -> None:
+        if original is not object.__init__:  # Otherwise `__new__` has taken the arguments.
+            original(self, *arguments, **options)
+        notify(*arguments, **options)
+
+    vars(initialize)["raises_open"] = True
+    if cls.__text_signature__:  # `inspect.signature` now looks here, instead of at the class.
+        vars(initialize)["__text_signature__"] = f"(instance, {cls.__text_signature__[1:]}"
+    else:
+        vars(initialize)["__wrapped__"] = original
+    cls.__init__ = initialize
 
 
 def report_access(trace: str, kind: str, path: str) -> None:
-    """Append an access to a trace, with the time at which the file last changed."""
+    """Append an access to a trace, with the time at which the file last changed, and its size."""
     try:
-        changed_ns = 0 if kind == WRITE else os.stat(path).st_ctime_ns
+        kind = WRITE if kind == UPDATE and not os.path.exists(path) else kind
+        status = None if kind == WRITE else os.stat(path)
+        state = "0 0" if status is None else f"{status.st_ctime_ns} {status.st_size}"
         descriptor = os.open(trace, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
         try:
-            os.write(descriptor, f"{kind} {changed_ns} {os.fsencode(path).hex()}\n".encode())
+            os.write(descriptor, f"{kind} {state} {os.fsencode(path).hex()}\n".encode())
         finally:
             os.close(descriptor)
     except (OSError, ValueError):  # The file is missing, or the child runs in a container without the trace's folder.
         return
 
 
-def enable_tracing(variables: MutableMapping[str, str], trace: str) -> None:
+def enable_tracing(variables: MutableMapping[Any, Any], trace: str) -> None:
     """Change the environment variables of a child, so that it reports its accesses if it is a Python process."""
     folder = os.path.dirname(os.path.abspath(__file__))
-    python_path = os.fspath(variables.get("PYTHONPATH", ""))
+    convert = os.fsencode if any(isinstance(name, bytes) for name in variables) else str  # As in `os.environb`.
+    python_path = os.fsdecode(variables.get(convert("PYTHONPATH"), convert("")))
     if folder not in python_path.split(os.pathsep):
-        variables["PYTHONPATH"] = os.pathsep.join(filter(None, [folder, python_path]))
-    variables[TRACE_VARIABLE] = trace
+        variables[convert("PYTHONPATH")] = convert(os.pathsep.join(filter(None, [folder, python_path])))
+    variables[convert(TRACE_VARIABLE)] = convert(trace)
 
 
 def _trace_process(trace: str) -> None:
     prefixes = {sys.prefix, sys.base_prefix}
     skipped = (trace, *(os.path.join(prefix, name, "") for prefix in prefixes for name in ENVIRONMENT_FOLDERS))
-    importing: list[bool] = []
+    pending_modules = set(SAFETENSORS_MODULES)
 
     def audit(event: str, arguments: tuple[Any, ...]) -> None:
         if event in FILE_EVENTS:
+            audit_compiled_accesses()
             access = describe_access(event, arguments, sys._getframe().f_back)
             if access is not None and not f"{access[1]}{os.sep}".startswith(skipped) and not _is_starting_worker():
-                audit_compiled_accesses()
                 report_access(trace, *access)
         elif event == "subprocess.Popen":
             enable_tracing(os.environ if arguments[3] is None else _as_mutable(arguments[3]), trace)
-        elif event == "import" and arguments[0].partition(".")[0] == "safetensors" and not importing:
-            importing.append(True)  # The importer must not get the original `safe_open`.
-            __import__("safetensors")
+        elif event == "import" and arguments[0] in pending_modules:
+            pending_modules.remove(arguments[0])
+            __import__(arguments[0])  # The importer may open a file before the next event.
             audit_compiled_accesses()
 
     os.readlink = audit_readlink(os.readlink)

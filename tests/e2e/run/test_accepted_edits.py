@@ -11,6 +11,7 @@ import pytest
 
 import bench
 from bench.errors import ConflictError
+from bench.identity.mixtures import describe_mixed_videos
 from bench.store.inspection.hidden_videos import find_hidden_videos
 from bench.store.store import Store
 from tests.support.commands import call
@@ -127,45 +128,80 @@ def test_videos_that_an_edit_hides_are_said_to_have_earlier_code():
 
 
 BODY = (
-    "import sampler; level = {source} + sampler.OFFSET + int(Path(self.checkpoint).read_text()); "
+    "import sampler; level = {source} + sampler.OFFSET + load(self.checkpoint) + read_lora(request.prompt); "
     "log = open(HERE.parent / 'calls.log', 'a'); print(request.prompt, request.seed, file=log); log.close()"
 )
+TOP = """
+import os
+def load(checkpoint):
+    with open('usage.json', 'r+') as file:
+        count = int(file.read())
+        file.seek(0)
+        file.write(str(count + 1))
+    Path('latents.pt').write_bytes(os.urandom(4))
+    Path('latents.pt').read_bytes()
+    text = Path(checkpoint).read_text()
+    if text.startswith('module.'):
+        Path(checkpoint).write_text(text.removeprefix('module.'))
+    return int(text.removeprefix('module.'))
+def read_lora(prompt):
+    Path('texts', f'{len(prompt) % 7}.pt').read_bytes()
+    return int(Path(os.environ['LORA']).read_text())
+"""
 FIELDS = "checkpoint: str = ''; runs: str = 'runs'"
 
 
 class Project:
     """A user who edits and moves a project. A video's level is the sum of what its model has read."""
 
-    def __init__(self, rng):
+    def __init__(self, rng, monkeypatch):
         self.rng = rng
-        self.values = {"source": 0, "sampler": 0, "checkpoint": 40}
+        self.monkeypatch = monkeypatch
+        self.values = {"source": 0, "sampler": 0, "checkpoint": 40, "lora": 0}
         self.comments = {"source": "", "sampler": ""}
         self.generated = set()  # The calls since the last change to something that the model reads.
         self.is_harmless = True  # Whether the user may accept all edits since the last successful command.
+        self.has_new_comment = False
         self.history = []
         Path("0").mkdir()
         os.chdir("0")
         write({"../calls.log": ""})
+        write({f"texts/{number}.pt": number for number in range(7)} | {"usage.json": 0})
+        self.save_checkpoint()
         self.save()
         self.train()
 
+    def save_checkpoint(self):
+        """Save it in either format. The model converts the one with a prefix in place."""
+        write({"runs/best.pt": f"{self.rng.choice(['', 'module.'])}{self.values['checkpoint']}"})
+
     def save(self):
-        source = define_method("ours", BODY.format(source=self.values["source"]), fields=FIELDS)
-        write({"model.py": source + self.comments["source"], "runs/best.pt": self.values["checkpoint"]})
+        source = define_method("ours", BODY.format(source=self.values["source"]), TOP, FIELDS)
+        write({"model.py": source + self.comments["source"]})
+        lora = f"loras/{len(self.history)}.pt"  # Each name is new, but the content need not be.
+        write({lora: self.values["lora"]})
+        self.monkeypatch.setenv("LORA", lora)
         write({"sampler.py": f"OFFSET = {self.values['sampler']}{self.comments['sampler']}"})
 
     def change(self):
-        self.values[self.rng.choice(list(self.values))] += 1
+        part = self.rng.choice(list(self.values))
+        self.values[part] += 1
+        if part == "checkpoint":
+            self.save_checkpoint()
         self.generated.clear()
         self.is_harmless = False
         self.save()
 
     def comment(self):
         self.comments[self.rng.choice(list(self.comments))] += " # a comment"
+        self.has_new_comment = True
         self.save()
 
     def train(self):
         write({f"runs/{self.rng.randrange(3)}.pt": self.rng.random(), "train.py": f"STEP = {self.rng.random()}"})
+
+    def run_by_hand(self):
+        write({"usage.json": int(Path("usage.json").read_text()) + 1, "latents.pt": self.rng.random()})
 
     def move(self):
         target = Path.cwd().with_name(str(len(self.history)))
@@ -173,16 +209,16 @@ class Project:
         os.chdir(target)
 
     def run(self):
-        """Run a random command, and follow its refusal as a user would. Harmless edits are always accepted."""
+        """Run a random command, and follow its refusal as a user would. New comments are always accepted."""
         options = {"prompts": self.rng.choice([1, 2]), "seeds": self.rng.choice([[0], [1], [0, 1]])}
         options["shard"] = self.rng.choice(["", "", "1/2"]) if self.is_harmless else ""
         self.history.append(options)
         try:
-            self.generate(accept_changes=self.is_harmless, **options)
+            self.generate(accept_changes=self.is_harmless and self.has_new_comment, **options)
         except ConflictError:
             assert not self.is_harmless, self.history
             self.generate(prompts=2, seeds=[0, 1], redo="all")
-        self.is_harmless = True
+        self.is_harmless, self.has_new_comment = True, False
         calls = Path("../calls.log").read_text().splitlines()
         assert self.generated.isdisjoint(calls), self.history
         self.generated.update(calls)
@@ -190,16 +226,17 @@ class Project:
         levels = bench.load("out").query("metric == 'level' and status == 'ok'")
         assert set(levels["value"]) == {sum(self.values.values())}, self.history
         assert len(levels) == len(self.generated), self.history
+        assert not describe_mixed_videos(Store("out").records()), self.history
 
     def generate(self, **options):
         run("ours", "model.py", set={"methods.ours.checkpoint": str(Path("runs/best.pt").absolute())}, **options)
 
 
 @pytest.mark.parametrize("seed", range(4, 8))
-def test_random_commands_edits_and_moves_neither_mix_nor_repeat_videos(seed):
+def test_random_commands_edits_and_moves_neither_mix_nor_repeat_videos(seed, monkeypatch):
     rng = random.Random(seed)
-    project = Project(rng)
+    project = Project(rng, monkeypatch)
     project.run()
-    for step in rng.choices(["run", "change", "comment", "train", "move"], [8, 1, 3, 2, 3], k=25):
+    for step in rng.choices(["run", "change", "comment", "train", "move", "run_by_hand"], [8, 2, 2, 2, 2, 2], k=25):
         project.history.append(step)
         getattr(project, step)()

@@ -7,13 +7,18 @@ import shutil
 import subprocess
 import sys
 import venv
+import zipfile
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from bench.analysis.records.edited_files import format_run_command
 from bench.errors import ConfigError
+from bench.identity.mixtures import describe_mixed_videos
+from bench.store.bundles import open_records
 from bench.store.store import Store
-from generators.supervision.startup.sitecustomize import enable_tracing
+from bench.studies.publish import publish
 from tests.support.repositories import define_method, get_means, run, write
 
 pytestmark = pytest.mark.usefixtures("shared_imports")
@@ -224,9 +229,12 @@ def test_a_file_that_the_model_saves_when_it_exits_is_its_output(kind):
     command = [sys.executable, "-m", "bench", "run", "--methods", "ours", "--prompts", "1", "--frames", "2"]
     command += ["--metrics", "flickering", "--executor", "serial", "--out", "out", "--quiet"]
     command += ["--plugin", "model.py"] if kind == "plugin" else ["--profile", "mine.toml"]
-    for seeds in ("0", "0,1"):
-        subprocess.run([*command, "--seeds", seeds], check=True)
-    assert Path("calls.json" if kind == "plugin" else "repo/calls.json").read_text() == "2"
+    counter = Path("calls.json" if kind == "plugin" else "repo/calls.json")
+    subprocess.run([*command, "--seeds", "0"], check=True)
+    assert counter.read_text() == "1"
+    counter.write_text("5")  # A manual run counts too.
+    subprocess.run([*command, "--seeds", "0,1"], check=True)
+    assert counter.read_text() == "6"
 
 
 SAVES = {
@@ -333,13 +341,223 @@ def test_a_setting_that_names_another_environment_is_no_move():
         assert run_plugin(set={"methods.ours.python": str(Path(f"envs/{name}/bin/python").absolute())}) == level
 
 
+def prepend_to_script(code):
+    write({"repo/sample.py": f"import os, sys\n{code}\n{SCRIPT}"})
+
+
+def run_sample(*options, **settings):
+    return run_program("python", "sample.py", "{out_dir}", *options, **settings)
+
+
+def run_shell_script(text, **settings):
+    write({"repo/start.sh": text})
+    return run_program("sh", "start.sh", "{out_dir}", **settings)
+
+
+def list_mixtures(folder="out"):
+    return describe_mixed_videos(Store(folder).records())
+
+
+CONVERTS = """
+text = open("runs/1.pt").read()
+if {condition}:
+    open("runs/1.pt", "w").write(text.lstrip("0"))
+"""
+
+
 @pytest.mark.slow
-def test_a_child_keeps_its_own_sitecustomize_and_reports_what_safetensors_opens(tmp_path):
-    write({"site/sitecustomize.py": "print('own')"})
-    program = "from safetensors import safe_open; from safetensors.numpy import save_file; import numpy; "
-    program += "save_file({'a': numpy.ones(1)}, 'a.safetensors'); safe_open('a.safetensors', 'np')"
-    variables = {**os.environ, "PYTHONPATH": "site"}
-    enable_tracing(variables, str(tmp_path / "trace"))
-    assert subprocess.check_output([sys.executable, "-c", program], env=variables, text=True) == "own\n"
-    lines = Path("trace").read_text().splitlines()
-    assert [line.split()[0] for line in lines if line.endswith(b"a.safetensors".hex())] == ["write", "read"]
+@pytest.mark.parametrize("condition", ["text.startswith('0')", "True"], ids=["once", "each time"])
+@pytest.mark.parametrize("trial", ["out", "trial"])
+def test_a_checkpoint_that_the_model_has_converted_in_place_is_watched(trial, condition):
+    prepend_to_script(CONVERTS.format(condition=condition))
+    write({"repo/runs/1.pt": "000100"})
+    run_sample(out=trial)
+    assert run_sample(seeds=[0, 1]) == 100
+    assert not list_mixtures()
+    assert_watched("repo/runs/1.pt", 200, run_sample)
+
+
+UPDATES_FILE = {
+    "usage.json": "file = open('usage.json', 'r+'); n = int(file.read()); file.seek(0); file.write(str(n + 1))",
+    "calls.pt": "n = int(open('calls.pt').read()); open('calls.pt', 'w').write(str(n + 1))",
+    "texts.pt": "text = open('texts.pt').read(); open('texts.pt', 'w').write(text + '1')",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("file", UPDATES_FILE)
+def test_a_counter_or_cache_may_also_be_changed_by_a_manual_run(file):
+    prepend_to_script(f"{UPDATES_FILE[file]}; file = None")
+    write({f"repo/{file}": 0})
+    seeds = [0, 1] if file == "calls.pt" else [0]  # One change of the same size looks like a conversion.
+    run_sample(seeds=seeds)
+    write({f"repo/{file}": 7})
+    run_sample(seeds=[*seeds, 2])
+    assert not list_mixtures()
+
+
+@pytest.mark.slow
+def test_a_checkpoint_that_is_opened_for_updating_but_left_alone_is_watched():
+    prepend_to_script("open('other/1.pt', 'r+').close()")
+    run_sample()
+    assert_watched("repo/other/1.pt", 2, run_sample)
+
+
+STAGES = {
+    "both seen": "python first.py; python sample.py $1",
+    "unseen writer": "PYTHONPATH=. python first.py; python sample.py $1",
+    "named": "PYTHONPATH=. python first.py latents.pt; python sample.py $1",
+    "both unseen": "export PYTHONPATH=.; python first.py; python sample.py $1 --config experiment.json",
+    "named and unseen": "export PYTHONPATH=.; python first.py latents.pt; python sample.py $1",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", STAGES)
+def test_the_file_between_two_stages_is_an_output(way):
+    def repeat(**options):
+        return run_shell_script(STAGES[way], **options)
+
+    prepend_to_script("open('latents.pt').read()")
+    write({"repo/first.py": "import os; open('latents.pt', 'w').write(os.urandom(4).hex())"})
+    write({"repo/experiment.json": '{"checkpoint": "runs/1.pt"}', "repo/latents.pt": "of a manual run"})
+    repeat()
+    write({"repo/latents.pt": "of another manual run"})
+    repeat(seeds=[0, 1, 2])
+    assert not list_mixtures()
+    assert_watched("repo/runs/1.pt", 200, repeat)
+
+
+TRAINS = {
+    "before the read": "[ -e second ] && echo 120 > runs/1.pt; touch second; python sample.py $1",
+    "unseen": "export PYTHONPATH=.; python hidden.py $1; [ -e second ] || echo 120 > runs/1.pt; touch second",
+    "after each read": "python sample.py $1; echo $(($(cat runs/1.pt) + 1)) > next; mv next runs/1.pt",
+    "next step": "python sample.py $1 --checkpoint $(ls runs/* | tail -1); echo 120 > runs/2.pt",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", TRAINS)
+def test_a_checkpoint_that_training_saves_during_a_run_mixes_the_row(way):
+    write({"repo/hidden.py": "exec(open('sample' + '.py').read())"})
+    write({"repo/start.sh": TRAINS[way].replace("runs/1.pt", "runs/1.p't'")})  # No script names the checkpoint.
+    run_program("sh", "start.sh", "{out_dir}", seeds=[0, 1])
+    assert "runs/1.pt" in list_mixtures()[0]
+
+
+@pytest.mark.slow
+def test_a_stated_checkpoint_counts_although_training_saves_it_before_every_read():
+    prepend_to_script("os.system('echo $(($(cat runs/1.pt) + 1)) > next; mv next runs/1.pt')")
+    run_sample("--checkpoint", "runs/1.pt", seeds=[0, 1])
+    assert "runs/1.pt" in list_mixtures()[0]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("argv", [["sample.py"], ["-E", "sample.py", "--config", "runs/x.json", "--checkpoint=runs"]])
+def test_the_limit_on_files_drops_no_checkpoint(argv, monkeypatch):
+    monkeypatch.setattr("bench.config.importing.file_log.MAX_DATA_FILES", 2)
+    for module in ("named_files", "plugin_files"):
+        monkeypatch.setattr(f"bench.identity.{module}.MAX_FOLDER_FILES", 2)
+    write({f"repo/runs/0{number}.{extension}": 1 for number in range(3) for extension in ("pt", "txt")})
+    write({"repo/runs/x.json": '{"checkpoint": "runs/1.p\\u0074"}'})
+    prepend_to_script("[open(f'runs/0{n}.{extension}').read() for n in range(3) for extension in ('pt', 'txt')]")
+    run_program("python", *argv, "{out_dir}")
+    assert_watched("repo/runs/1.pt", 200, lambda: run_program("python", *argv, "{out_dir}"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("script", ["hidden.py", "$PWD/hidden.py"])
+def test_an_unseen_script_makes_the_existing_checkpoints_count_until_one_is_required(script):
+    def repeat(**options):
+        return run_shell_script(f"export PYTHONPATH=.; python {script} $1", **options)
+
+    write({"repo/hidden.py": "exec(open('sample' + '.py').read())"})
+    repeat()
+    write({"repo/runs/2.pt": 2})
+    os.utime("repo/runs/1.pt", (0, 0))  # A copy of the project has other times.
+    repeat(seeds=[0, 1])
+    write({"repo/other/1.pt": 2})
+    with pytest.raises(ConfigError, match=r"other/1\.pt changed.*requires = "):
+        repeat()
+    required = {"requires": '[{path = "runs/1.pt"}]'}
+    repeat(seeds=[0, 1, 2], **required)
+    assert not list_mixtures()
+    assert_watched("repo/runs/1.pt", 200, lambda: repeat(**required))
+
+
+@pytest.mark.slow
+def test_a_traced_model_without_weights_ignores_the_checkpoints_of_its_project():
+    write({"repo/sample.py": SCRIPT.replace("int(open(checkpoint).read())", "100")})
+    run_shell_script("python sample.py $1")
+    go_on_training()
+    write({"repo/runs/1.pt": 2})
+    assert run_shell_script("python sample.py $1", seeds=[0, 1]) == 100
+
+
+@pytest.mark.slow
+def test_a_checkpoint_that_a_variable_selects_is_compared_before_any_work(monkeypatch):
+    prepend_to_script("sys.argv += ['--checkpoint', os.environ['CKPT']]")
+    write({"repo/runs/copy.pt": 100})
+    monkeypatch.setenv("CKPT", "runs/1.pt")
+    run_sample()
+    monkeypatch.setenv("CKPT", "runs/copy.pt")
+    run_sample(seeds=[0, 1])
+    assert not list_mixtures()
+    monkeypatch.setenv("CKPT", "other/1.pt")
+    with pytest.raises(ConfigError, match=r"\$CKPT changed"):
+        run_sample(prompts=2)
+
+
+@pytest.mark.slow
+def test_two_checkpoints_mix_a_row_but_the_files_of_single_prompts_do_not(monkeypatch):
+    body = "own = Path('texts', f'{len(request.prompt)}.pt').read_text(); "
+    body += "level = int(Path(f'repo/runs/{os.environ[\"STEP\"]}.pt').read_text())"
+    write({"model.py": define_method("ours", body, "import os\n"), "repo/runs/2.pt": 120})
+    write({f"texts/{length}.pt": length for length in range(1, 5)} | {"prompts.txt": "a\nbb\nccc\ndddd"})
+    monkeypatch.setenv("STEP", "1")
+    for shard in ("1/3", "2/3", "3/3"):
+        run_plugin(prompts="prompts.txt", seeds=[0, 1], shard=shard, executor="processes")
+    assert not list_mixtures()
+    assert_watched("texts/3.pt", 0, lambda: run_plugin(prompts="prompts.txt"))
+    monkeypatch.setenv("STEP", "2")
+    run_plugin(prompts="prompts.txt", seeds=[0, 1, 2], executor="processes")
+    assert "repo/runs/1.pt, repo/runs/2.pt" in list_mixtures()[0].replace(" and", ",", 1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("home", ["scratch", "repo/hf"])
+def test_of_the_folder_of_the_hub_client_only_snapshots_count(home):
+    snapshot = f"{home}/hub/models--lab--model/snapshots/{'a' * 40}/config.json"
+    own_files = [f"{home}/{name}" for name in (".list.json", "list.json", "hub/models--lab--model/trees/a.json")]
+    write(dict.fromkeys([snapshot, *own_files], 1))
+    prepend_to_script(f"[open('../' + name).read() for name in {[snapshot, *own_files]}]")
+    run_sample()
+    write(dict.fromkeys(own_files, 2))
+    run_sample()
+    assert_watched(snapshot, 2, run_sample)
+
+
+@pytest.mark.slow
+def test_no_command_is_printed_for_a_model_whose_variables_are_not_stored():
+    for folder, settings in (("plain", {}), ("variables", {"methods.ours.env.SPEED": "3"})):
+        run_sample(out=folder, set=settings)
+        assert bool(format_run_command(Store(folder), Store(folder).records())) == (not settings)
+
+
+@pytest.mark.slow
+def test_a_bundle_has_no_hash_of_a_file_that_may_be_a_secret():
+    secrets = {"token.txt": "hunter2", "credentials.json": "{}", "service.yaml": "api_key: hunter2hunter2"}
+    write({f"repo/{name}": text for name, text in secrets.items()})
+    prepend_to_script(f"[open(name).read() for name in {[*secrets, 'train.yaml']}]")
+    write({"repo/train.yaml": "steps: 1"})
+    run_sample(seeds=[0, 1])
+    store = Store("out")
+    record = store.records()[0]
+    store.save(replace(record, fingerprints={**record.fingerprints, "././token.txt": "0123456789abcdef"}))
+    publish("out", 1, Path("out.zip"))
+    with zipfile.ZipFile("out.zip") as bundle:
+        text = b"".join(map(bundle.read, bundle.namelist())).decode(errors="replace")
+    published = [name for name, content in secrets.items() if hashlib.sha256(content.encode()).hexdigest()[:16] in text]
+    assert not published
+    assert hashlib.sha256(b"steps: 1").hexdigest()[:16] in text
+    assert describe_mixed_videos(open_records("out.zip").records())

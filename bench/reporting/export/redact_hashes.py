@@ -1,0 +1,39 @@
+"""Remove the hashes of files that may hold a secret from a bundle. See `bench.identity.private_files`."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from bench._system.grouping import group_by
+from bench.identity.private_files import hide_private_files, is_private, list_private_versions
+from bench.store.method_files import EditedFile
+from bench.store.records import Record
+
+
+def redact_hashes(records: Sequence[Record]) -> Iterator[Record]:
+    """Yield the records without the names and hashes of the files that may hold a secret."""
+    rows = group_by(records, lambda record: record.method)
+    by_model = {name: list_private_versions([own.fingerprints or {} for own in row]) for name, row in rows.items()}
+    by_metric = {
+        name: list_private_versions([record.scores[name].fingerprints for record in records if name in record.scores])
+        for name in {name for record in records for name in record.scores}
+    }
+    edited = group_by((file for record in records for file in record.edited_files), lambda file: file.id)
+    edits = {
+        file_id: list(dict.fromkeys(file.fingerprint for file in files))
+        for file_id, files in edited.items()
+        if any(is_private(file.name, file.fingerprint) for file in files)
+    }
+
+    def hide_edit(file: EditedFile) -> EditedFile:
+        if file.id not in edits:
+            return file
+        return replace(file, name="a private file", fingerprint=f"version {edits[file.id].index(file.fingerprint) + 1}")
+
+    for record in records:
+        scores = {
+            name: replace(score, fingerprints=hide_private_files(score.fingerprints, by_metric[name]))
+            for name, score in record.scores.items()
+        }
+        fingerprints = record.fingerprints and hide_private_files(record.fingerprints, by_model[record.method])
+        edited_files = tuple(map(hide_edit, record.edited_files))
+        yield replace(record, fingerprints=fingerprints, scores=scores, edited_files=edited_files)
