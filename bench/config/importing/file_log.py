@@ -18,7 +18,7 @@ from threading import Thread
 from typing import NamedTuple
 
 from bench._system.file_state import read_state
-from bench.config.importing.file_versions import UNKNOWN, FileVersion, get_best_hash, has_same_content
+from bench.config.importing.file_versions import FileVersion, get_best_hash, has_same_content
 from bench.config.importing.hub_cache import BranchFile, find_branch, get_cache_part, is_client_file
 from bench.config.importing.local_imports import is_local
 from bench.config.importing.saved_contents import list_saved_contents, remember_content
@@ -244,8 +244,8 @@ class FileLog:
         elif earlier is not None and reading.changed_ns <= earlier.changed_ns:  # It was overwritten after this access.
             self.used[path] = earlier
         else:
-            self.used[path] = FileVersion(path)  # Two checkpoints that are both gone must still differ.
-            self.used[path].fingerprint = f"{UNKNOWN}-{reading.changed_ns}" if is_model_file(path) else UNKNOWN
+            self.used[path] = FileVersion(path)
+            self.used[path].mark_overwritten(str(reading.changed_ns) if is_model_file(path) else "")
         if is_data:
             self._readings[path] = reading
             self._earlier_fresh.discard(path)

@@ -50,6 +50,11 @@ class FileVersion:
         if self._state is None or self._state.size <= MAX_BLOCKS * BLOCK_BYTES:
             self.fingerprint = self._compute_fingerprint()
 
+    def mark_overwritten(self, label: str) -> None:
+        """Stand for an earlier content, which is lost. Lost contents with different labels differ."""
+        self._state = None
+        self.fingerprint = f"{UNKNOWN}-{label}" if label else UNKNOWN
+
     @cached_property
     def fingerprint(self) -> str:
         """The fingerprint, or "" if the file cannot be read. The plugin reports that error if it uses the file."""
